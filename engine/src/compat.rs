@@ -297,7 +297,7 @@ macro_rules! with_released_fields {
     (
         $(#[$attribute:meta])*
         pub struct $name:ident {
-            released { $($(#[$doc:meta])* $field:ident: $type:ty,)* }
+            released { $($(#[$doc:meta])* $visibility:vis $field:ident: $type:ty,)* }
             $($others:tt)*
         }
     ) => {
@@ -307,7 +307,7 @@ macro_rules! with_released_fields {
 
         $(#[$attribute])*
         #[cfg(test)]
-        pub struct $name { $($field: $type,)* $($others)* }
+        pub struct $name { $($visibility $field: $type,)* $($others)* }
     };
 }
 pub(crate) use with_released_fields;

@@ -5,7 +5,8 @@
 macro_rules! router {
     ($engine:ident) => {
         crate::routing::Router {
-            cx: &mut $engine.cx,
+            store: &mut $engine.store,
+            clients: &mut $engine.clients,
             pages: &mut $engine.pages,
             cluster: &mut $engine.cluster,
             own: &mut $engine.routing,
@@ -59,13 +60,13 @@ use hind_model::site::SiteCommand;
 use hind_model::site::mirror::is_mirror_queue;
 use hind_model::terminus::TerminusCommand;
 
+use crate::audit_log::commands::audit_command;
 use crate::bindings::delete_address::AddressDeletions;
 use crate::bindings::temporary::delete_temporary_addresses;
 use crate::bridge::Bridges;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
-use crate::context::audit_commands::audit_command;
 use crate::delivery::Consumers;
 use crate::delivery::consumer::{close_consumer, make_exclusive};
 use crate::delivery::settle::{decline_delivery, settle_by_delivery, try_reject, try_settle};
@@ -96,6 +97,7 @@ use crate::site::Sites;
 use crate::state::State;
 use crate::storage::record::Record;
 use crate::storage::{Liveness, Position};
+use crate::store::Store;
 use crate::terminus::Termini;
 use crate::transaction::Transactions;
 use crate::transaction::keep::{count_attempt, keep_on_rollback};
@@ -117,7 +119,8 @@ pub use deferred::command_size;
 /// gate for the last position that the client has caused.
 #[derive(Debug)]
 pub struct Engine {
-    cx: Context,
+    store: Store,
+    clients: Clients,
     routing: RoutingState,
     pages: PageStore,
     depager: Depager,
@@ -144,8 +147,6 @@ pub struct Engine {
     deferred: Deferred,
     /// The work of each background job in this turn.
     usage: JobUsage,
-    /// Where dispatch continues among the marked queues, after the work budget has ended.
-    next_to_dispatch: QueueId,
     /// The disk has failed.
     failed: bool,
 }
@@ -162,7 +163,8 @@ impl Engine {
             management: Management::new(&settings.management),
             routing: RoutingState::new(settings.wildcard),
             cluster: Cluster::new(settings.wildcard),
-            cx: Context::new(settings, seed),
+            store: Store::new(settings, seed),
+            clients: Clients::default(),
             pages: PageStore::default(),
             depager: Depager::default(),
             retention: Retention::default(),
@@ -185,39 +187,39 @@ impl Engine {
             scans: Scans::default(),
             deferred: Deferred::default(),
             usage: JobUsage::default(),
-            next_to_dispatch: QueueId(0),
+
             failed: false,
         }
     }
 
     /// Applies a record that was read from the journal.
     pub fn replay(&mut self, record: &Record, live: &mut Liveness) {
-        self.cx.state.apply(record, live);
+        self.store.apply(record, live);
     }
 
     /// Applies a record from the active broker. It may leave work for [`Engine::continue_following`].
     pub fn follow(&mut self, record: &Record, live: &mut Liveness) {
-        self.cx.state.follow(record, live);
+        self.store.follow(record, live);
     }
 
     /// Whether [`Engine::follow`] has left work.
     pub fn has_following_work(&self) -> bool {
-        self.cx.state.has_deleted_backlog()
+        self.store.state().has_deleted_backlog()
     }
 
     /// Does one turn's share of the work that [`Engine::follow`] has left: frees messages of deleted queues.
     pub fn continue_following(&mut self, live: &mut Liveness) {
-        self.cx.state.clear_deleted_backlog(live);
+        self.store.clear_deleted_backlog(live);
     }
 
     /// Call after the last intact record of a damaged journal was replayed: see [`State::restore_bindings`].
     pub fn salvaged(&mut self, removed: &BTreeSet<QueueId>) {
-        self.cx.state.restore_bindings(removed, |_| None);
+        self.store.restore_bindings(removed, |_| None);
     }
 
     /// Call after the last record was replayed: drops records that refer to deleted resources.
     pub fn replayed(&mut self, live: &mut Liveness) {
-        self.cx.state.remove_orphans(live);
+        self.store.remove_orphans(live);
     }
 
     /// Starts to serve from a replayed journal that is durable up to `durable`: deploys the configured addresses, queues
@@ -227,84 +229,83 @@ impl Engine {
     }
 
     fn start_serving(&mut self, durable: Position, turn: &mut Turn<'_>) {
-        self.cx.gate.open_to(durable);
+        self.store.open_gate(durable);
         self.management.record_start(turn.now.wall);
         self.replayed(turn.storage.live());
-        let cx = &mut self.cx;
-        cx.resume_ids();
-        cx.state.refresh_address_settings();
-        find_large_files(&mut cx.state, turn);
-        cx.state.recount();
-        cx.state.reserve_acknowledged();
-        cx.state.release_all(turn.now.wall);
-        self.pages.start_paging(cx, turn);
-        for queue in Vec::from_iter(cx.state.queues.by_id().map(Queue::id)) {
-            cx.set_alarm(queue);
+        self.store.resume_ids();
+        self.store.refresh_address_settings();
+        find_large_files(&mut self.store, turn);
+        self.store.recount();
+        self.store.reserve_acknowledged();
+        self.store.release_all(turn.now.wall);
+        self.pages.start_paging(&mut self.store, turn);
+        for queue in Vec::from_iter(self.store.queues().by_id().map(Queue::id)) {
+            self.store.set_alarm(queue);
             // A last-value queue may still hold messages that were replaced before the restart.
-            let found = cx.state.queues.get(queue);
+            let found = self.store.queue(queue);
             if found.is_some_and(|queue| queue.options().last_value) {
-                cx.mark_dirty(queue);
+                self.store.mark_dirty(queue);
             }
         }
-        self.mirrors.restore(cx, turn);
+        self.mirrors.restore(&mut self.store, turn);
         self.deploy_mirrors(turn);
-        let cx = &mut self.cx;
-        restart_client_sessions(cx, turn);
-        self.consumers.resume_copies(&cx.state);
-        delete_temporary_addresses(&mut self.cx, turn);
-        self.cx.settings = self.cx.state.settings();
+        restart_client_sessions(&mut self.store, turn);
+        self.consumers.resume_copies(self.store.state());
+        delete_temporary_addresses(&mut self.store, turn);
+
         restore_members(&mut router!(self), turn);
         self.roaming.restore(&mut router!(self), turn);
-        self.cluster.start_grouping(&mut self.cx, turn);
+        self.cluster.start_grouping(&mut self.store, turn);
         self.deployment.deploy_all(&mut router!(self), turn);
         self.publish_facts(turn);
-        self.transactions.large_commits.resume(&mut self.cx, true);
+        self.transactions
+            .large_commits
+            .resume(&mut self.store, &mut self.clients, true);
         self.bridges.start(&mut router!(self), turn);
         self.deploy_bridges(turn);
         self.publish_facts(turn);
-        self.scans.start(&self.cx.settings, turn.now.monotonic);
-        let facts = &self.cx.settings.management;
+        self.scans.start(self.store.settings(), turn.now.monotonic);
+        let facts = &self.store.settings().management;
         self.management.sampler.start(facts, turn.now.monotonic);
     }
 
     /// Handles a client's command: now, or in a later turn if the work budget has ended.
     pub fn command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
-        if self.failed || !self.cx.clients.contains_key(from) {
+        if self.failed || !self.clients.contains(from) {
             return;
         }
-        match self.deferred.must_wait(&self.cx, from) {
+        match self.deferred.must_wait(&self.store, &self.clients, from) {
             true => self.deferred.push(from, command),
             false => self.execute(from, command, turn),
         }
     }
 
     fn execute(&mut self, from: ConnectionId, mut command: Command, turn: &mut Turn<'_>) {
-        if self.cx.settings.address_settings.has_history() {
-            resolve_alias(&self.cx, &mut command);
+        if self.store.settings().address_settings.has_history() {
+            resolve_alias(&self.store, &mut command);
         }
         self.publish_facts(turn);
-        let before = self.cx.state.work.done();
-        self.cx.spend(1);
-        self.cx.mirrors.holds.unclaimed = None;
-        let Some(command) = self.await_mirror(from, command) else {
+        let before = self.store.work_done();
+        self.store.spend(1);
+        self.store.mirrors_mut().unclaimed = None;
+        let Some(command) = self.await_mirror(from, command, turn) else {
             return;
         };
-        if self.cx.settings.cluster.grouping.is_none() {
+        if self.store.settings().cluster.grouping.is_none() {
             self.dispatch_command(from, command, turn);
         } else if let Some(command) = self.await_group(from, command, turn) {
             self.dispatch_command(from, command, turn);
         }
         self.publish_facts(turn);
-        let work = &self.cx.state.work;
-        let excess = (work.done() - before).saturating_sub(work.budget());
+        let excess = (self.store.work_done() - before).saturating_sub(self.store.budget());
         if excess > 0 {
             self.deferred.add_debt(from, excess);
         }
     }
 
     fn dispatch_command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
-        if self.cx.settings.audit.base || self.cx.settings.audit.resource {
-            audit_command(&self.cx, from, &command, turn);
+        if self.store.settings().audit.base || self.store.settings().audit.resource {
+            audit_command(&self.store, &self.clients, from, &command, turn);
         }
         match command {
             Command::Session(
@@ -336,7 +337,8 @@ impl Engine {
                     .upload(&mut router!(self), &mut self.flow, from, id, command, turn)
             }
             Command::Download(id, command) => {
-                self.large.download(&mut self.cx, from, id, command, turn)
+                self.large
+                    .download(&mut self.store, &mut self.clients, from, id, command, turn)
             }
             Command::Consumer(id, command) => self.consumer_command(from, id, command, turn),
             Command::Terminus(id, command) => self.terminus_command((from, id), command, turn),
@@ -351,7 +353,7 @@ impl Engine {
             ),
             Command::Rights(rights) => self.change_rights(from, *rights, turn),
             Command::GivenName(name) => self.note_given_name(from, name),
-            Command::Peer(session, role) => self.cx.set_role(from, session, role),
+            Command::Peer(session, role) => self.clients.set_role(&self.store, from, session, role),
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
             Command::MeetInGroup(member, group) => {
                 (self.management).request_of_node(NodeRequest::MeetInGroup(*member, group))
@@ -360,24 +362,37 @@ impl Engine {
             Command::Site(SiteCommand::MaySend(session, address, ticket))
                 if is_mirror_queue(&address) =>
             {
-                let result = (self.mirrors).attach(&mut self.cx, (from, session), &address, turn);
-                self.cx.answer(from, Some(ticket), result, turn);
+                let result = (self.mirrors).attach(
+                    &mut self.store,
+                    &mut self.clients,
+                    (from, session),
+                    &address,
+                    turn,
+                );
+                self.clients
+                    .answer(&mut self.store, from, Some(ticket), result, turn);
             }
             Command::Site(SiteCommand::MirrorTarget(node)) => {
                 if let Some(connection) = self.bridges.site_of(from) {
-                    Mirrors::attached(&mut self.cx, (&connection.name, from), node);
+                    Mirrors::attached(&mut self.store, (&connection.name, from), node);
                 }
             }
             Command::Site(SiteCommand::Downstream(upstream)) => {
                 let (request, settings) = ((from, upstream), &self.sites.settings);
                 (self.bridges).accept_downstream(&mut router!(self), request, settings, turn);
             }
-            Command::Site(command) => self.sites.command(&mut self.cx, from, command, turn),
-            Command::Advisory(command) => {
-                self.routing
-                    .advisories
-                    .handle(&mut self.cx, &mut self.pages, from, command, turn)
+            Command::Site(command) => {
+                self.sites
+                    .command(&mut self.store, &mut self.clients, from, command, turn)
             }
+            Command::Advisory(command) => self.routing.advisories.handle(
+                &mut self.store,
+                &mut self.clients,
+                &mut self.pages,
+                from,
+                command,
+                turn,
+            ),
             Command::Resource(session, resource, ticket) => {
                 router!(self).resource(&mut self.deletions, from, session, &resource, ticket, turn)
             }
@@ -386,48 +401,48 @@ impl Engine {
 
     /// Reports that the journal is durable up to `position`, and carries out the effects that waited for it.
     pub fn durable(&mut self, position: Position, turn: &mut Turn<'_>) {
-        self.cx.gate.open_to(position);
-        if let Some(tracer) = &mut self.cx.tracer {
+        self.store.open_gate(position);
+        if let Some((tracer, ..)) = self.store.tracer() {
             tracer.durable(position, turn.now);
         }
         self.metered(jobs::GATE, |engine| engine.release_held(turn));
     }
 
     fn release_held(&mut self, turn: &mut Turn<'_>) {
-        let cx = &mut self.cx;
-        while !cx.is_exhausted()
-            && let Some(held) = cx.gate.release()
-        {
-            cx.spend(1);
+        while let Some(held) = self.store.next_released() {
             match held {
+                Held::NextReply(to) => self.clients.release_reply(&mut self.store, to, turn),
                 Held::Reply(to, event) => turn.events.push((to, event)),
-                Held::Enqueue(queue, message) => cx.make_ready(queue, message, turn.now),
-                Held::Paged(place) => make_visible(cx, place),
+                Held::Enqueue(queue, message) => self.store.make_ready(queue, message, turn.now),
+                Held::Paged(place) => make_visible(&mut self.store, place),
                 Held::Consumer(key, queue) => {
-                    self.consumers.activate_consumer(cx, key, queue, turn)
+                    self.consumers
+                        .activate_consumer(&mut self.store, key, queue, turn)
                 }
-                Held::Flush(key, ticket) => self.consumers.begin_flush(cx, key, ticket),
-                Held::LargeMessage(body) => delete_large(&cx.state, body, turn),
+                Held::Flush(key, ticket) => {
+                    self.consumers
+                        .begin_flush(&mut self.store, &self.clients, key, ticket)
+                }
+                Held::LargeMessage(body) => delete_large(self.store.state(), body, turn),
             }
         }
-        cx.gate.pause();
     }
 
     /// Reports a disk failure: nothing more is acknowledged or delivered.
     pub fn storage_failed(&mut self, turn: &mut Turn<'_>) {
         self.failed = true;
-        self.cx.gate.shut_for_ever();
+        self.store.shut_gate();
         self.stop(turn);
     }
 
     /// Addresses, queues and messages.
     pub fn state(&self) -> &State {
-        &self.cx.state
+        self.store.state()
     }
 
     /// The effects that wait for durability.
     pub fn gate(&self) -> &Gate {
-        &self.cx.gate
+        self.store.gate()
     }
 
     fn consumer_command(
@@ -441,32 +456,42 @@ impl Engine {
         match command {
             ConsumerCommand::Open(open) => consumers.open_consumer(router, from, id, &open, turn),
             ConsumerCommand::Reopen(open) => {
-                consumers.reopen_consumer(router.cx, from, id, &open, turn)
+                consumers.reopen_consumer(router.store, router.clients, from, id, &open, turn)
             }
             ConsumerCommand::Credit(credit) => {
-                consumers.add_credit(router.cx, from, id, credit, turn)
+                consumers.add_credit(router.store, router.clients, from, id, credit, turn)
             }
             ConsumerCommand::SetCredit(credit) => {
-                consumers.set_credit(router.cx, from, id, credit, turn)
+                consumers.set_credit(router.store, router.clients, from, id, credit, turn)
             }
             ConsumerCommand::Flush(ticket) => {
-                consumers.flush_consumer(router.cx, from, id, ticket, turn)
+                consumers.flush_consumer(router.store, router.clients, from, id, ticket, turn)
             }
             ConsumerCommand::Settle(settle) => self.settle(from, id, settle, turn),
             ConsumerCommand::Reject(reject) => {
                 let result = try_reject(router, (from, id), &reject, turn);
-                router.cx.answer(from, reject.ticket, result, turn);
+                router
+                    .clients
+                    .answer(router.store, from, reject.ticket, result, turn);
             }
-            ConsumerCommand::Exclusive => make_exclusive(router.cx, (from, id)),
-            ConsumerCommand::KeepOnRollback => keep_on_rollback(router.cx, (from, id)),
+            ConsumerCommand::Exclusive => make_exclusive(router.store, router.clients, (from, id)),
+            ConsumerCommand::KeepOnRollback => {
+                keep_on_rollback(router.store, router.clients, (from, id))
+            }
             ConsumerCommand::CountAttempt(delivery) => {
-                count_attempt(router.cx, (from, id), delivery)
+                count_attempt(router.store, router.clients, (from, id), delivery)
             }
-            ConsumerCommand::Decline(delivery) => decline_delivery(router.cx, from, id, delivery),
-            ConsumerCommand::SettleByDelivery => settle_by_delivery(router.cx, (from, id)),
+            ConsumerCommand::Decline(delivery) => {
+                decline_delivery(router.store, router.clients, from, id, delivery)
+            }
+            ConsumerCommand::SettleByDelivery => {
+                settle_by_delivery(router.store, router.clients, (from, id))
+            }
             ConsumerCommand::Close(ticket) => {
                 close_consumer(router, &mut self.purges, (from, id), false, turn);
-                router.cx.answer(from, ticket, Ok(()), turn);
+                router
+                    .clients
+                    .answer(router.store, from, ticket, Ok(()), turn);
             }
         }
     }
@@ -483,7 +508,8 @@ impl Engine {
             ),
             None => try_settle(&mut router!(self), from, id, settle, turn),
         };
-        self.cx.answer(from, settle.ticket, result, turn);
+        self.clients
+            .answer(&mut self.store, from, settle.ticket, result, turn);
     }
 
     /// Handles a command for the terminus of a link.
@@ -524,19 +550,25 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let (router, transactions) = (&mut router!(self), &mut self.transactions);
-        let timeout = Some(router.cx.settings.transaction_timeout);
+        let timeout = Some(router.store.settings().transaction_timeout);
         match command {
-            TransactionCommand::Begin(session) => {
-                transactions.begin(router.cx, from, id, session, timeout, turn)
-            }
+            TransactionCommand::Begin(session) => transactions.begin(
+                router.store,
+                router.clients,
+                from,
+                id,
+                session,
+                timeout,
+                turn,
+            ),
             TransactionCommand::BeginUntimed(session) => {
-                transactions.begin(router.cx, from, id, session, None, turn)
+                transactions.begin(router.store, router.clients, from, id, session, None, turn)
             }
             TransactionCommand::Fail(why) => {
-                transactions.fail_transaction(router.cx, from, id, why)
+                transactions.fail_transaction(router.clients, from, id, why)
             }
             TransactionCommand::Withdraw(deliveries) => {
-                withdraw_deliveries(router.cx, from, id, &deliveries)
+                withdraw_deliveries(router.store, router.clients, from, id, &deliveries)
             }
             TransactionCommand::Commit(ticket) => {
                 transactions.commit_transaction(router, &self.flow, from, id, ticket, turn)

@@ -14,7 +14,7 @@ use crate::storage::record::{PagePlace, Record};
 /// An effect that waits at the [`Gate`].
 #[derive(Clone, Debug)]
 pub enum Held {
-    /// An event for a client.
+    /// An event for a client: a delivery whose packet id is not durable yet.
     Reply(ConnectionId, Event),
     /// Makes a message on a queue deliverable.
     Enqueue(QueueId, MessageId),
@@ -26,6 +26,9 @@ pub enum Held {
     Flush(ConsumerKey, Ticket),
     /// Deletes the body of a large message.
     LargeMessage(LargeId),
+    /// Sends the oldest waiting reply of a client.
+    #[doc(hidden)]
+    NextReply(ConnectionId),
 }
 
 /// A FIFO queue of effects, each of which waits until a journal position is durable.

@@ -5,16 +5,18 @@
 mod additions;
 pub mod address;
 pub mod audit;
+mod audit_log;
 mod bindings;
 mod body_references;
 mod bridge;
 mod capacity;
 pub mod client_session;
+mod clients;
 mod cluster;
 mod compat;
 mod connector_url;
 mod consumer_key;
-mod context;
+
 mod delivery;
 pub mod engine;
 mod failure;
@@ -31,6 +33,7 @@ mod mirror;
 mod mqtt_session;
 pub mod notice;
 mod paging;
+mod plugin_log;
 pub mod queue;
 mod queue_operation;
 pub mod retained;
@@ -41,8 +44,9 @@ mod scale_down;
 pub mod session;
 pub mod settings;
 mod site;
-pub mod state;
+
 pub mod storage;
+mod store;
 pub mod terminus;
 mod tracer;
 pub mod transaction;
@@ -51,3 +55,4 @@ pub mod work;
 
 #[doc(hidden)]
 pub use compat::root::*;
+pub use store::state;

@@ -10,8 +10,7 @@ use hind_model::message::{Message, Value, properties};
 use hind_model::time::Now;
 use smallvec::SmallVec;
 
-use crate::context::Context;
-use crate::context::mirror_spans::note_span;
+use crate::clients::Clients;
 use crate::fate::Fate;
 use crate::gate::{Gate, Held};
 use crate::paging::PageStore;
@@ -25,6 +24,8 @@ use crate::storage::record::{
     DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, MessageRecord,
     PagePlace, PagedRecord, Record, Route,
 };
+use crate::store::Store;
+use crate::store::mirror_spans::note_span;
 use crate::tracer::Tracer;
 use crate::turn::{Turn, Unit};
 
@@ -110,10 +111,10 @@ impl Chosen {
 
     /// Replaces the queues of arriving MQTT sessions by their staging queues, which have the same addresses.
     #[inline]
-    pub fn stage(&mut self, cx: &Context) {
-        if !cx.staging.is_empty() {
+    pub fn stage(&mut self, store: &Store) {
+        if !store.staging().is_empty() {
             for id in self.logged.iter_mut().chain(&mut self.volatile) {
-                let staging = cx.staging.get(id).and_then(|it| cx.state.queues.get(*it));
+                let staging = store.staging().get(id).and_then(|it| store.queue(*it));
                 *id = staging.map_or(*id, Queue::id);
             }
         }
@@ -125,13 +126,13 @@ impl Chosen {
     }
 
     /// Moves the queues of paging addresses out of `chosen`, and allocates a place in a page for each such address.
-    pub(crate) fn take_paged(&mut self, cx: &mut Context, turn: &mut Turn<'_>) -> Vec<PagedTo> {
+    pub(crate) fn take_paged(&mut self, store: &mut Store, turn: &mut Turn<'_>) -> Vec<PagedTo> {
         let mut paged = Vec::new();
         for address in std::mem::take(&mut self.addresses) {
-            let Some(place) = page_for(cx, address, self.is_moved, turn) else {
+            let Some(place) = page_for(store, address, self.is_moved, turn) else {
                 continue;
             };
-            let queues = &cx.state.queues;
+            let queues = store.queues();
             let elsewhere = |id: &QueueId| {
                 let queue = queues.get(*id);
                 queue.is_none_or(|queue| queue.address_id() != address)
@@ -182,19 +183,19 @@ impl Routed {
 
     /// Assigns an id to a message that the cluster has accepted earlier, and routes it to exactly this queue.
     pub(crate) fn moved(
-        cx: &mut Context,
+        store: &mut Store,
         mut message: Message,
         (queue, scheduled): (QueueId, u64),
         turn: &mut Turn<'_>,
     ) -> Option<Self> {
-        message.id = MessageId(cx.new_id(turn));
+        message.id = MessageId(store.new_id(turn));
         let mut chosen = Chosen {
             is_moved: true,
             ..Chosen::default()
         };
-        chosen.add(cx.state.queues.get(queue)?, &message);
+        chosen.add(store.queue(queue)?, &message);
         Some(Self {
-            paged: chosen.take_paged(cx, turn),
+            paged: chosen.take_paged(store, turn),
             message: Arc::new(message),
             logged: chosen.logged,
             volatile: chosen.volatile,
@@ -242,7 +243,8 @@ impl Routed {
 
     /// Stores copies of a waiting message and removes it from its queue, atomically.
     pub(crate) fn replace(
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         (queue, message): (QueueId, MessageId),
         copies: SmallVec<[Self; 1]>,
@@ -250,14 +252,14 @@ impl Routed {
     ) {
         /// The [work](crate::work) of copying a message with its new properties, beside storing the copy.
         const COPY: u64 = 8;
-        cx.spend(COPY * copies.len().max(1) as u64);
+        store.spend(COPY * copies.len().max(1) as u64);
         let mut unit = Unit::new();
         copies.iter().for_each(|copy| copy.records(&mut unit));
-        remove_message(cx, queue, message, Fate::Forwarded, &mut unit, turn);
+        remove_message(store, queue, message, Fate::Forwarded, &mut unit, turn);
         // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
-        cx.commit(None, &unit, true, turn);
+        store.commit(None, &unit, true, turn);
         for copy in copies {
-            copy.enqueue(cx, pages, None, turn);
+            copy.enqueue(store, clients, pages, None, turn);
         }
     }
 
@@ -274,7 +276,8 @@ impl Routed {
     /// visible once `position` is durable.
     pub(crate) fn put_in_page(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         paged: &PagedTo,
@@ -283,29 +286,27 @@ impl Routed {
     ) {
         let (place, address) = (paged.place, paged.address);
         for queue in paged.logged.iter().chain(&paged.volatile) {
-            if let Some(queue) = cx.state.queues.get_mut(*queue) {
+            if let Some(queue) = store.queue_mut(*queue) {
                 queue.count_paged();
             }
         }
         if !paged.volatile.is_empty() {
             let routes = self.routes(&paged.volatile);
-            cx.state
-                .pages
-                .put(place, address, &self.message, &routes, false);
+            store.put_in_page(place, address, &self.message, &routes, false);
         }
-        let client = from.and_then(|from| Some((from, cx.clients.get(from)?)));
+        let client = from.and_then(|from| Some((from, clients.get(from)?)));
         if let Some((from, _)) = client.filter(|(_, client)| client.no_local)
-            && let Some(page) = cx.state.pages.get_mut(place.page)
+            && let Some(page) = store.page_mut(place.page)
         {
             page.origins.set(place.index, from);
         }
-        note_span(cx, place.page, &self.message, turn);
-        let visible = cx.gate.is_open(position);
-        pages.add_to_page(cx, place, visible, turn);
+        note_span(store, place.page, &self.message, turn);
+        let visible = store.gate().is_open(position);
+        pages.add_to_page(store, place, visible, turn);
         if !visible {
-            let until = cx.gate.hold(position, Held::Paged(place));
+            let until = store.hold(position, Held::Paged(place));
             if let Some(from) = from {
-                cx.wait_for(from, until);
+                store.wait_for(from, until);
             }
         }
     }
@@ -330,41 +331,42 @@ impl Routed {
     /// makes it deliverable once its producer's records are durable.
     pub(crate) fn enqueue(
         self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) {
         let position = match from {
-            Some(from) => cx.last_position(from),
+            Some(from) => store.last_position(from),
             None => turn.storage.appended(),
         };
-        if let Some(tracer) = &mut cx.tracer {
-            self.trace(tracer, &cx.gate, position, turn.now);
+        if let Some((tracer, _, gate)) = store.tracer() {
+            self.trace(tracer, gate, position, turn.now);
         }
         let id = self.message.id;
         for paged in &self.paged {
-            self.put_in_page(cx, pages, from, paged, position, turn);
+            self.put_in_page(store, clients, pages, from, paged, position, turn);
         }
         let mut volatile = self.volatile;
-        if self.scheduled == 0 && cx.gate.is_open(position) {
-            volatile.retain(|queue| !deliver_directly(cx, *queue, &self.message, turn));
+        if self.scheduled == 0 && store.gate().is_open(position) {
+            volatile.retain(|queue| !deliver_directly(store, *queue, &self.message, turn));
         }
         for queue in &volatile {
-            cx.state.put_on(*queue, &self.message, 0, self.scheduled);
+            store.put_on(*queue, &self.message, 0, self.scheduled);
         }
         for queue in self.logged.into_iter().chain(volatile) {
-            if let Some(queue) = cx.state.queues.get_mut(queue) {
+            if let Some(queue) = store.queue_mut(queue) {
                 queue.set_origin(id, from.unwrap_or_default());
             }
-            cx.enqueue(from, queue, id, position, turn.now);
+            store.enqueue(from, queue, id, position, turn.now);
         }
         if let Some(seen) = self.duplicate.filter(|it| !it.is_journalled) {
             let record = Record::DuplicateId(seen.record);
-            cx.state.apply(&record, turn.storage.live());
+            store.apply(&record, turn.storage.live());
         }
         for copy in self.diverted {
-            copy.enqueue(cx, pages, from, turn);
+            copy.enqueue(store, clients, pages, from, turn);
         }
     }
 }
@@ -373,26 +375,21 @@ impl Routed {
 /// pre-settled, or has a packet id of a session that ends with its connection, as its queue does. Returns whether it
 /// was delivered.
 pub(crate) fn deliver_directly(
-    cx: &mut Context,
+    store: &mut Store,
     queue: QueueId,
     message: &Arc<Message>,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let State {
-        queues,
-        client_sessions,
-        ..
-    } = &mut cx.state;
-    let Some(queue) = queues.get_mut(queue) else {
-        return false;
-    };
     let has_capacity = turn.events.len() < DIRECT_EVENTS_MAX;
     let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
     // Plugins and the tracer report the deliveries of dispatch.
-    let is_ready = is_ready && has_capacity && !cx.plugins.reports_deliveries();
-    let is_ready = is_ready && !cx.tracer.as_mut().is_some_and(|it| it.is_sampled(message));
+    let is_ready = is_ready && has_capacity && !store.plugins().reports_deliveries();
+    let is_ready = is_ready
+        && !store
+            .tracer()
+            .is_some_and(|(it, ..)| it.is_sampled(message));
     let given = is_ready
-        .then(|| queue.deliver_directly(message, turn.now.wall, client_sessions))
+        .then(|| store.deliver_directly(queue, message, turn.now.wall))
         .flatten();
     let is_given = given.is_some();
     turn.events.extend(given);
@@ -401,19 +398,19 @@ pub(crate) fn deliver_directly(
 
 /// Assigns an id to a message and routes it to exactly these queues, without filters or diverts.
 pub(crate) fn route_onto(
-    cx: &mut Context,
+    store: &mut Store,
     mut message: Message,
     queues: &[QueueId],
     scheduled: u64,
     turn: &mut Turn<'_>,
 ) -> Routed {
-    message.id = MessageId(cx.new_id(turn));
+    message.id = MessageId(store.new_id(turn));
     let mut chosen = Chosen::default();
-    let queues = queues.iter().filter_map(|id| cx.state.queues.get(*id));
+    let queues = queues.iter().filter_map(|id| store.queue(*id));
     queues.for_each(|queue| chosen.add(queue, &message));
     Routed {
-        duplicate: duplicate_record(&cx.settings, &message),
-        paged: chosen.take_paged(cx, turn),
+        duplicate: duplicate_record(store.settings(), &message),
+        paged: chosen.take_paged(store, turn),
         message: Arc::new(message),
         logged: chosen.logged,
         volatile: chosen.volatile,

@@ -7,7 +7,8 @@ use hind_model::id::{AddressId, ConnectionId};
 
 use crate::bindings::delete_address;
 use crate::bindings::delete_queue;
-use crate::context::Context;
+use crate::clients::Clients;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Above this many queues the newest is deleted first, because removing the oldest moves all others in the address's list.
@@ -22,21 +23,22 @@ pub(crate) struct AddressDeletions {
 
 /// Returns false if the work budget ended first.
 fn try_delete_address(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     id: AddressId,
     turn: &mut Turn<'_>,
 ) -> bool {
     // A temporary address is deleted with its last queue.
-    while let Some(address) = cx.state.addresses.get(id) {
+    while let Some(address) = store.address(id) {
         let next = match address.queues.len() > MANY {
             true => address.queues.last(),
             false => address.queues.first(),
         };
         match next.copied() {
-            None => delete_address(cx, Some(from), id, turn),
-            Some(_) if cx.is_exhausted() => return false,
-            Some(queue) => delete_queue(cx, Some(from), queue, turn),
+            None => delete_address(store, Some(from), id, turn),
+            Some(_) if store.is_exhausted() => return false,
+            Some(queue) => delete_queue(store, clients, Some(from), queue, turn),
         }
     }
     true
@@ -46,13 +48,14 @@ impl AddressDeletions {
     /// Deletes an address and its queues. The client waits until that has ended.
     pub(crate) fn delete_address_and_queues(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        if !try_delete_address(cx, from, id, turn) {
-            cx.begin_job(Some(from));
+        if !try_delete_address(store, clients, from, id, turn) {
+            clients.begin_job(Some(from));
             self.pending.push_back((from, id));
         }
     }
@@ -62,12 +65,17 @@ impl AddressDeletions {
     }
 
     /// Continues the oldest deletion.
-    pub(crate) fn continue_deletion(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    pub(crate) fn continue_deletion(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some(&(from, id)) = self.pending.front()
-            && try_delete_address(cx, from, id, turn)
+            && try_delete_address(store, clients, from, id, turn)
         {
             self.pending.pop_front();
-            cx.end_job(Some(from), turn);
+            clients.end_job(store, Some(from), turn);
         }
     }
 }

@@ -8,10 +8,10 @@ use hind_model::json::Json;
 use hind_model::site::mirror::{Action, MirrorEvent};
 
 use super::queue_json::to_json;
-use crate::context::Context;
-use crate::context::facts::Subject;
-use crate::context::mirrors::stage_event;
 use crate::storage::record::AddressRecord;
+use crate::store::Store;
+use crate::store::facts::Subject;
+use crate::store::mirrors::stage_event;
 use crate::turn::Turn;
 use crate::turn::Unit;
 
@@ -42,45 +42,51 @@ fn address_json(address: &AddressRecord) -> Json {
 
 /// Adds to `unit` the events for an address or a queue that is about to be deleted.
 pub(crate) fn mirror_deletion(
-    cx: &mut Context,
+    store: &mut Store,
     subject: Subject,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let via = cx.mirrors.via.clone();
-    for source in 0..cx.mirrors.sources.len() {
-        if cx.mirrors.sources[source].settings.queue_removal {
-            stage_binding(cx, (source, via.as_deref()), (subject, false), unit, turn);
+    let via = store.mirrors().via.clone();
+    for source in 0..store.mirrors().sources.len() {
+        if store.mirrors().sources[source].settings.queue_removal {
+            stage_binding(
+                store,
+                (source, via.as_deref()),
+                (subject, false),
+                unit,
+                turn,
+            );
         }
     }
 }
 
 /// Gives one mirror the event that creates an address or a queue.
 pub(crate) fn announce_binding(
-    cx: &mut Context,
+    store: &mut Store,
     to: (usize, Option<&str>),
     subject: Subject,
     turn: &mut Turn<'_>,
 ) {
-    if cx.mirrors.sources[to.0].settings.queue_creation {
+    if store.mirrors().sources[to.0].settings.queue_creation {
         let mut unit = Unit::new();
-        stage_binding(cx, to, (subject, true), &mut unit, turn);
-        cx.commit(None, &unit, false, turn);
+        stage_binding(store, to, (subject, true), &mut unit, turn);
+        store.commit(None, &unit, false, turn);
     }
 }
 
 fn stage_binding(
-    cx: &mut Context,
+    store: &mut Store,
     (source, via): (usize, Option<&str>),
     (subject, is_created): (Subject, bool),
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let state = &cx.state;
+    let state = store.state();
     let (action, address, queue, body) = match subject {
         Subject::Address(id)
-            if let Some(it) = state.addresses.get(id)
-                && cx.is_mirrored_address(id) =>
+            if let Some(it) = state.addresses().get(id)
+                && store.is_mirrored_address(id) =>
         {
             let action = if is_created {
                 Action::AddAddress
@@ -95,8 +101,8 @@ fn stage_binding(
             )
         }
         Subject::Queue(id)
-            if let Some(it) = state.queues.get(id)
-                && cx.is_mirrored(it) =>
+            if let Some(it) = state.queues().get(id)
+                && store.is_mirrored(it) =>
         {
             let (action, body) = match is_created {
                 true => (
@@ -114,21 +120,21 @@ fn stage_binding(
         }
         _ => return,
     };
-    let mirror = &cx.mirrors.sources[source];
+    let mirror = &store.mirrors().sources[source];
     let is_taken = match is_created {
         true => mirror.takes_creation(state, &address, via),
         false => mirror.takes(state, &address, via),
     };
     if is_taken {
-        cx.spend(crate::work::BINDING);
+        store.spend(crate::work::BINDING);
         let event = MirrorEvent {
-            id: cx.new_id(turn),
+            id: store.new_id(turn),
             via: via.unwrap_or_default(),
             queues: queue.as_deref().into_iter().collect(),
             ..MirrorEvent::new(action, turn.now.wall)
         };
         stage_event(
-            cx,
+            store,
             source,
             event.command(&address, Bytes::from(body)),
             unit,

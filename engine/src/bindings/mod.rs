@@ -11,16 +11,18 @@ use std::sync::Arc;
 use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::{Event, Refusal};
-use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use crate::bindings::mirror::mirror_deletion;
 use crate::bindings::temporary::delete_temporary_address;
-use crate::context::Context;
-use crate::context::facts::Subject;
-use crate::context::facts::{Binding, Fact};
+use crate::clients::Clients;
+use crate::plugin_log::log_queue;
 use crate::retained::RESERVED;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
+use crate::store::Store;
+use crate::store::facts::Subject;
+use crate::store::facts::{Binding, Fact};
 use crate::turn::{Turn, Unit};
 use delete_address::AddressDeletions;
 
@@ -43,19 +45,19 @@ pub(crate) struct NewQueue {
 
 /// Creates an address with these routing types, or adds them to the existing one.
 pub(crate) fn ensure_address(
-    cx: &mut Context,
+    store: &mut Store,
     from: Option<ConnectionId>,
     name: &Arc<str>,
     routing: &[RoutingType],
     auto_created: bool,
     turn: &mut Turn<'_>,
 ) -> AddressId {
-    let existing = cx.state.addresses.named(name);
+    let existing = store.addresses().named(name);
     let existing = existing.map(|address| address.record.clone());
     let mut record = match existing.clone() {
         Some(record) => record,
         None => AddressRecord {
-            id: AddressId(cx.new_id(turn)),
+            id: AddressId(store.new_id(turn)),
             name: name.clone(),
             anycast: false,
             multicast: false,
@@ -71,8 +73,8 @@ pub(crate) fn ensure_address(
     let id = record.id;
     if existing.as_ref() != Some(&record) {
         let unit = [Record::Address(record.clone())];
-        cx.commit(from, &unit, true, turn);
-        cx.note(Fact::AddressPut {
+        store.commit(from, &unit, true, turn);
+        store.note(Fact::AddressPut {
             record,
             before: existing.map(Box::new),
             from,
@@ -83,14 +85,14 @@ pub(crate) fn ensure_address(
 
 /// Creates a durable queue for messages that the broker itself routes, with the defaults of its address.
 pub(crate) fn create_broker_queue(
-    cx: &mut Context,
+    store: &mut Store,
     address: AddressId,
     name: &str,
     routing: RoutingType,
     filter: &str,
     turn: &mut Turn<'_>,
 ) {
-    let Some(of) = cx.state.addresses.get(address) else {
+    let Some(of) = store.address(address) else {
         return;
     };
     let new = NewQueue {
@@ -103,12 +105,13 @@ pub(crate) fn create_broker_queue(
         durable: true,
         auto_created: true,
     };
-    create_queue(cx, None, new, turn);
+    create_queue(store, None, new, turn);
 }
 
 /// Creates a durable queue because a client uses it.
 pub(crate) fn auto_create_queue(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     session: SessionId,
     name: Arc<str>,
@@ -116,16 +119,16 @@ pub(crate) fn auto_create_queue(
     filter: &str,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    check_new_binding(cx, &name)?;
-    let Some(of) = cx.state.addresses.get(address) else {
+    check_new_binding(store, &name)?;
+    let Some(of) = store.address(address) else {
         return Err(Refusal::AddressMissing(name));
     };
     let (address_name, settings) = (of.record.name.clone(), of.settings.clone());
     let permission = Permission::CreateDurableQueue;
-    cx.authorize_queue(from, session, permission, &address_name, &name)?;
-    check_queue_limit(cx, from, session)?;
+    clients.authorize_queue(store, from, session, permission, &address_name, &name)?;
+    check_queue_limit(store, clients, from, session)?;
     let options = QueueOptionsOverrides::default().resolve(&settings);
-    let user = cx.user_of(from, session);
+    let user = clients.user_of(from, session);
     let filter = filter.into();
     let new = NewQueue {
         name,
@@ -137,17 +140,17 @@ pub(crate) fn auto_create_queue(
         durable: true,
         auto_created: true,
     };
-    Ok(create_queue(cx, Some(from), new, turn))
+    Ok(create_queue(store, Some(from), new, turn))
 }
 
 /// Creates a queue. A non-durable one is not journalled.
 pub(crate) fn create_queue(
-    cx: &mut Context,
+    store: &mut Store,
     from: Option<ConnectionId>,
     new: NewQueue,
     turn: &mut Turn<'_>,
 ) -> QueueId {
-    let id = QueueId(cx.new_id(turn));
+    let id = QueueId(store.new_id(turn));
     let record = QueueRecord {
         id,
         name: new.name,
@@ -160,14 +163,14 @@ pub(crate) fn create_queue(
         paused: false,
     };
     if new.durable {
-        cx.commit(from, &[Record::Queue(record)], true, turn);
+        store.commit(from, &[Record::Queue(record)], true, turn);
     } else {
-        cx.state.put_queue(record, false);
+        store.put_queue(record, false);
     }
-    cx.log_queue(id, true, turn);
-    if let Some(queue) = Binding::of(&cx.state, id) {
+    log_queue(store, id, true, turn);
+    if let Some(queue) = Binding::of(store.state(), id) {
         let is_moved = false;
-        cx.note(Fact::QueueCreated {
+        store.note(Fact::QueueCreated {
             queue,
             from,
             is_moved,
@@ -178,65 +181,63 @@ pub(crate) fn create_queue(
 
 /// Deletes a queue with its messages, and detaches its consumers.
 pub(crate) fn delete_queue(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: Option<ConnectionId>,
     id: QueueId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = cx.state.queues.get(id) else {
+    let Some(queue) = store.queue(id) else {
         return;
     };
     let (durable, address, owner) = (queue.is_durable(), queue.address_id(), queue.owner());
     let refusal = Refusal::QueueMissing(queue.name().clone());
     let keys = queue.consumers().keys().chain(queue.browsers().keys());
     for (client, consumer) in keys.copied().collect::<Vec<_>>() {
-        if let Some(state) = cx.clients.get_mut(client) {
+        if let Some(state) = clients.get_mut(client) {
             state.consumers.remove(&consumer);
         }
         let event = Event::Detached(consumer, refusal.clone());
         turn.events.push((client, event));
-        cx.note(Fact::ConsumerClosed((client, consumer), None));
+        store.note(Fact::ConsumerClosed((client, consumer), None));
     }
-    cx.clear_alarm(id);
-    let transacted = (id, MessageId(0))..=(id, MessageId(u64::MAX));
-    while let Some((&key, _)) = cx.transacted.range(transacted.clone()).next() {
-        cx.transacted.remove(&key);
+    store.forget_queue(id);
+    if store.stream_queue_mut(id).is_some() {
+        store.mark_dirty(id);
+        return store.remove_queue(id, turn.storage.live());
     }
-    if cx.state.queues.stream_mut(id).is_some() {
-        cx.mark_dirty(id);
-        return cx.state.remove_queue(id, turn.storage.live());
-    }
-    cx.log_queue(id, false, turn);
-    if let Some(queue) = Binding::of(&cx.state, id) {
-        cx.note(Fact::QueueDeleted { queue, from });
+    log_queue(store, id, false, turn);
+    if let Some(queue) = Binding::of(store.state(), id) {
+        store.note(Fact::QueueDeleted { queue, from });
     }
     let mut unit = Unit::from_iter(durable.then_some(Record::QueueRemoved(id)));
-    mirror_deletion(cx, Subject::Queue(id), &mut unit, turn);
-    cx.commit(from, &unit, true, turn);
+    mirror_deletion(store, Subject::Queue(id), &mut unit, turn);
+    store.commit(from, &unit, true, turn);
     if !durable {
-        cx.state.remove_queue(id, turn.storage.live());
+        store.remove_queue(id, turn.storage.live());
     }
 
-    if let Some(address) = cx.state.addresses.get_mut(address)
+    if let Some(address) = store.address_mut(address)
         && address.queues.is_empty()
     {
         address.unused_since = Some(turn.now.wall);
     }
-    if let Some(owner) = owner.and_then(|owner| cx.clients.get_mut(owner)) {
+    if let Some(owner) = owner.and_then(|owner| clients.get_mut(owner)) {
         owner.temporary.remove(&id);
     }
-    delete_temporary_address(cx, from, address, turn);
+    delete_temporary_address(store, from, address, turn);
 }
 
 /// Deletes a queue on a client's request, unless it has consumers.
 pub(crate) fn delete_queue_of(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     session: SessionId,
     name: &Arc<str>,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let queue = cx.state.queues.named(name);
+    let queue = store.queues().named(name);
     let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
     let (id, address, durable) = (queue.id(), queue.address_name().clone(), queue.is_durable());
     if !queue.consumers().is_empty() {
@@ -247,42 +248,43 @@ pub(crate) fn delete_queue_of(
     } else {
         Permission::DeleteNonDurableQueue
     };
-    cx.authorize_queue(from, session, permission, &address, name)?;
-    delete_queue(cx, Some(from), id, turn);
+    clients.authorize_queue(store, from, session, permission, &address, name)?;
+    delete_queue(store, clients, Some(from), id, turn);
     Ok(())
 }
 
 /// Deletes an address that has no queues. Its blocked producers resume at the end of the turn.
 pub(crate) fn delete_address(
-    cx: &mut Context,
+    store: &mut Store,
     from: Option<ConnectionId>,
     id: AddressId,
     turn: &mut Turn<'_>,
 ) {
-    let address = cx.state.addresses.get(id);
+    let address = store.address(id);
     let record = address.map(|address| address.record.clone());
     let mut unit = Unit::from_iter([Record::AddressRemoved(id)]);
-    mirror_deletion(cx, Subject::Address(id), &mut unit, turn);
-    cx.commit(from, &unit, false, turn);
+    mirror_deletion(store, Subject::Address(id), &mut unit, turn);
+    store.commit(from, &unit, false, turn);
     if let Some(record) = record {
-        cx.note(Fact::AddressDeleted { record, from });
+        store.note(Fact::AddressDeleted { record, from });
     }
 }
 
 /// Deletes an address and its queues on a client's request.
 pub(crate) fn delete_address_of(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     deletions: &mut AddressDeletions,
     from: ConnectionId,
     session: SessionId,
     name: &Arc<str>,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    cx.authorize(from, session, Permission::DeleteAddress, name)?;
-    let address = cx.state.addresses.named(name);
+    clients.authorize(store, from, session, Permission::DeleteAddress, name)?;
+    let address = store.addresses().named(name);
     let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
     let id = address.record.id;
-    deletions.delete_address_and_queues(cx, from, id, turn);
+    deletions.delete_address_and_queues(store, clients, from, id, turn);
     Ok(())
 }
 
@@ -290,12 +292,12 @@ pub(crate) fn delete_address_of(
 ///
 /// # Errors
 /// The name is invalid, or the existing addresses and queues have reached their memory limit.
-pub(crate) fn check_new_binding(cx: &Context, name: &str) -> Result<(), Refusal> {
-    let weight = cx.state.queues.weight() + cx.state.addresses.weight();
-    if weight >= cx.settings.limits.binding_bytes {
+pub(crate) fn check_new_binding(store: &Store, name: &str) -> Result<(), Refusal> {
+    let weight = store.queues().weight() + store.addresses().weight();
+    if weight >= store.settings().limits.binding_bytes {
         return Err(Refusal::LimitReached("addresses and queues"));
     }
-    if let Some((address, _)) = cx.state.stream_in(name) {
+    if let Some((address, _)) = store.state().stream_in(name) {
         let why = format!("the options after {address} are for consumers of a queue destination");
         return Err(Refusal::InvalidStream(why));
     }
@@ -307,18 +309,19 @@ pub(crate) fn check_new_binding(cx: &Context, name: &str) -> Result<(), Refusal>
 /// # Errors
 /// The user has reached `max-queues`.
 pub(crate) fn check_queue_limit(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     session: SessionId,
 ) -> Result<(), Refusal> {
-    if cx.settings.max_queues.is_empty() {
+    if store.settings().max_queues.is_empty() {
         return Ok(());
     }
-    let user = cx.user_of(from, session);
-    let Some(allowed) = cx.settings.max_queues.get(&user).copied() else {
+    let user = clients.user_of(from, session);
+    let Some(allowed) = store.settings().max_queues.get(&user).copied() else {
         return Ok(());
     };
-    match cx.state.queues.count_of(&user) < allowed as usize {
+    match store.queues().count_of(&user) < allowed as usize {
         true => Ok(()),
         false => Err(Refusal::QueueLimit { user, allowed }),
     }

@@ -91,7 +91,7 @@ pub(crate) fn to_json(state: &State, queue: &Queue, creates_address: bool, is_fq
 /// The queue's own option, or else the setting of its address.
 pub(crate) fn is_auto_delete(state: &State, queue: &Queue) -> bool {
     queue.options().auto_delete.unwrap_or_else(|| {
-        let address = state.addresses.get(queue.address_id());
+        let address = state.addresses().get(queue.address_id());
         address.is_some_and(|address| match queue.record().auto_created {
             true => address.settings.auto_delete_queues,
             false => address.settings.auto_delete_created_queues,

@@ -47,10 +47,10 @@ impl Bridges {
         let connected = connected.filter(|(_, it, _)| it.connected_to().is_some());
         let connected =
             OrderedMap::from_iter(connected.map(|(_, it, to)| (&to.member.node_id, it)));
-        router.cx.state.work.spend_each(outbox.len());
+        router.store.spend_each(outbox.len());
         for (node, message) in outbox {
             if let Some(bridge) = connected.get(&node) {
-                bridge.order(router.cx, Order::Send(message), turn);
+                bridge.order(router.store, router.clients, Order::Send(message), turn);
             }
         }
     }
@@ -81,7 +81,10 @@ impl Bridges {
 
     /// Returns false if the work budget ended first; another call continues.
     fn follow_members(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
-        let (settings, members) = (Arc::clone(&router.cx.settings), Arc::clone(&self.members));
+        let (settings, members) = (
+            Arc::clone(router.store.settings()),
+            Arc::clone(&self.members),
+        );
         if settings.cluster.user.is_none() {
             return true;
         }
@@ -94,7 +97,7 @@ impl Bridges {
                     Some(id) => self.update_member(*id, member, router, turn),
                     None if self.is_connection_stopped(index) => {}
                     None if !is_bridged(connection, member) => {}
-                    None if router.cx.is_exhausted() => return false,
+                    None if router.store.is_exhausted() => return false,
                     None => self.add_member(index, connection, member, router, turn),
                 }
             }
@@ -110,7 +113,7 @@ impl Bridges {
         router: &mut Router<'_>,
         turn: &mut Turn<'_>,
     ) {
-        router.cx.spend(BINDING);
+        router.store.spend(BINDING);
         let queue = router.add_member(index, &member.node_id, turn);
         let target = Target::Member(MemberTarget {
             index,
@@ -165,8 +168,8 @@ impl Bridges {
         };
         let (index, node) = (target.index, Arc::clone(&target.member.node_id));
         let is_announced = self.members.iter().any(|it| it.node_id == node);
-        let queue = router.cx.state.queues.named(&bridge.queue);
-        let waiting = queue.map(|it| router.cx.state.message_count(it.id()));
+        let queue = router.store.queues().named(&bridge.queue);
+        let waiting = queue.map(|it| router.store.message_count(it.id()));
         let known = router.cluster.find_member(index, &node);
         let known = known.and_then(|id| router.cluster.members.get(&id));
         let is_needed = waiting.is_some_and(|it| it > 0 || known.is_some_and(|it| it.bindings > 0));

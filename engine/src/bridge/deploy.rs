@@ -52,7 +52,7 @@ impl Bridges {
         deployment: BridgeDeployment,
         turn: &mut Turn<'_>,
     ) {
-        router.cx.separate_ids(turn.now.wall);
+        router.store.separate_ids(turn.now.wall);
         self.has_group_change |= group_name(&deployment.peers).is_some();
         let deployment = Arc::new(deployment);
         for number in 0..deployment.concurrency {
@@ -71,7 +71,13 @@ impl Bridges {
         let share = self.share_of(&deployment.queue);
         let all = self.all.values_mut();
         for bridge in all.filter(|it| it.queue == deployment.queue) {
-            bridge.limit_in_flight(router.cx, share, &mut self.requests, turn);
+            bridge.limit_in_flight(
+                router.store,
+                router.clients,
+                share,
+                &mut self.requests,
+                turn,
+            );
         }
         self.reschedule();
     }

@@ -9,10 +9,11 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::{BrokerConnection, SiteSettings};
 
 use super::{Bridge, BridgeId, Bridges, Control, Target};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::notice::Notice;
 use crate::notice::site::{DownstreamEvent, SiteEvent};
 use crate::routing::Router;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most downstreams of one broker, and the most refusals that are logged between two reloads.
@@ -28,10 +29,15 @@ pub(super) struct Downstreams {
 }
 
 /// The connection's user that has one of the roles. Without security no user has a role, and it is enough that one is named.
-fn authorized(cx: &Context, from: ConnectionId, roles: &[String]) -> Option<Arc<str>> {
-    let sessions = cx.clients.get(from)?.sessions.values();
+fn authorized(
+    store: &Store,
+    clients: &Clients,
+    from: ConnectionId,
+    roles: &[String],
+) -> Option<Arc<str>> {
+    let sessions = clients.get(from)?.sessions.values();
     let mut identities = sessions.map(|it| &it.identity);
-    let is_open = !cx.settings.security_enabled;
+    let is_open = !store.settings().security_enabled;
     let found = identities.find(|it| roles.iter().any(|role| is_open || it.roles.contains(role)));
     found.map(|it| Arc::clone(&it.user))
 }
@@ -50,11 +56,16 @@ impl Bridges {
         settings: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        let Some(client) = router.cx.clients.get(from).filter(|_| self.is_running) else {
+        let Some(client) = router.clients.get(from).filter(|_| self.is_running) else {
             return;
         };
         let (remote, name) = (client.facts.remote(), Arc::clone(&upstream.name));
-        let Some(user) = authorized(router.cx, from, &settings.downstream_roles) else {
+        let Some(user) = authorized(
+            router.store,
+            router.clients,
+            from,
+            &settings.downstream_roles,
+        ) else {
             let session = client.sessions.values().next();
             let user = session.map_or_else(Arc::default, |it| Arc::clone(&it.identity.user));
             let key = (name, Arc::clone(&user));
@@ -107,7 +118,7 @@ impl Bridges {
         let asked = asked.filter(|(_, from)| **from == sender);
         for id in Vec::from_iter(asked.map(|(id, _)| *id)) {
             self.downstreams.senders.remove(&id);
-            if let Some((bridge, client)) = self.all.get(&id).zip(router.cx.clients.get(sender)) {
+            if let Some((bridge, client)) = self.all.get(&id).zip(router.clients.get(sender)) {
                 let remote = client.facts.remote();
                 log(&bridge.name, DownstreamEvent::Undeployed { remote }, turn);
             }
@@ -118,26 +129,28 @@ impl Bridges {
     /// Closes the connections whose users have lost their authorisation in a reload.
     pub(super) fn review_downstreams(
         &mut self,
-        cx: &Context,
+        store: &Store,
+        clients: &Clients,
         settings: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
         self.downstreams.refused.clear();
         for sender in self.downstreams.senders.values() {
-            self.review_downstream(cx, *sender, settings, turn);
+            self.review_downstream(store, clients, *sender, settings, turn);
         }
     }
 
     /// Closes a connection that has made a downstream, if its user may no longer do so.
     pub(crate) fn review_downstream(
         &self,
-        cx: &Context,
+        store: &Store,
+        clients: &Clients,
         from: ConnectionId,
         settings: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
         let is_sender = || self.downstreams.senders.values().any(|it| *it == from);
-        if authorized(cx, from, &settings.downstream_roles).is_none() && is_sender() {
+        if authorized(store, clients, from, &settings.downstream_roles).is_none() && is_sender() {
             turn.events.push((from, Event::Stopping));
         }
     }

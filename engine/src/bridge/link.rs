@@ -17,13 +17,14 @@ use super::log::{FailureLog, STABLE_AFTER};
 use super::site::FollowedPair;
 use super::target::{Configured, KnownNode, Target};
 use super::trouble::Refusals;
+use crate::clients::Clients;
+use crate::clients::outgoing::Forwarded;
 use crate::cluster::Cluster;
-use crate::context::Context;
-use crate::context::outgoing::Forwarded;
 use crate::notice::Notice;
 use crate::notice::bridge::BridgeEvent;
 use crate::notice::site::SiteEvent;
 use crate::routing::Router;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// A deadline that has always passed.
@@ -139,14 +140,16 @@ impl Bridge {
     }
 
     /// The messages that it has sent, and those that were confirmed.
-    pub fn forwarded(&self, cx: &Context) -> Forwarded {
-        let live = self.last_connection.map(|it| cx.forwarded_by(it));
+    pub fn forwarded(&self, store: &Store, clients: &Clients) -> Forwarded {
+        let live = self
+            .last_connection
+            .map(|it| clients.forwarded_by(store, it));
         self.forwarded.plus(live.unwrap_or_default())
     }
 
     /// Whether the target has confirmed a message of the current attempt.
-    pub(super) fn has_confirmation(&self, cx: &Context) -> bool {
-        let confirmed = self.forwarded(cx).acknowledged;
+    pub(super) fn has_confirmation(&self, store: &Store, clients: &Clients) -> bool {
+        let confirmed = self.forwarded(store, clients).acknowledged;
         (self.attempt.as_ref()).is_some_and(|it| confirmed > it.confirmed_before)
     }
 
@@ -182,9 +185,15 @@ impl Bridge {
     }
 
     /// Sends an order to the machine of the connection, if there is one.
-    pub(super) fn order(&self, cx: &mut Context, order: Order, turn: &mut Turn<'_>) {
+    pub(super) fn order(
+        &self,
+        store: &mut Store,
+        clients: &mut Clients,
+        order: Order,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some(connection) = self.connection() {
-            cx.send_event(connection, Event::Outgoing(Box::new(order)), turn);
+            clients.send_event(store, connection, Event::Outgoing(Box::new(order)), turn);
         }
     }
 
@@ -209,9 +218,9 @@ impl Bridge {
             }
             (true, true) => {
                 let order = Order::Pause(control == Control::Paused);
-                self.order(router.cx, order, turn);
+                self.order(router.store, router.clients, order, turn);
             }
-            (true, false) => self.finish(router.cx, requests, turn),
+            (true, false) => self.finish(router.store, router.clients, requests, turn),
             (false, false) => return,
         }
         if matches!(self.target, Target::Member(_)) {
@@ -244,14 +253,20 @@ impl Bridge {
     }
 
     /// Ends the connection after the messages in flight are confirmed.
-    fn finish(&mut self, cx: &mut Context, requests: &mut Vec<Request>, turn: &mut Turn<'_>) {
+    fn finish(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        requests: &mut Vec<Request>,
+        turn: &mut Turn<'_>,
+    ) {
         match &mut self.attempt {
             None => self.due = None,
             Some(attempt) if attempt.is_ending => {}
             Some(attempt) if attempt.established.is_some() => {
                 attempt.is_ending = true;
                 self.due = Some(turn.now.monotonic.after(self.target.finish_timeout()));
-                self.order(cx, Order::Finish, turn);
+                self.order(store, clients, Order::Finish, turn);
             }
             Some(_) => self.hang_up(requests),
         }
@@ -269,13 +284,14 @@ impl Bridge {
     /// Reconnects if the connection may have more messages in flight than `share`.
     pub(super) fn limit_in_flight(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         share: u32,
         requests: &mut Vec<Request>,
         turn: &mut Turn<'_>,
     ) {
         if (self.attempt.as_ref()).is_some_and(|it| it.in_flight_max > share) {
-            self.finish(cx, requests, turn);
+            self.finish(store, clients, requests, turn);
         }
     }
 
@@ -294,12 +310,13 @@ impl Bridge {
     /// The deadline of the current attempt has passed.
     pub(super) fn attempt_due(
         &mut self,
-        cx: &Context,
+        store: &Store,
+        clients: &Clients,
         requests: &mut Vec<Request>,
         turn: &mut Turn<'_>,
     ) {
         if self.is_ending() {
-            let live = self.connection().map(|it| cx.forwarded_by(it));
+            let live = self.connection().map(|it| clients.forwarded_by(store, it));
             let unconfirmed = live.unwrap_or_default().unconfirmed;
             self.notice(BridgeEvent::FinishTimedOut { unconfirmed }, turn);
             self.hang_up(requests);
@@ -311,18 +328,18 @@ impl Bridge {
     /// Begins an attempt at the next address. `None`: there is nothing to connect to, or nothing to forward from.
     pub(super) fn dial(
         &mut self,
-        cx: &Context,
+        store: &Store,
         id: OutgoingId,
         in_flight_max: u32,
         discovered: &Discovered,
         turn: &mut Turn<'_>,
     ) -> Option<Dial> {
-        if !self.queue.is_empty() && cx.state.queues.named(&self.queue).is_none() {
+        if !self.queue.is_empty() && store.queues().named(&self.queue).is_none() {
             self.await_queue(turn);
             return None;
         }
         if self.round.is_empty() {
-            self.round = self.target.round(cx, discovered, self.failures);
+            self.round = self.target.round(store, discovered, self.failures);
             self.pair.prefer(&self.target, &mut self.round);
         }
         let Some(endpoint) = self.round.pop_front() else {
@@ -333,9 +350,9 @@ impl Bridge {
             id,
             address: Arc::clone(&endpoint.address),
             parameters: Arc::clone(&endpoint.parameters),
-            credentials: self.target.credentials(&cx.settings),
+            credentials: self.target.credentials(store.settings()),
             timeouts: self.target.timeouts(),
-            task: self.target.task(cx, &self.name, in_flight_max),
+            task: self.target.task(store, &self.name, in_flight_max),
         };
         self.attempt = Some(Attempt {
             id,
@@ -378,26 +395,32 @@ impl Bridge {
         self.due = Some(turn.now.monotonic.after(STABLE_AFTER));
     }
 
-    pub(super) fn opened(&mut self, cx: &mut Context, from: ConnectionId, turn: &mut Turn<'_>) {
+    pub(super) fn opened(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        from: ConnectionId,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some(attempt) = &mut self.attempt {
             attempt.connection = Some(from);
             self.last_connection = Some(from);
         }
         if matches!(self.target, Target::Site(_)) {
-            cx.dialled.insert(from);
+            clients.mark_site_link(from);
         }
         if self.control == Control::Paused {
-            self.order(cx, Order::Pause(true), turn);
+            self.order(store, clients, Order::Pause(true), turn);
         }
         // Message ids become duplicate ids, so none may be used again after a crash. And the acknowledgements of the previous
         // connection must be durable before this one displaces their ids from the target's cache.
-        cx.reserve_ids_ahead(turn);
-        cx.wait_for_everything(from, turn);
+        store.reserve_ids_ahead(turn);
+        store.wait_for_everything(from, turn);
     }
 
     pub(super) fn established(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         cluster: &mut Cluster,
         node_id: Option<Arc<str>>,
         is_hind: bool,
@@ -424,7 +447,7 @@ impl Bridge {
             Target::Member(target) => {
                 target.leaves = None;
                 let node = &target.member.node_id;
-                cluster.set_member_connected(cx, target.index, node, true, is_hind, turn);
+                cluster.set_member_connected(store, target.index, node, true, is_hind, turn);
             }
             Target::Configured(target) => {
                 let before = target.node.take();
@@ -510,12 +533,13 @@ impl Bridge {
     /// The attempt has ended: logs that, and decides when the next one begins.
     pub(super) fn ended(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         cluster: &mut Cluster,
         reason: String,
         turn: &mut Turn<'_>,
     ) {
-        self.count_refusal(cx, &reason);
+        self.count_refusal(store, clients, &reason);
         let Some(attempt) = self.attempt.take() else {
             return;
         };
@@ -523,7 +547,7 @@ impl Bridge {
         if let Some((index, node)) = self.served_member()
             && attempt.established.is_some()
         {
-            cluster.set_member_connected(cx, index, &node, false, false, turn);
+            cluster.set_member_connected(store, index, &node, false, false, turn);
         }
         if attempt.is_ending {
             return self.retry_at_once();
@@ -532,9 +556,9 @@ impl Bridge {
         let Some(since) = attempt.established else {
             self.rejections += u32::from(attempt.connection.is_some());
             // Without messages for it, a member that cannot be reached is the concern of the topology alone.
-            let queue = cx.state.queues.named(&self.queue);
+            let queue = store.queues().named(&self.queue);
             let is_harmless = matches!(self.target, Target::Member(_))
-                && queue.is_none_or(|it| cx.state.message_count(it.id()) == 0);
+                && queue.is_none_or(|it| store.message_count(it.id()) == 0);
             let refusal = attempt.refusal.map(|why| format!("login refused: {why}"));
             return self.failed(address, refusal.unwrap_or(reason), is_harmless, turn);
         };
@@ -555,14 +579,14 @@ impl Bridge {
     }
 
     /// Counts the attempt that ends, if it has reached the target in vain. Any other end breaks the series.
-    fn count_refusal(&mut self, cx: &Context, reason: &str) {
+    fn count_refusal(&mut self, store: &Store, clients: &Clients, reason: &str) {
         let Some(attempt) = &self.attempt else {
             return;
         };
-        let queue = cx.state.queues.named(&self.queue);
-        let has_messages = queue.is_some_and(|it| cx.state.message_count(it.id()) > 0);
+        let queue = store.queues().named(&self.queue);
+        let has_messages = queue.is_some_and(|it| store.message_count(it.id()) > 0);
         let is_in_vain = match attempt.established {
-            Some(_) => has_messages && !self.has_confirmation(cx),
+            Some(_) => has_messages && !self.has_confirmation(store, clients),
             None => attempt.connection.is_some(),
         };
         if is_in_vain && !attempt.is_ending && !attempt.is_leaving {

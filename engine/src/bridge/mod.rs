@@ -24,8 +24,8 @@ use hind_model::outgoing::{OutgoingId, Report, Request};
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
-use crate::context::Context;
-use crate::context::outgoing::Forwarded;
+use crate::clients::Clients;
+use crate::clients::outgoing::Forwarded;
 use crate::routing::Router;
 use crate::turn::Turn;
 use crate::work::BINDING;
@@ -80,7 +80,7 @@ impl Bridges {
     pub(crate) fn start(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         self.is_running = true;
         self.is_stale = !self.members.is_empty();
-        for connection in &Arc::clone(&router.cx.settings).cluster.connections {
+        for connection in &Arc::clone(router.store.settings()).cluster.connections {
             router.notify_of_component("CLUSTER_CONNECTION_STARTED", &connection.name, turn);
         }
     }
@@ -133,9 +133,9 @@ impl Bridges {
         let is_due = |bridge: &Bridge| bridge.due.is_some_and(|at| at <= now);
         let due = self.all.iter().filter(|(_, bridge)| is_due(bridge));
         for id in Vec::from_iter(due.map(|(id, _)| *id)) {
-            router.cx.spend(BINDING + self.all.len() as u64 / 16);
+            router.store.spend(BINDING + self.all.len() as u64 / 16);
             self.on_due(id, router, turn);
-            if router.cx.is_exhausted() {
+            if router.store.is_exhausted() {
                 break;
             }
         }
@@ -158,9 +158,9 @@ impl Bridges {
             return;
         };
         match report {
-            Report::Opened => bridge.opened(router.cx, from, turn),
+            Report::Opened => bridge.opened(router.store, router.clients, from, turn),
             Report::Established { node_id, is_hind } => {
-                bridge.established(router.cx, router.cluster, node_id, is_hind, turn);
+                bridge.established(router.store, router.cluster, node_id, is_hind, turn);
                 self.reschedule();
             }
             Report::Topology(member) | Report::TopologyInGroup(member, _) => {
@@ -223,7 +223,7 @@ impl Bridges {
     ) {
         self.attempts.retain(|_, of| *of != id);
         if let Some(bridge) = self.all.get_mut(&id).filter(|_| self.is_running) {
-            bridge.ended(router.cx, router.cluster, reason, turn);
+            bridge.ended(router.store, router.clients, router.cluster, reason, turn);
             self.review_member(id, router, turn);
             self.reschedule();
         }
@@ -265,21 +265,21 @@ impl Bridges {
         let Some(queue) = self.all.get(&id).map(|it| Arc::clone(&it.queue)) else {
             return;
         };
-        let is_blocked = self.has_predecessor(id, &queue, router.cx);
+        let is_blocked = self.has_predecessor(id, &queue, router.clients);
         let share = self.share_of(&queue);
         let Some(bridge) = self.all.get_mut(&id) else {
             return;
         };
         bridge.due = None;
         if bridge.has_attempt() {
-            return bridge.attempt_due(router.cx, &mut self.requests, turn);
+            return bridge.attempt_due(router.store, router.clients, &mut self.requests, turn);
         }
         if is_blocked {
             return bridge.postpone(turn.now.monotonic);
         }
         self.count += 1;
         let attempt = OutgoingId::Engine(self.count);
-        match bridge.dial(router.cx, attempt, share, &self.discovered, turn) {
+        match bridge.dial(router.store, attempt, share, &self.discovered, turn) {
             Some(dial) => {
                 self.attempts.insert(self.count, id);
                 self.requests.push(Request::Dial(Box::new(dial)));
@@ -289,14 +289,16 @@ impl Bridges {
     }
 
     /// Whether an earlier connection on the queue may still hold messages: the bridge's own, or one that is finishing.
-    fn has_predecessor(&self, id: BridgeId, queue: &str, cx: &Context) -> bool {
+    fn has_predecessor(&self, id: BridgeId, queue: &str, clients: &Clients) -> bool {
         // A connection to another site has no queue of its own, and follows only its namesake.
         let site = self.all.get(&id).filter(|_| queue.is_empty());
         let is_related =
             |it: &Bridge| *it.queue == *queue && site.is_none_or(|of| of.name == it.name);
         let mut on_queue = self.all.iter().filter(|(_, it)| is_related(it));
         on_queue.any(|(other, it)| {
-            let is_open = it.last_connection.is_some_and(|it| cx.is_outgoing(it));
+            let is_open = it
+                .last_connection
+                .is_some_and(|it| clients.role(it).is_outgoing());
             is_open && (*other == id || !it.has_attempt() || it.is_ending())
         })
     }

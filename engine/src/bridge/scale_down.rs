@@ -8,10 +8,10 @@ use hind_model::topology::Member;
 
 use super::endpoint::{Endpoint, group_name, static_connectors};
 use super::{Bridges, Control, Target};
-use crate::context::Context;
 use crate::routing::Router;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// A member that has scaled down. Its bridge is removed; its store-and-forward queue and its bindings are still there.
@@ -61,14 +61,14 @@ impl Bridges {
     }
 
     /// The addresses of a member's brokers, or this broker's own.
-    pub(crate) fn endpoints_of_node(&self, cx: &Context, node: &str) -> Vec<Endpoint> {
-        if *cx.node_id == *node {
-            let connections = cx.settings.cluster.connections.iter();
+    pub(crate) fn endpoints_of_node(&self, store: &Store, node: &str) -> Vec<Endpoint> {
+        if **store.node_id() == *node {
+            let connections = store.settings().cluster.connections.iter();
             return connections.map(|it| Endpoint::of(&it.connector)).collect();
         }
         let members = self.members.iter().filter(|it| *it.node_id == *node);
         members
-            .flat_map(|it| endpoints_of(&cx.settings, it))
+            .flat_map(|it| endpoints_of(store.settings(), it))
             .collect()
     }
 
@@ -106,7 +106,7 @@ impl Bridges {
     pub(crate) fn cluster_backlog(&self, state: &State) -> u64 {
         let bridges = self.to_members().map(|(_, bridge, _)| bridge);
         let connected = bridges.filter(|it| it.connected_to().is_some());
-        let queues = connected.filter_map(|it| state.queues.named(&it.queue));
+        let queues = connected.filter_map(|it| state.queues().named(&it.queue));
         queues.map(|it| state.message_count(it.id())).sum()
     }
 

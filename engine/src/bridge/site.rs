@@ -79,7 +79,7 @@ impl Bridges {
         wanted: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        self.review_downstreams(router.cx, wanted, turn);
+        self.review_downstreams(router.store, router.clients, wanted, turn);
         let configured =
             (self.sites()).filter(|(id, ..)| !self.downstreams.senders.contains_key(id));
         let present = Vec::from_iter(configured.map(|(id, _, it)| (id, Arc::clone(it))));

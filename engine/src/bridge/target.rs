@@ -14,8 +14,8 @@ use hind_model::site::{BrokerConnection, SiteTask};
 use hind_model::topology::Member;
 
 use super::endpoint::{Discovered, Endpoint, connector_at, group_name, static_connectors};
-use crate::context::Context;
 use crate::settings::ClusteredSettings;
+use crate::store::Store;
 
 /// What kind of bridge it is.
 #[derive(Debug)]
@@ -122,14 +122,14 @@ impl Target {
     /// The addresses that one attempt, as Artemis counts them, tries in turn after `failures` failed ones.
     pub(super) fn round(
         &self,
-        cx: &Context,
+        store: &Store,
         discovered: &Discovered,
         failures: u32,
     ) -> VecDeque<Endpoint> {
         let all = match self {
-            Self::Configured(it) => it.round(cx, discovered, failures),
+            Self::Configured(it) => it.round(store, discovered, failures),
             Self::Member(it) => it.round(),
-            Self::Site(it) => listed(&it.peers, cx, discovered),
+            Self::Site(it) => listed(&it.peers, store, discovered),
         };
         let mut round = VecDeque::<Endpoint>::new();
         for endpoint in all {
@@ -141,15 +141,15 @@ impl Target {
     }
 
     /// The task of a connection.
-    pub(super) fn task(&self, cx: &Context, name: &Arc<str>, in_flight_max: u32) -> Task {
-        let node_id = NodeId::named(&cx.node_id).unwrap_or(NodeId::NONE);
+    pub(super) fn task(&self, store: &Store, name: &Arc<str>, in_flight_max: u32) -> Task {
+        let node_id = NodeId::named(store.node_id()).unwrap_or(NodeId::NONE);
         let name = Arc::clone(name);
         let forward = match self {
             Self::Site(connection) => {
                 return Task::Site(Box::new(SiteTask {
                     connection: Arc::clone(connection),
-                    node_id: Arc::clone(&cx.node_id),
-                    wildcard: cx.settings.wildcard,
+                    node_id: Arc::clone(store.node_id()),
+                    wildcard: store.settings().wildcard,
                 }));
             }
             Self::Configured(Configured { deployment, .. }) => Forward {
@@ -182,7 +182,7 @@ impl Target {
                 confirmation_window: target.connection.confirmation_window_size,
                 producer_window: target.connection.producer_window_size,
                 min_large_message_size: target.connection.min_large_message_size,
-                cluster: Some(target.link(&cx.settings)),
+                cluster: Some(target.link(store.settings())),
             },
         };
         Task::Forward(Box::new(forward))
@@ -190,11 +190,11 @@ impl Target {
 }
 
 /// The static connectors, or the brokers that the discovery group has found.
-fn listed(peers: &Peers, cx: &Context, discovered: &Discovered) -> Vec<Endpoint> {
-    let known = &cx.settings.cluster.connectors;
+fn listed(peers: &Peers, store: &Store, discovered: &Discovered) -> Vec<Endpoint> {
+    let known = &store.settings().cluster.connectors;
     let found = group_name(peers).map(|group| discovered.of(group));
     // The brokers of a cluster's discovery group are reached like its members, for example with TLS.
-    let mut connections = cx.settings.cluster.connections.iter();
+    let mut connections = store.settings().cluster.connections.iter();
     let cluster = connections.find(|it| it.peers == *peers);
     let parameters = cluster.map_or(&[][..], |it| &it.connector.parameters);
     let found = found.into_iter().flatten();
@@ -208,10 +208,10 @@ fn listed(peers: &Peers, cx: &Context, discovered: &Discovered) -> Vec<Endpoint>
 }
 
 impl Configured {
-    fn round(&self, cx: &Context, discovered: &Discovered, failures: u32) -> Vec<Endpoint> {
+    fn round(&self, store: &Store, discovered: &Discovered, failures: u32) -> Vec<Endpoint> {
         let deployment = &self.deployment;
         let connectors = static_connectors(&deployment.peers);
-        let listed = listed(&deployment.peers, cx, discovered);
+        let listed = listed(&deployment.peers, store, discovered);
         let Some(node) = &self.node else {
             return listed;
         };

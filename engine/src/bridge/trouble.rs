@@ -2,8 +2,9 @@
 //! Recognises a bridge that reaches its target and still forwards nothing.
 
 use super::link::{Bridge, Control};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::queue::Queue;
+use crate::store::Store;
 
 /// A connected bridge counts as blocked after this many ms without a confirmation.
 const BLOCKED_AFTER: u64 = 5_000;
@@ -35,15 +36,15 @@ impl Refusals {
 
 impl Bridge {
     /// What keeps the bridge from forwarding at the time `wall`, in ms since 1970.
-    pub fn trouble(&self, cx: &Context, wall: u64) -> Option<Trouble<'_>> {
-        let queue = cx.state.queues.named(&self.queue);
+    pub fn trouble(&self, store: &Store, clients: &Clients, wall: u64) -> Option<Trouble<'_>> {
+        let queue = store.queues().named(&self.queue);
         let queue = queue.filter(|_| self.control == Control::Started)?;
         if self.connected_to().is_some() {
             if self.is_blocked(queue, wall) {
                 return Some(Trouble::Blocked);
             }
             // A bridge whose next message is refused connects again and again, so a connection proves nothing yet.
-            if self.has_confirmation(cx) || cx.state.message_count(queue.id()) == 0 {
+            if self.has_confirmation(store, clients) || store.message_count(queue.id()) == 0 {
                 return None;
             }
         }

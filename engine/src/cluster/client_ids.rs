@@ -15,10 +15,11 @@ use super::Cluster;
 use super::member::MemberId;
 use super::mqtt::{ADDRESS, SessionClaim};
 use super::notification::{self, DISTANCE};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::session::Client;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 pub(crate) const SESSION_CREATED: &str = "SESSION_CREATED";
@@ -38,17 +39,18 @@ impl Cluster {
     /// Notes that a connection has got its MQTT session.
     pub(crate) fn claim_client_id(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
         (id, is_clean): (ConnectionId, bool),
         turn: &mut Turn<'_>,
     ) {
         let mqtt = &mut self.mqtt;
-        if let Some(client) = cx.clients.get_mut(id) {
+        if let Some(client) = clients.get_mut(id) {
             client.attached_at = mqtt.time_after_claims(turn.now.wall);
             if let Some(session) = client
                 .client_session
-                .and_then(|it| cx.state.client_sessions.get_mut(it))
+                .and_then(|it| store.client_session_mut(it))
             {
                 (session.claimed_at, session.is_clean) = (client.attached_at, is_clean);
             }
@@ -57,31 +59,32 @@ impl Cluster {
             mqtt.attached.push(id);
         }
         if self.members.values().any(|it| !it.is_hind) {
-            self.notify_artemis(cx, pages, id, turn);
+            self.notify_artemis(store, clients, pages, id, turn);
         }
     }
 
     fn notify_artemis(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         id: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
-        let session = cx
+        let session = clients
             .client_session_of(id)
-            .and_then(|it| cx.state.client_sessions.get(it));
+            .and_then(|it| store.client_sessions().get(it));
         let Some(session) = session else {
             return;
         };
         let mut properties = PropertiesBuilder::default();
-        let address = &cx.settings.management.notification_address;
+        let address = &store.settings().management.notification_address;
         properties.push(notification::ADDRESS, Value::Text(address));
         properties.push(DISTANCE, Value::Int(0));
         properties.push("_AMQ_ConnectionName", Value::Text(&id.to_string()));
         properties.push(PROTOCOL, Value::Text("MQTT"));
         properties.push(CLIENT_ID, Value::Text(&session.client_id));
-        self.notify_members(cx, pages, SESSION_CREATED, properties, turn);
+        self.notify_members(store, clients, pages, SESSION_CREATED, properties, turn);
     }
 
     /// Whether [`Cluster::send_claims`] has work.
@@ -91,18 +94,22 @@ impl Cluster {
     }
 
     /// Reports the new connections to all Hind members, and a portion of the older ones to those with a new link.
-    pub(super) fn send_claims(&mut self, cx: &mut Context) {
+    pub(super) fn send_claims(&mut self, store: &mut Store, clients: &Clients) {
         let attached = std::mem::take(&mut self.mqtt.attached);
-        let new = attached.iter().filter_map(|id| cx.clients.get(*id));
-        let new = claim_messages(cx, new.map(|it| &**it));
+        let new = attached.iter().filter_map(|id| clients.get(*id));
+        let new = claim_messages(store, new);
         for (id, peer) in &mut self.mqtt.peers {
             let mut older = Vec::new();
-            if let Some(after) = peer.clients_after.filter(|_| !cx.is_exhausted()) {
-                let portion = Vec::from_iter(cx.clients.after(after).take(cx.state.work.portion()));
+            if let Some(after) = peer.clients_after.filter(|_| !store.is_exhausted()) {
+                let portion = Vec::from_iter(
+                    clients
+                        .from(ConnectionId(after.0.saturating_add(1)))
+                        .take(store.portion()),
+                );
                 peer.clients_after = portion.last().map(|(id, _)| *id);
-                older = claim_messages(cx, portion.iter().map(|(_, it)| &***it));
+                older = claim_messages(store, portion.iter().map(|(_, it)| *it));
                 let examined = portion.len();
-                cx.state.work.spend_each(examined);
+                store.spend_each(examined);
             }
             if let Some(member) = self.members.get(id) {
                 let messages = older.into_iter().chain(new.iter().cloned());
@@ -115,7 +122,8 @@ impl Cluster {
     /// Closes the connections whose client id the node `node_id` has claimed later.
     pub(super) fn apply_claims(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         node_id: &str,
         (mut body, properties): (&[u8], &Properties),
         turn: &mut Turn<'_>,
@@ -126,13 +134,13 @@ impl Cluster {
         };
         while let Some((time, client_id)) = next_claim(&mut body) {
             let kind = kinds.next().copied();
-            cx.spend(1);
+            store.spend(1);
             let latest = &mut self.mqtt.latest_claim;
             *latest = time.max(*latest);
-            let client = holder_of(&cx.state, client_id).and_then(|it| cx.clients.get(it));
-            if client.is_none_or(|it| (it.attached_at, &*cx.node_id) < (time, node_id)) {
-                self.give_way(cx, client_id, turn);
-                let session = cx.state.client_sessions.of_client(client_id);
+            let client = holder_of(store.state(), client_id).and_then(|it| clients.get(it));
+            if client.is_none_or(|it| (it.attached_at, &**store.node_id()) < (time, node_id)) {
+                self.give_way(store, clients, client_id, turn);
+                let session = store.client_sessions().of_client(client_id);
                 let session =
                     session.filter(|it| it.kept && matches!(kind, Some(CLEAN | PERSISTENT)));
                 self.mqtt.superseded.extend(session.map(|it| SessionClaim {
@@ -147,7 +155,8 @@ impl Cluster {
     /// Handles a member's `SESSION_CREATED`.
     pub(crate) fn handle_session(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         member: MemberId,
         properties: &Properties,
         turn: &mut Turn<'_>,
@@ -161,15 +170,20 @@ impl Cluster {
             && protocol.starts_with("MQTT")
             && let Some(client_id) = properties.text(CLIENT_ID)
         {
-            self.give_way(cx, client_id, turn);
+            self.give_way(store, clients, client_id, turn);
         }
     }
 
     /// The client is connected to another node: closes its connection here, and cancels a will that has a delay [MQTT-3.1.3-9].
-    pub(crate) fn give_way(&self, cx: &mut Context, client_id: &str, turn: &mut Turn<'_>) {
-        let sessions = &mut cx.state.client_sessions;
-        let id = sessions.of_client(client_id).map(|it| it.id);
-        let Some(session) = id.and_then(|id| sessions.get_mut(id)) else {
+    pub(crate) fn give_way(
+        &self,
+        store: &mut Store,
+        clients: &mut Clients,
+        client_id: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        let id = store.client_sessions().of_client(client_id).map(|it| it.id);
+        let Some(session) = id.and_then(|id| store.client_session_mut(id)) else {
             return;
         };
         let (id, holder, ends_at) = (session.id, session.connection, session.ends_at);
@@ -177,21 +191,21 @@ impl Cluster {
         let outlasts = session.expiry != SessionExpiry::AT_ONCE;
         let cancelled = session.will.take_if(|it| outlasts && it.will.delay_s > 0);
         if let Some(holder) = holder {
-            cx.send_event(holder, Event::TakenOver, turn);
+            clients.send_event(store, holder, Event::TakenOver, turn);
         } else if cancelled.is_some() {
             let left = session.logged.then(|| session.left_record());
-            sessions.set_times(id, None, ends_at);
-            cx.commit(None, left.as_slice(), false, turn);
+            store.set_session_times(id, None, ends_at);
+            store.commit(None, left.as_slice(), false, turn);
         }
     }
 }
 
-fn claim_messages<'a>(cx: &Context, clients: impl Iterator<Item = &'a Client>) -> Vec<Message> {
+fn claim_messages<'a>(store: &Store, clients: impl Iterator<Item = &'a Client>) -> Vec<Message> {
     let mut bodies: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
     for client in clients {
         let session = client
             .client_session
-            .and_then(|id| cx.state.client_sessions.get(id));
+            .and_then(|id| store.client_sessions().get(id));
         let name = session.map(|it| it.client_id.as_bytes());
         let Some((name, length)) = name.and_then(|it| Some((it, u16::try_from(it.len()).ok()?)))
         else {
@@ -212,7 +226,7 @@ fn claim_messages<'a>(cx: &Context, clients: impl Iterator<Item = &'a Client>) -
     }
     let message = |(body, kinds): (Vec<u8>, Vec<u8>)| {
         let mut properties = PropertiesBuilder::default();
-        properties.push(CLAIMS_OF, Value::Text(&cx.node_id));
+        properties.push(CLAIMS_OF, Value::Text(store.node_id()));
         properties.push(SESSIONS, Value::Bytes(&kinds));
         let mut message = Message::new(ADDRESS.into(), Kind::Bytes, Bytes::from(body));
         message.durable = false;
@@ -229,7 +243,7 @@ fn next_claim<'a>(body: &mut &'a [u8]) -> Option<(u64, &'a str)> {
 }
 
 fn holder_of(state: &State, client_id: &str) -> Option<ConnectionId> {
-    state.client_sessions.of_client(client_id)?.connection
+    state.client_sessions().of_client(client_id)?.connection
 }
 
 #[cfg(test)]

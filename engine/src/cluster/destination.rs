@@ -101,16 +101,18 @@ impl Cluster {
     ) -> Option<QueueId> {
         let is_anycast = gone.routing == RoutingType::Anycast;
         let is_any = is_anycast && split_fqqn(&message.address).1.is_none();
-        let address = state.addresses.named(&gone.address).filter(|_| is_any);
+        let address = state.addresses().named(&gone.address).filter(|_| is_any);
         let others = address
             .into_iter()
             .flat_map(|it| &it.queues)
-            .filter_map(|id| state.queues.get(*id));
-        let local = others.chain(state.queues.named(&gone.queue)).filter(|it| {
-            *it.address_name() == gone.address
-                && it.routing() == gone.routing
-                && it.accepts(message, || None)
-        });
+            .filter_map(|id| state.queues().get(*id));
+        let local = others
+            .chain(state.queues().named(&gone.queue))
+            .filter(|it| {
+                *it.address_name() == gone.address
+                    && it.routing() == gone.routing
+                    && it.accepts(message, || None)
+            });
         let local = local.map(|it| {
             (
                 (

@@ -10,9 +10,9 @@ use hind_model::time::{Instant, Now};
 
 use super::Cluster;
 use super::precedence::retired;
-use crate::context::Context;
-use crate::context::facts::Fact;
 use crate::state::State;
+use crate::store::Store;
+use crate::store::facts::Fact;
 
 /// How often a draining queue is checked. It lasts at least this long, for the messages that other nodes have forwarded to it.
 const CHECK_PERIOD: Duration = Duration::from_secs(2);
@@ -53,43 +53,44 @@ impl Draining {
 
 impl Cluster {
     /// Begins to drain a queue whose subscription has no local member left. Returns false if no other node can take its messages.
-    pub(crate) fn begin_drain(&mut self, cx: &mut Context, id: QueueId, now: Now) -> bool {
+    pub(crate) fn begin_drain(&mut self, store: &mut Store, id: QueueId, now: Now) -> bool {
         let precedence = retired(now.wall);
-        let is_continued = self.is_continued_elsewhere(&cx.state, id, precedence);
+        let is_continued = self.is_continued_elsewhere(store.state(), id, precedence);
         if is_continued {
             self.draining.schedule(id, precedence, now.monotonic);
-            cx.note(Fact::QueueChanged(id));
+            store.note(Fact::QueueChanged(id));
         }
         is_continued
     }
 
     /// Makes a draining queue an ordinary one again, because its subscription has a new local member.
-    pub(crate) fn cancel_drain(&mut self, cx: &mut Context, id: QueueId) {
+    pub(crate) fn cancel_drain(&mut self, store: &mut Store, id: QueueId) {
         if self.draining.queues.remove(&id).is_none() {
             return;
         }
-        let name = cx.state.queues.get(id).map(|it| it.name());
-        if name.is_some_and(|it| cx.state.client_sessions.sharing(it) == 0)
-            && let Some(queue) = cx.state.queues.get_mut(id)
+        let name = store.queue(id).map(|it| it.name());
+        if name.is_some_and(|it| store.client_sessions().sharing(it) == 0)
+            && let Some(queue) = store.queue_mut(id)
         {
             queue.end_with_last_consumer();
         }
-        cx.note(Fact::QueueChanged(id));
+        store.note(Fact::QueueChanged(id));
     }
 
     /// Runs the checks that are due, and returns the next queue that is to be deleted: it is empty, or its subscription has ended
     /// everywhere.
-    pub(crate) fn next_drained(&mut self, cx: &mut Context, now: Instant) -> Option<QueueId> {
-        while !cx.is_exhausted() {
+    pub(crate) fn next_drained(&mut self, store: &mut Store, now: Instant) -> Option<QueueId> {
+        while !store.is_exhausted() {
             let (at, id) = self.draining.checks.pop_front_if(|it| it.0 <= now)?;
-            cx.spend(2);
+            store.spend(2);
             let Some(&drain) = self.draining.queues.get(&id).filter(|it| it.check == at) else {
                 continue;
             };
-            let state = &cx.state;
-            if (state.queues.get(id)).is_some_and(|it| state.client_sessions.sharing(it.name()) > 0)
+            let state = store.state();
+            if (state.queues().get(id))
+                .is_some_and(|it| state.client_sessions().sharing(it.name()) > 0)
             {
-                self.cancel_drain(cx, id);
+                self.cancel_drain(store, id);
             } else if state.message_count(id) > 0
                 && self.is_continued_elsewhere(state, id, drain.precedence)
             {
@@ -106,7 +107,7 @@ impl Cluster {
     /// Whether the queue is a shared subscription that a node has with a higher precedence.
     fn is_continued_elsewhere(&self, state: &State, id: QueueId, precedence: i64) -> bool {
         let queue = state
-            .queues
+            .queues()
             .get(id)
             .filter(|it| it.is_shared_subscription());
         let namesakes = queue.and_then(|it| self.bindings.namesakes(it.address_name(), it.name()));

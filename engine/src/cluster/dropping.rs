@@ -8,26 +8,28 @@ use hind_model::id::QueueId;
 
 use super::Cluster;
 use super::notification::BINDING_UPDATED;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::paging::admission::drops;
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl Cluster {
     /// Announces those of a forwarded message's queues that would have dropped it.
     pub(crate) fn announce_dropping(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         queues: &[QueueId],
         turn: &mut Turn<'_>,
     ) {
         for id in queues {
-            if let Some(address) = cx.state.queues.get(*id).map(|it| it.address_id())
-                && drops(cx, pages, address)
+            if let Some(address) = store.queue(*id).map(|it| it.address_id())
+                && drops(store, pages, address)
                 && self.dropping.entry(address).or_default().insert(*id)
             {
-                self.announce_queue(cx, pages, *id, BINDING_UPDATED, turn);
+                self.announce_queue(store, clients, pages, *id, BINDING_UPDATED, turn);
             }
         }
     }
@@ -35,14 +37,15 @@ impl Cluster {
     /// Announces the queues that have capacity again.
     pub(crate) fn review_dropping(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
-        let free = self.dropping.keys().filter(|id| !drops(cx, pages, **id));
+        let free = self.dropping.keys().filter(|id| !drops(store, pages, **id));
         for address in Vec::from_iter(free.copied()) {
             for id in self.dropping.remove(&address).unwrap_or_default() {
-                self.announce_queue(cx, pages, id, BINDING_UPDATED, turn);
+                self.announce_queue(store, clients, pages, id, BINDING_UPDATED, turn);
             }
         }
     }

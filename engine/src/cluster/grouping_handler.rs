@@ -16,11 +16,12 @@ use super::grouping::Assignment;
 use super::member::{Member, MemberId};
 use super::notification::{ADDRESS, DISTANCE};
 use super::outbound::{cluster_name, routing_name};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
 use crate::storage::record::{Record, Row, RowKey, Table};
+use crate::store::Store;
 use crate::turn::Turn;
 
 pub(crate) const PROPOSAL: &str = "PROPOSAL";
@@ -69,14 +70,15 @@ impl<'a> Proposal<'a> {
 
     fn send(
         self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         cluster: &mut Cluster,
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
         let mut feeds = cluster.feeds.iter();
-        let handler = cx.settings.cluster.grouping.as_ref();
+        let handler = store.settings().cluster.grouping.as_ref();
         let Some(handler) = handler.filter(|_| feeds.any(|it| self.distance < it.max_hops.into()))
         else {
             return;
@@ -91,7 +93,7 @@ impl<'a> Proposal<'a> {
         properties.push(ADDRESS, Value::Text(&handler.address));
         let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
         properties.push(DISTANCE, Value::Int(distance));
-        cluster.notify_members(cx, pages, kind, properties, turn);
+        cluster.notify_members(store, clients, pages, kind, properties, turn);
     }
 }
 
@@ -103,13 +105,13 @@ pub(super) fn is_decider(settings: &ClusteredSettings) -> bool {
 
 impl Cluster {
     /// After recovery: restores the decisions of a `LOCAL` handler, and starts its reaper.
-    pub(crate) fn start_grouping(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let stored = cx.state.cluster_entries().of(Table::Groups).after(0);
-        let handler = cx.settings.cluster.grouping.as_ref();
+    pub(crate) fn start_grouping(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        let stored = store.cluster_entries().of(Table::Groups).after(0);
+        let handler = store.settings().cluster.grouping.as_ref();
         let Some(handler) = handler.filter(|it| it.is_local) else {
             // Another node may decide otherwise from now on.
             let unit = Vec::from_iter(stored.map(|it| Record::SettingRemoved(it.id)));
-            return cx.commit(None, &unit, false, turn);
+            return store.commit(None, &unit, false, turn);
         };
         let grouping = &mut self.grouping;
         for entry in stored {
@@ -125,79 +127,80 @@ impl Cluster {
     /// Handles a member's `PROPOSAL`, `PROPOSAL_RESPONSE` or `UNPROPOSAL`. A `REMOTE` handler passes it on as far as `max-hops` allows.
     pub(crate) fn handle_proposal(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
         member: MemberId,
         kind: &str,
         properties: &Properties,
         turn: &mut Turn<'_>,
     ) {
-        let has_handler = cx.settings.cluster.grouping.is_some();
+        let has_handler = store.settings().cluster.grouping.is_some();
         let Some(proposal) = Proposal::read(properties).filter(|_| has_handler) else {
             return;
         };
         let key = Arc::from(proposal.key);
         if kind == PROPOSAL
-            && is_decider(&cx.settings)
-            && self.is_orphaned(cx, proposal, turn.now.monotonic)
+            && is_decider(store.settings())
+            && self.is_orphaned(store, proposal, turn.now.monotonic)
         {
-            self.withdraw_assignment(cx, pages, &key, turn);
+            self.withdraw_assignment(store, clients, pages, &key, turn);
         }
         let known = self.grouping.assignments.get(&key);
         let known = known.map(|it| it.queue.clone());
-        match (kind, is_decider(&cx.settings)) {
+        match (kind, is_decider(store.settings())) {
             (PROPOSAL, true) => {
                 match known {
                     Some(_) => self.grouping.assignments.touch(&key, turn.now.wall),
-                    None => self.propose(cx, pages, &key, proposal.queue.into(), turn),
+                    None => self.propose(store, clients, pages, &key, proposal.queue.into(), turn),
                 }
                 let response = Proposal {
                     alternative: known.as_deref().filter(|it| *it != proposal.queue),
                     ..Proposal::new(proposal.key, proposal.queue)
                 };
                 // Like every notification, it waits until the journal is durable.
-                response.send(cx, pages, self, PROPOSAL_RESPONSE, turn);
+                response.send(store, clients, pages, self, PROPOSAL_RESPONSE, turn);
             }
             (PROPOSAL_RESPONSE, false) => {
                 let queue = proposal.alternative.unwrap_or(proposal.queue);
-                self.learn_decision(cx, pages, member, &key, queue.into(), turn);
+                self.learn_decision(store, clients, pages, member, &key, queue.into(), turn);
             }
             // A withdrawal that took a detour may be older than the current decision.
             (UNPROPOSAL, _)
                 if proposal.distance == 0 || known.as_deref() == Some(proposal.queue) =>
             {
-                self.forget_assignment(cx, &key, turn);
+                self.forget_assignment(store, &key, turn);
             }
             _ => {}
         }
-        if !is_decider(&cx.settings) {
+        if !is_decider(store.settings()) {
             let distance = proposal.distance.saturating_add(1);
             Proposal {
                 distance,
                 ..proposal
             }
-            .send(cx, pages, self, kind, turn);
+            .send(store, clients, pages, self, kind, turn);
         }
     }
 
     /// Whether a proposal names another queue for a group whose own no longer exists.
-    fn is_orphaned(&self, cx: &Context, proposal: Proposal<'_>, now: Instant) -> bool {
+    fn is_orphaned(&self, store: &Store, proposal: Proposal<'_>, now: Instant) -> bool {
         let known = self.grouping.assignments.get(proposal.key);
         known.is_some_and(|it| {
             &*it.queue != proposal.queue
-                && self.locate_assignment(cx, &it.queue).is_none()
-                && !self.may_be_announced(cx, it, now)
+                && self.locate_assignment(store, &it.queue).is_none()
+                && !self.may_be_announced(store, it, now)
         })
     }
 
     /// The local queue or the remote binding with this cluster name.
     pub(crate) fn locate_assignment(
         &self,
-        cx: &Context,
+        store: &Store,
         cluster_name: &Arc<str>,
     ) -> Option<QueueId> {
-        let local = cluster_name.strip_suffix(&*cx.node_id);
-        let local = local.and_then(|it| cx.state.queues.named(it));
+        let local = cluster_name.strip_suffix(&**store.node_id());
+        let local = local.and_then(|it| store.queues().named(it));
         local.map(Queue::id).or_else(|| {
             let binding = self.bindings.nearest(cluster_name)?;
             self.member_of(binding).map(|_| binding.id)
@@ -208,13 +211,13 @@ impl Cluster {
     /// first sends, a decision can overtake the notification of a new queue, and its node may have been down since before this one joined.
     pub(crate) fn may_be_announced(
         &self,
-        cx: &Context,
+        store: &Store,
         assignment: &Assignment,
         now: Instant,
     ) -> bool {
         let is_on = |node_id: &str| assignment.queue.ends_with(node_id);
-        let handler = cx.settings.cluster.grouping.as_ref();
-        let Some(handler) = handler.filter(|_| !is_on(&cx.node_id)) else {
+        let handler = store.settings().cluster.grouping.as_ref();
+        let Some(handler) = handler.filter(|_| !is_on(store.node_id())) else {
             return false;
         };
         // A REMOTE handler must have time left to get a new decision.
@@ -242,7 +245,8 @@ impl Cluster {
     /// Offers the decider `queue` for a group whose queue is on a node that is unknown here. It accepts if it does not know that node either.
     pub(crate) fn propose_replacement(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: &Arc<str>,
         queue: &str,
@@ -258,13 +262,14 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, now);
             let grouping = &mut self.grouping;
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(key, queue).send(cx, pages, self, PROPOSAL, turn);
+            Proposal::new(key, queue).send(store, clients, pages, self, PROPOSAL, turn);
         }
     }
 
     fn learn_decision(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
         member: MemberId,
         key: &Arc<str>,
@@ -276,14 +281,15 @@ impl Cluster {
         self.grouping.decider = Some((member, generation, turn.now.monotonic));
         let decided_in = Some(self.grouping.epoch);
         self.insert_assignment(
-            cx,
+            store,
+            clients,
             pages,
             key,
             assignment(queue, decided_in, turn.now),
             turn,
         );
         while let Some(client) = self.grouping.waiting.pop_for(key) {
-            cx.end_job(Some(client), turn);
+            clients.end_job(store, Some(client), turn);
         }
     }
 
@@ -303,23 +309,25 @@ impl Cluster {
     /// Assigns a group to a queue: for good on the deciding node, and on any other until the response arrives.
     pub(crate) fn propose(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: &Arc<str>,
         queue: Arc<str>,
         turn: &mut Turn<'_>,
     ) {
         let mut decided_in = None;
-        if is_decider(&cx.settings) {
+        if is_decider(store.settings()) {
             decided_in = Some(self.grouping.epoch);
             let (key, queue) = (key.clone(), queue.clone());
-            let record = cx.row_record(Row::Group { key, queue }, turn.now.wall, turn);
-            cx.commit(None, &[record], true, turn);
+            let record = store.row_record(Row::Group { key, queue }, turn.now.wall, turn);
+            store.commit(None, &[record], true, turn);
         } else {
-            Proposal::new(key, &queue).send(cx, pages, self, PROPOSAL, turn);
+            Proposal::new(key, &queue).send(store, clients, pages, self, PROPOSAL, turn);
         }
         self.insert_assignment(
-            cx,
+            store,
+            clients,
             pages,
             key,
             assignment(queue, decided_in, turn.now),
@@ -331,12 +339,13 @@ impl Cluster {
     /// passed over, so that the decider sees the group in use.
     pub(crate) fn use_assignment(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: &Arc<str>,
         turn: &mut Turn<'_>,
     ) {
-        let handler = cx.settings.cluster.grouping.as_ref();
+        let handler = store.settings().cluster.grouping.as_ref();
         let grouping = &mut self.grouping;
         grouping.assignments.touch(key, turn.now.wall);
         let Some((handler, known)) = handler
@@ -353,23 +362,24 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, turn.now);
             let queue = renewed.queue.clone();
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(key, &queue).send(cx, pages, self, PROPOSAL, turn);
+            Proposal::new(key, &queue).send(store, clients, pages, self, PROPOSAL, turn);
         }
     }
 
     fn insert_assignment(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: &Arc<str>,
         assignment: Assignment,
         turn: &mut Turn<'_>,
     ) {
-        cx.spend(ASSIGNMENT);
+        store.spend(ASSIGNMENT);
         while self.grouping.assignments.bytes() >= BYTES_MAX
             && let Some((_, oldest)) = self.grouping.assignments.least_recently_used()
         {
-            self.expire_assignment(cx, pages, &oldest, turn);
+            self.expire_assignment(store, clients, pages, &oldest, turn);
         }
         self.grouping.assignments.insert(key.clone(), assignment);
     }
@@ -377,50 +387,52 @@ impl Cluster {
     /// Withdraws an assignment on all nodes.
     pub(crate) fn withdraw_assignment(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: &str,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(queue) = self.forget_assignment(cx, key, turn) {
-            Proposal::new(key, &queue).send(cx, pages, self, UNPROPOSAL, turn);
+        if let Some(queue) = self.forget_assignment(store, key, turn) {
+            Proposal::new(key, &queue).send(store, clients, pages, self, UNPROPOSAL, turn);
         }
     }
 
     /// Ends an assignment that is no longer needed here. Only the decider ends it for the other nodes, too.
     fn expire_assignment(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: &str,
         turn: &mut Turn<'_>,
     ) {
-        match is_decider(&cx.settings) {
-            true => self.withdraw_assignment(cx, pages, key, turn),
-            false => drop(self.forget_assignment(cx, key, turn)),
+        match is_decider(store.settings()) {
+            true => self.withdraw_assignment(store, clients, pages, key, turn),
+            false => drop(self.forget_assignment(store, key, turn)),
         }
     }
 
     /// Removes an assignment from this node, and returns its queue's cluster name.
     fn forget_assignment(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         key: &str,
         turn: &mut Turn<'_>,
     ) -> Option<Arc<str>> {
-        cx.spend(ASSIGNMENT);
-        let removal = cx.state.cluster_entries().removal(RowKey::Group(key));
-        cx.commit(None, removal.as_slice(), true, turn);
+        store.spend(ASSIGNMENT);
+        let removal = store.cluster_entries().removal(RowKey::Group(key));
+        store.commit(None, removal.as_slice(), true, turn);
         let name = self.grouping.assignments.remove(key)?.queue;
         let local = name
-            .strip_suffix(&*cx.node_id)
-            .and_then(|it| cx.state.queues.named(it));
+            .strip_suffix(&**store.node_id())
+            .and_then(|it| store.queues().named(it));
         // With messages left, another consumer could overtake the group's present one.
         if let Some(queue) = local.filter(|it| it.is_empty())
             && let Some(group) = key.strip_suffix(&**routing_name(queue))
             && let Some(group) = group.strip_suffix('.')
             && let id = queue.id()
-            && let Some(queue) = cx.state.queues.get_mut(id)
+            && let Some(queue) = store.queue_mut(id)
         {
             queue.reset_group(group);
         }
@@ -428,9 +440,9 @@ impl Cluster {
     }
 
     /// Notes that the local queue of this name was deleted.
-    pub(crate) fn note_deleted_local_queue(&mut self, cx: &Context, name: &str) {
+    pub(crate) fn note_deleted_local_queue(&mut self, store: &Store, name: &str) {
         if self.grouping.assignments.count() > 0 {
-            self.note_deleted_queue(&cluster_name(cx, name));
+            self.note_deleted_queue(&cluster_name(store, name));
         }
     }
 
@@ -455,19 +467,20 @@ impl Cluster {
     /// Lets waiting sends try again, and frees the groups of deleted queues and those beyond `group-timeout`.
     pub(crate) fn expire_groups(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
         let now = turn.now;
         while let Some(client) = self.grouping.waiting.pop_due(now.monotonic) {
-            cx.end_job(Some(client), turn);
+            clients.end_job(store, Some(client), turn);
         }
-        while !cx.is_exhausted()
+        while !store.is_exhausted()
             && let Some(queue) = self.grouping.deleted.first()
         {
             match self.grouping.assignments.first_of(queue) {
-                Some(key) => self.expire_assignment(cx, pages, &key, turn),
+                Some(key) => self.expire_assignment(store, clients, pages, &key, turn),
                 None => drop(self.grouping.deleted.pop_first()),
             }
         }
@@ -475,17 +488,23 @@ impl Cluster {
             .grouping
             .reaper_due
             .is_some_and(|at| at <= now.monotonic);
-        let Some(handler) = cx.settings.cluster.grouping.as_ref().filter(|_| is_due) else {
+        let Some(handler) = store
+            .settings()
+            .cluster
+            .grouping
+            .as_ref()
+            .filter(|_| is_due)
+        else {
             return;
         };
         let (timeout, period) = (handler.group_timeout, handler.reaper_period);
         while let Some((used, key)) = self.grouping.assignments.least_recently_used()
             && timeout.is_some_and(|it| Duration::from_millis(now.wall.saturating_sub(used)) > it)
         {
-            if cx.is_exhausted() {
+            if store.is_exhausted() {
                 return;
             }
-            self.withdraw_assignment(cx, pages, &key, turn);
+            self.withdraw_assignment(store, clients, pages, &key, turn);
         }
         self.grouping.reaper_due = Some(now.monotonic.after(period));
     }

@@ -13,42 +13,43 @@ use super::member::MemberId;
 use super::mqtt::{ADDRESS, Peer};
 use super::outage::FORGOTTEN;
 use super::retained::{RETAINED_AT, apply_retained};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::queue::{Place, Queue};
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl Cluster {
     /// Starts or ends the exchange with a member whose link has changed.
-    pub(crate) fn note_link(&mut self, cx: &mut Context, id: MemberId) {
+    pub(crate) fn note_link(&mut self, store: &mut Store, id: MemberId) {
         let member = self.members.get(&id);
         let former = self.mqtt.peers.remove(&id);
         if let Some((former, member)) = former.zip(member) {
             // The node may return as Artemis, and Hind gets everything again.
             for message in former.unconfirmed {
-                let queue = cx.state.queues.get(member.queue);
+                let queue = store.queue(member.queue);
                 let entry = queue.and_then(|it| it.entry(message));
                 if entry.is_some_and(|it| it.place != Place::Delivering) {
-                    cx.state.take_off(member.queue, message);
+                    store.take_off(member.queue, message);
                     // It will be added again.
-                    cx.state
-                        .queues
-                        .get_mut(member.queue)
+                    store
+                        .queue_mut(member.queue)
                         .into_iter()
                         .for_each(Queue::uncount_added);
                 }
             }
         }
         // With `max-hops` 0 the nodes are independent brokers that only vote for each other.
-        let connection = member.and_then(|it| cx.settings.cluster.connections.get(it.connection));
+        let connection =
+            member.and_then(|it| store.settings().cluster.connections.get(it.connection));
         if member.is_some_and(|it| it.is_connected && it.is_hind)
             && connection.is_some_and(|it| it.max_hops > 0)
         {
             let peer = Peer {
                 clients_after: Some(ConnectionId(0)),
                 retained_after: 0,
-                linked_at: cx.last_id().0,
+                linked_at: store.last_id().0,
                 unconfirmed: VecDeque::new(),
             };
             self.mqtt.peers.insert(id, peer);
@@ -65,25 +66,27 @@ impl Cluster {
     /// Tells the Hind members of new connections and retained messages.
     pub(crate) fn share_mqtt(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
-        self.send_claims(cx);
-        self.send_retained(cx, pages, turn);
+        self.send_claims(store, clients);
+        self.send_retained(store, clients, pages, turn);
     }
 
     /// Applies a member's message. Its confirmation waits until the result is durable.
     pub(crate) fn apply_shared_mqtt(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         message: &Message,
         turn: &mut Turn<'_>,
     ) {
         if let Some(address) = message.properties.text(RETAINED_AT) {
-            let unit = apply_retained(cx, address, message, turn);
-            cx.commit(Some(from), &unit, true, turn);
+            let unit = apply_retained(store, address, message, turn);
+            store.commit(Some(from), &unit, true, turn);
         } else if let Some(node) = message.properties.text(FORGOTTEN) {
             self.to_forget.push(node.into());
         } else if let Some((node_id, body)) = message
@@ -91,17 +94,18 @@ impl Cluster {
             .text(CLAIMS_OF)
             .zip(message.body.inline())
         {
-            self.apply_claims(cx, node_id, (body, &message.properties), turn);
+            self.apply_claims(store, clients, node_id, (body, &message.properties), turn);
         }
     }
 }
 
 /// Whether a message is one of this exchange. For any other user its address is an ordinary one.
 pub(crate) fn is_shared_mqtt(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     session: SessionId,
     message: &Message,
 ) -> bool {
-    *message.address == *ADDRESS && cx.acts_as_member(from, session)
+    *message.address == *ADDRESS && clients.acts_as_member(store, from, session)
 }

@@ -22,14 +22,15 @@ use super::notification::{
     RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::{STAGING, allows_moves};
-use crate::context::Context;
-use crate::context::facts::{Binding, Subscriber};
-pub(crate) use crate::context::own_address::is_announced;
+use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
 use crate::routed::Routed;
 use crate::state::State;
+use crate::store::Store;
+use crate::store::facts::{Binding, Subscriber};
+pub(crate) use crate::store::own_address::is_announced;
 use crate::turn::Turn;
 
 /// The list pauses while this many notifications wait on a feed's queue.
@@ -53,17 +54,17 @@ pub(crate) fn routing_name(queue: &Queue) -> &Arc<str> {
 }
 
 /// The name of a local queue in the cluster.
-pub(crate) fn cluster_name(cx: &Context, queue: &str) -> Arc<str> {
-    [queue, &*cx.node_id].concat().into()
+pub(crate) fn cluster_name(store: &Store, queue: &str) -> Arc<str> {
+    [queue, &**store.node_id()].concat().into()
 }
 
 impl Cluster {
     /// What the members are told of a local queue; `None` if it is not shared, or there is no feed.
-    fn announcement_of(&self, cx: &Context, queue: &Binding) -> Option<Announcement> {
+    fn announcement_of(&self, store: &Store, queue: &Binding) -> Option<Announcement> {
         let record = &queue.record;
         if self.feeds.is_empty()
             || record.name.starts_with(STAGING)
-            || !is_announced(&cx.settings, &queue.address)
+            || !is_announced(store.settings(), &queue.address)
         {
             return None;
         }
@@ -74,7 +75,7 @@ impl Cluster {
         };
         Some(Announcement {
             address: queue.address.clone(),
-            cluster_name: cluster_name(cx, &record.name),
+            cluster_name: cluster_name(store, &record.name),
             routing_name: queue.routing_name().clone(),
             filter: record.filter.clone(),
             id: record.id.0,
@@ -90,28 +91,38 @@ impl Cluster {
     /// Tells the members of the present state of a local queue.
     pub(crate) fn announce_queue(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         id: QueueId,
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(queue) = Binding::of(&cx.state, id) {
-            self.announce_binding(cx, pages, &queue, kind, turn);
+        if let Some(queue) = Binding::of(store.state(), id) {
+            self.announce_binding(store, clients, pages, &queue, kind, turn);
         }
     }
 
     pub(crate) fn announce_binding(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         queue: &Binding,
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(announced) = self.announcement_of(cx, queue) {
+        if let Some(announced) = self.announcement_of(store, queue) {
             let to = self.followers(ListPosition::Local(queue.record.id), 0);
-            self.send_to_feeds(cx, pages, &to, kind, announced.binding_properties(), turn);
+            self.send_to_feeds(
+                store,
+                clients,
+                pages,
+                &to,
+                kind,
+                announced.binding_properties(),
+                turn,
+            );
         }
     }
 
@@ -119,28 +130,30 @@ impl Cluster {
     /// returns after a crash.
     pub(crate) fn announce_removal(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         queue: &Binding,
         turn: &mut Turn<'_>,
     ) {
         self.feeds.retain(|feed| feed.queue != queue.record.id);
-        self.announce_binding(cx, pages, queue, BINDING_REMOVED, turn);
+        self.announce_binding(store, clients, pages, queue, BINDING_REMOVED, turn);
     }
 
     /// Tells the members that a consumer of a local queue was created or closed.
     pub(crate) fn announce_consumer(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         consumer: &Subscriber,
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(announced) = self.announcement_of(cx, &consumer.queue) {
+        if let Some(announced) = self.announcement_of(store, &consumer.queue) {
             let to = self.followers(ListPosition::Local(consumer.queue.record.id), 0);
             let properties = announced.consumer_properties(&consumer.announced_selector);
-            self.send_to_feeds(cx, pages, &to, kind, properties, turn);
+            self.send_to_feeds(store, clients, pages, &to, kind, properties, turn);
         }
     }
 
@@ -148,42 +161,44 @@ impl Cluster {
     /// `_AMQ_Address` and `_AMQ_Distance`.
     pub(crate) fn notify_members(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         kind: &str,
         properties: PropertiesBuilder,
         turn: &mut Turn<'_>,
     ) {
         let to = self.followers(ListPosition::START, 0);
-        self.send_to_feeds(cx, pages, &to, kind, properties, turn);
+        self.send_to_feeds(store, clients, pages, &to, kind, properties, turn);
     }
 
     /// Starts the list of all bindings and consumers on a queue (`sendQueueInfoToQueue`).
     pub(crate) fn begin_list(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
     ) {
         // With security disabled, a member is known only by the name of its queue.
-        let queue = cx.state.queues.get(id);
+        let queue = store.queue(id);
         if queue.is_some_and(|it| it.name().starts_with("notif.")) {
-            reserve_for_feed(cx, id);
+            reserve_for_feed(store, id);
         }
-        let Some(queue) = cx.state.queues.get(id) else {
+        let Some(queue) = store.queue(id) else {
             return;
         };
         let feed = Feed::new(id, &queue.record().filter, queue.is_unroutable());
         self.feeds.retain(|feed| feed.queue != id);
         self.feeds.push(feed);
-        send_mark(cx, pages, id, RESET, turn);
+        send_mark(store, clients, pages, id, RESET, turn);
     }
 
     /// The index of a feed whose list can continue.
     fn next_to_list(&self, state: &State) -> Option<usize> {
         self.feeds.iter().position(|feed| {
-            let queue = || state.queues.get(feed.queue);
+            let queue = || state.queues().get(feed.queue);
             feed.position != ListPosition::End && queue().is_some_and(|it| it.len() < LIST_WINDOW)
         })
     }
@@ -196,23 +211,25 @@ impl Cluster {
     /// Continues the lists until they or the work budget end.
     pub(crate) fn continue_lists(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
-        while !cx.is_exhausted()
-            && let Some(index) = self.next_to_list(&cx.state)
+        while !store.is_exhausted()
+            && let Some(index) = self.next_to_list(store.state())
         {
-            cx.spend(1);
-            let position = self.next_position(&cx.state, &self.feeds[index]);
+            store.spend(1);
+            let position = self.next_position(store.state(), &self.feeds[index]);
             let feed = &mut self.feeds[index];
             feed.position = position;
             let (queue, follows_changes) = (feed.queue, feed.follows_changes);
-            if let Some((announced, selectors)) = self.list_entry(cx, position) {
-                cx.spend(LIST_ENTRY);
+            if let Some((announced, selectors)) = self.list_entry(store, clients, position) {
+                store.spend(LIST_ENTRY);
                 let to = [queue];
                 self.send_to_feeds(
-                    cx,
+                    store,
+                    clients,
                     pages,
                     &to,
                     BINDING_ADDED,
@@ -221,10 +238,18 @@ impl Cluster {
                 );
                 for selector in selectors {
                     let properties = announced.consumer_properties(&selector);
-                    self.send_to_feeds(cx, pages, &to, CONSUMER_CREATED, properties, turn);
+                    self.send_to_feeds(
+                        store,
+                        clients,
+                        pages,
+                        &to,
+                        CONSUMER_CREATED,
+                        properties,
+                        turn,
+                    );
                 }
             } else if position == ListPosition::End {
-                send_mark(cx, pages, queue, RESET_COMPLETE, turn);
+                send_mark(store, clients, pages, queue, RESET_COMPLETE, turn);
                 if !follows_changes {
                     self.feeds.retain(|feed| feed.queue != queue);
                 }
@@ -238,7 +263,7 @@ impl Cluster {
             _ => ListPosition::End,
         };
         match feed.position {
-            ListPosition::Local(after) => match state.queues.next_after(after) {
+            ListPosition::Local(after) => match state.queues().next_after(after) {
                 Some(queue) => ListPosition::Local(queue.id()),
                 None => remote(QueueId(0)),
             },
@@ -250,15 +275,16 @@ impl Cluster {
     /// The binding at a position and the selectors of its consumers, if the list includes it.
     fn list_entry(
         &self,
-        cx: &Context,
+        store: &Store,
+        clients: &Clients,
         position: ListPosition,
     ) -> Option<(Announcement, Vec<Arc<str>>)> {
         match position {
             ListPosition::Local(id) => {
-                let announced = self.announcement_of(cx, &*Binding::of(&cx.state, id)?)?;
-                let consumers = cx.state.queues.get(id)?.consumers().iter();
+                let announced = self.announcement_of(store, &*Binding::of(store.state(), id)?)?;
+                let consumers = store.queue(id)?.consumers().iter();
                 // As in Artemis, a bridge is not announced.
-                let consumers = consumers.filter(|(key, _)| !cx.is_outgoing(key.0));
+                let consumers = consumers.filter(|(key, _)| !clients.role(key.0).is_outgoing());
                 Some((
                     announced,
                     consumers.map(|(_, it)| selector_of(it)).collect(),
@@ -283,7 +309,8 @@ impl Cluster {
     /// Puts a notification on those of the queues whose filter takes it.
     pub(crate) fn send_to_feeds(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         queues: &[QueueId],
         kind: &str,
@@ -294,10 +321,10 @@ impl Cluster {
             return;
         }
         properties.push(TYPE, Value::Text(kind));
-        let message = new_message(cx, properties, turn);
+        let message = new_message(store, properties, turn);
         for id in queues {
-            cx.spend(NOTIFICATION);
-            let Some(queue) = cx.state.queues.get(*id) else {
+            store.spend(NOTIFICATION);
+            let Some(queue) = store.queue(*id) else {
                 continue;
             };
             if queue.len() >= BACKLOG_MAX {
@@ -305,7 +332,8 @@ impl Cluster {
                 turn.events.extend(owner);
                 self.feeds.retain(|feed| feed.queue != *id);
             } else if queue.filter().is_none_or(|it| it.matches(&*message)) {
-                Routed::in_memory(message.clone(), *id, false).enqueue(cx, pages, None, turn);
+                Routed::in_memory(message.clone(), *id, false)
+                    .enqueue(store, clients, pages, None, turn);
             }
         }
     }
@@ -313,17 +341,17 @@ impl Cluster {
 
 /// Makes a member's new queue on the notification address one that only its feed writes to, without the queue defaults of
 /// the address settings.
-pub(crate) fn reserve_for_feed(cx: &mut Context, id: QueueId) {
-    let notifications = &cx.settings.management.notification_address;
-    let queue = cx.state.queues.get_mut(id);
-    let Some(queue) = queue.filter(|it| !it.is_durable() && *it.address_name() == *notifications)
+pub(crate) fn reserve_for_feed(store: &mut Store, id: QueueId) {
+    let notifications = Arc::clone(&store.settings().management.notification_address);
+    let queue = store.queue_mut(id);
+    let Some(queue) = queue.filter(|it| !it.is_durable() && *it.address_name() == notifications)
     else {
         return;
     };
     queue.close_to_routing();
     let mut record = queue.record().clone();
     record.options = QueueOptions::default().to_record();
-    cx.state.put_queue(record, false);
+    store.put_queue(record, false);
 }
 
 /// The text of the selector that other brokers are told for a consumer; empty for none.
@@ -334,7 +362,8 @@ pub(crate) fn selector_of(consumer: &Consumer) -> Arc<str> {
 
 /// Puts the message that begins or ends a list on a queue, whatever its filter.
 fn send_mark(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     pages: &mut PageStore,
     queue: QueueId,
     mark: &str,
@@ -342,21 +371,21 @@ fn send_mark(
 ) {
     let mut properties = PropertiesBuilder::default();
     properties.push(mark, Value::Boolean(true));
-    if allows_moves(&cx.settings) {
+    if allows_moves(store.settings()) {
         properties.push(MOVES_SESSIONS, Value::Boolean(true));
     }
-    let message = new_message(cx, properties, turn);
-    Routed::in_memory(message, queue, false).enqueue(cx, pages, None, turn);
+    let message = new_message(store, properties, turn);
+    Routed::in_memory(message, queue, false).enqueue(store, clients, pages, None, turn);
 }
 
 fn new_message(
-    cx: &mut Context,
+    store: &mut Store,
     properties: PropertiesBuilder,
     turn: &mut Turn<'_>,
 ) -> Arc<Message> {
-    let address = cx.settings.management.notification_address.clone();
+    let address = store.settings().management.notification_address.clone();
     let mut message = Message::new(address, Kind::Default, Bytes::new());
-    message.id = MessageId(cx.new_id(turn));
+    message.id = MessageId(store.new_id(turn));
     message.durable = false;
     message.priority = 0;
     message.timestamp = turn.now.wall;

@@ -83,7 +83,7 @@ impl Cluster {
         precedence: i64,
     ) -> Option<QueueId> {
         let local = state
-            .queues
+            .queues()
             .named(name)
             .filter(|it| it.address_name() == address);
         let local = local.map(|it| (self.precedence_of(it.record()), true, it.id()));

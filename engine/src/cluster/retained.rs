@@ -17,12 +17,13 @@ use super::binding::without_routes;
 use super::member::{Member, MemberId};
 use super::mqtt::{ADDRESS, Peer};
 use super::outbound::is_announced;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::routed::Routed;
 use crate::state::State;
 use crate::state::cluster_entries::weight_of;
 use crate::storage::record::{ClusterEntry, MessageRecord, Record, Row, RowKey, Table};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// Marks a retained message for a member, and holds its address. An empty body is a deletion.
@@ -99,14 +100,14 @@ pub(crate) fn date_will(state: &State, will: &mut Arc<Message>, made_at: u64) ->
 
 /// Adds the deletion of a retained message that has expired to `unit`. A node that was down may still have its predecessor.
 pub(crate) fn remember_expiry(
-    cx: &mut Context,
+    store: &mut Store,
     id: MessageId,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    if let Some(mut message) = cx.state.retained().get(id).map(|it| Message::clone(it)) {
-        message.id = MessageId(cx.new_id(turn));
-        remember_deletion(&cx.state, &message, false, unit);
+    if let Some(mut message) = store.retained().get(id).map(|it| Message::clone(it)) {
+        message.id = MessageId(store.new_id(turn));
+        remember_deletion(store.state(), &message, false, unit);
     }
 }
 
@@ -136,19 +137,19 @@ fn forget_deletion(state: &State, message: &Message, unit: &mut Unit) {
 /// The records that apply a member's retained message or deletion; none if this node has a later one. No subscriber gets it: a
 /// current one has got it by routing.
 pub(crate) fn apply_retained(
-    cx: &mut Context,
+    store: &mut Store,
     address: &str,
     sent: &Message,
     turn: &mut Turn<'_>,
 ) -> Unit {
     let mut unit = Unit::new();
-    let is_later = Version::current(&cx.state, address) < Some(Version::of(sent));
-    if !is_later || cx.settings.wildcard.is_wildcard(address) {
+    let is_later = Version::current(store.state(), address) < Some(Version::of(sent));
+    if !is_later || store.settings().wildcard.is_wildcard(address) {
         return unit;
     }
     let expiration = sent.properties.get(EXPIRES).and_then(|it| it.as_integer());
     let mut message = Message {
-        id: MessageId(cx.new_id(turn)),
+        id: MessageId(store.new_id(turn)),
         address: address.into(),
         properties: sent
             .properties
@@ -163,7 +164,7 @@ pub(crate) fn apply_retained(
         published.stored = true;
         (message.durable, message.priority) = (published.qos > Qos::AtMostOnce, 0);
     }
-    let state = &cx.state;
+    let state = store.state();
     let before = state
         .retained()
         .of(address)
@@ -171,10 +172,9 @@ pub(crate) fn apply_retained(
     if message.body.is_empty() {
         unit.extend(before);
         remember_deletion(state, &message, false, &mut unit);
-    } else if cx
-        .state
+    } else if store
         .retained()
-        .admit(&message, cx.settings.limits.retained_bytes)
+        .admit(&message, store.settings().limits.retained_bytes)
         .is_ok()
     {
         forget_deletion(state, &message, &mut unit);
@@ -189,9 +189,9 @@ pub(crate) fn apply_retained(
 
 impl Cluster {
     /// Sends everything again after a member has left for good, because its last changes may have reached only this node.
-    pub(crate) fn resend_retained(&mut self, cx: &Context) {
+    pub(crate) fn resend_retained(&mut self, store: &Store) {
         for peer in self.mqtt.peers.values_mut() {
-            (peer.retained_after, peer.linked_at) = (0, cx.last_id().0);
+            (peer.retained_after, peer.linked_at) = (0, store.last_id().0);
         }
     }
 
@@ -207,48 +207,57 @@ impl Cluster {
     /// Puts the changes that each Hind member lacks on its store-and-forward queue, until that is full or the work budget ends.
     pub(super) fn send_retained(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
         let mut peers = Vec::from_iter(self.mqtt.peers.keys().copied());
-        while !peers.is_empty() && !cx.is_exhausted() {
-            peers.retain(|member| self.send_next_retained(cx, pages, *member, turn).is_some());
+        while !peers.is_empty() && !store.is_exhausted() {
+            peers.retain(|member| {
+                self.send_next_retained(store, clients, pages, *member, turn)
+                    .is_some()
+            });
         }
     }
 
     /// `None` if nothing more can be sent to the member now.
     fn send_next_retained(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         id: MemberId,
         turn: &mut Turn<'_>,
     ) -> Option<()> {
-        cx.spend(1);
+        store.spend(1);
         let (member, peer) = (self.members.get(&id)?, self.mqtt.peers.get_mut(&id)?);
-        let change =
-            next_change(&cx.state, peer).filter(|_| has_capacity(&cx.state, member, peer))?;
+        let change = next_change(store.state(), peer)
+            .filter(|_| has_capacity(store.state(), member, peer))?;
         peer.retained_after = change.id();
-        let connection = cx.settings.cluster.connections.get(member.connection)?;
+        let connection = store
+            .settings()
+            .cluster
+            .connections
+            .get(member.connection)?;
         // With one hop, every node hears of a change from the node that made it.
         let is_news = change.is_own() || change.id() <= peer.linked_at || connection.max_hops > 1;
         let address = change.address();
         if !is_news
-            || !is_announced(&cx.settings, address)
+            || !is_announced(store.settings(), address)
             || !is_within(&connection.address, address)
         {
             return Some(());
         }
         let mut message = change.to_message();
-        message.id = MessageId(cx.new_id(turn));
-        cx.spend(COPY);
+        message.id = MessageId(store.new_id(turn));
+        store.spend(COPY);
         if peer.unconfirmed.len() >= WINDOW {
             peer.unconfirmed.pop_front();
         }
         peer.unconfirmed.push_back(message.id);
         let routed = Routed::in_memory(message, member.queue, false);
-        routed.enqueue(cx, pages, None, turn);
+        routed.enqueue(store, clients, pages, None, turn);
         Some(())
     }
 }
@@ -256,7 +265,7 @@ impl Cluster {
 fn has_capacity(state: &State, member: &Member, peer: &Peer) -> bool {
     let is_full = peer.unconfirmed.len() >= WINDOW;
     let oldest = peer.unconfirmed.front().filter(|_| is_full);
-    let queue = state.queues.get(member.queue);
+    let queue = state.queues().get(member.queue);
     queue.is_some_and(|queue| oldest.is_none_or(|id| queue.entry(*id).is_none()))
 }
 

@@ -9,9 +9,9 @@ use hind_model::selector::Selector;
 use super::Cluster;
 use super::binding::{RemoteBinding, RemoteConsumers};
 use super::notification::{Announcement, Lifetime};
-use crate::context::Context;
 use crate::settings::ClusteredSettings;
 use crate::storage::record::{Record, RemoteBindingRecord};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The [work](crate::work) of building and encoding a binding's record.
@@ -33,13 +33,13 @@ impl Cluster {
     /// written, too.
     pub(crate) fn store_binding(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
         id: QueueId,
         again: bool,
         turn: &mut Turn<'_>,
     ) {
         let binding = self.bindings.get(id);
-        let binding = binding.filter(|it| must_be_stored(&cx.settings, &it.announced));
+        let binding = binding.filter(|it| must_be_stored(store.settings(), &it.announced));
         let wanted = binding.and_then(|binding| {
             let (member, announced) = (self.member_of(binding)?, binding.announced.clone());
             Some(RemoteBindingRecord {
@@ -56,20 +56,20 @@ impl Cluster {
                 precedence: announced.precedence,
             })
         });
-        let stored = cx.state.remote_bindings().get(id);
+        let stored = store.state().remote_bindings().get(id);
         if wanted.as_ref() != stored || again && stored.is_some() {
-            cx.spend(RECORD);
+            store.spend(RECORD);
             let record = wanted.map_or(Record::RemoteBindingRemoved(id), Record::RemoteBinding);
-            cx.commit(None, &[record], true, turn);
+            store.commit(None, &[record], true, turn);
         }
     }
 
     /// After recovery: restores the stored bindings of the members, and removes the others from the journal.
-    pub(crate) fn restore_bindings(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        for record in Vec::from_iter(cx.state.remote_bindings().iter().cloned()) {
+    pub(crate) fn restore_bindings(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        for record in Vec::from_iter(store.state().remote_bindings().iter().cloned()) {
             let id = record.id;
-            if self.restore_binding(&cx.settings, record).is_none() {
-                self.store_binding(cx, id, false, turn);
+            if self.restore_binding(store.settings(), record).is_none() {
+                self.store_binding(store, id, false, turn);
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::consumer_key::ConsumerKey;
 use crate::paging::Depager;
 use crate::paging::depage::next_place;
 use crate::queue::browse::BrowseEnd;
-use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most messages that all browsers together examine in one turn.
@@ -39,22 +39,22 @@ impl Consumers {
     /// Starts a browser. Returns `false` if `key` is not a browser.
     pub(super) fn activate_browser(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         key: ConsumerKey,
         id: QueueId,
     ) -> bool {
-        let queue = state.queues.get_mut(id);
+        let queue = store.queue_mut(id);
         let Some(browser) = queue.and_then(|queue| queue.browser_mut(key)) else {
             return false;
         };
         browser.activate();
-        self.schedule_browser(state, key, id);
+        self.schedule_browser(store, key, id);
         true
     }
 
     /// Queues a browser to run, if it is active, idle and has credit.
-    pub(super) fn schedule_browser(&mut self, state: &mut State, key: ConsumerKey, id: QueueId) {
-        let queue = state.queues.get_mut(id);
+    pub(super) fn schedule_browser(&mut self, store: &mut Store, key: ConsumerKey, id: QueueId) {
+        let queue = store.queue_mut(id);
         let Some(browser) = queue.and_then(|queue| queue.browser_mut(key)) else {
             return;
         };
@@ -64,12 +64,12 @@ impl Consumers {
     }
 
     /// Runs the queued browsers, within the turn's budget.
-    pub(crate) fn browse(&mut self, state: &mut State, depager: &mut Depager, turn: &mut Turn<'_>) {
+    pub(crate) fn browse(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {
         let mut budget = SCAN_BUDGET;
         while budget > 0
             && let Some((id, key)) = self.browsing.runnable.pop_front()
         {
-            let Some(queue) = state.queues.get_mut(id) else {
+            let Some(queue) = store.queue_mut(id) else {
                 continue;
             };
             let end = queue.browse(key, turn.now.wall, turn.events, &mut budget);
@@ -78,8 +78,8 @@ impl Consumers {
             }
             match end {
                 BrowseEnd::NoCredit => {}
-                BrowseEnd::BudgetSpent => self.schedule_browser(state, key, id),
-                BrowseEnd::EndOfQueue => self.browse_pages(state, depager, key, id, turn),
+                BrowseEnd::BudgetSpent => self.schedule_browser(store, key, id),
+                BrowseEnd::EndOfQueue => self.browse_pages(store, depager, key, id, turn),
             }
         }
     }
@@ -87,22 +87,22 @@ impl Consumers {
     /// Continues in the unread pages with a browser that has examined the messages in memory.
     fn browse_pages(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         depager: &mut Depager,
         key: ConsumerKey,
         id: QueueId,
         turn: &mut Turn<'_>,
     ) {
-        let queue = state.queues.get(id);
+        let queue = store.queue(id);
         let browser = queue.and_then(|queue| Some((queue, queue.browsers().get(&key)?)));
         let Some((queue, browser)) = browser.filter(|(_, browser)| browser.credit.is_left()) else {
             return;
         };
         let from = browser.position().max(queue.cursor().next);
-        match next_place(state, id, from) {
-            Some(place) => self.browse_page(state, depager, key, id, place, turn),
+        match next_place(store.state(), id, from) {
+            Some(place) => self.browse_page(store, depager, key, id, place, turn),
             None => {
-                browse_up_to(state, key, id, MessageId(u64::MAX), turn);
+                browse_up_to(store, key, id, MessageId(u64::MAX), turn);
             }
         }
     }

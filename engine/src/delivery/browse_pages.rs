@@ -13,9 +13,9 @@ use crate::paging::Depager;
 use crate::paging::intake::origin_of;
 use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;
-use crate::state::State;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Bytes read at once: as many as the browser has credit for, within these bounds.
@@ -27,18 +27,18 @@ impl Consumers {
     /// Browses a page from `place` on: from memory if that part is not in the file yet.
     pub(super) fn browse_page(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         depager: &mut Depager,
         key: ConsumerKey,
         id: QueueId,
         place: InPage,
         turn: &mut Turn<'_>,
     ) {
-        let page = state.pages.get(place.page);
+        let page = store.page(place.page);
         if page.is_some_and(|page| place.index >= page.in_file) {
-            return self.browse_unwritten(state, key, id, place, turn);
+            return self.browse_unwritten(store, key, id, place, turn);
         }
-        let queue = state.queues.get_mut(id);
+        let queue = store.queue_mut(id);
         let Some(browser) = queue.and_then(|queue| queue.browser_mut(key)) else {
             return;
         };
@@ -51,19 +51,19 @@ impl Consumers {
         let credit = u64::try_from(browser.credit.bytes).unwrap_or(0);
         let length = credit.clamp(*CHUNK.start(), *CHUNK.end());
         let length = length.max(at_least);
-        let read = depager.request_read(state, place, length, turn);
+        let read = depager.request_read(store.state(), place, length, turn);
         read.browsers.push((id, key));
     }
 
     fn browse_unwritten(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         key: ConsumerKey,
         id: QueueId,
         from: InPage,
         turn: &mut Turn<'_>,
     ) {
-        let Some(page) = state.pages.get(from.page) else {
+        let Some(page) = store.page(from.page) else {
             return;
         };
         let visible = page.visible();
@@ -77,33 +77,33 @@ impl Consumers {
             ..from
         };
         for (index, message) in kept {
-            if !browse_up_to(state, key, id, message.id, turn) {
+            if !browse_up_to(store, key, id, message.id, turn) {
                 to.index = index;
                 break;
             }
-            if is_browsed(state, key, id, (from.page, index), &message, turn.now.wall) {
-                deliver_to_browser(state, key, id, message, turn);
+            if is_browsed(store, key, id, (from.page, index), &message, turn.now.wall) {
+                deliver_to_browser(store, key, id, message, turn);
             }
         }
-        self.browse_from(state, key, id, to, 0);
+        self.browse_from(store, key, id, to, 0);
     }
 
     /// Delivers the messages of a chunk that was read for a browser.
     pub(crate) fn browse_chunk(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         (id, key): (QueueId, ConsumerKey),
         (page_id, offset, cut_short): (PageId, u64, bool),
         bytes: &Bytes,
         turn: &mut Turn<'_>,
     ) {
-        let queue = state.queues.get(id);
+        let queue = store.queue(id);
         let Some(from) = queue.and_then(|queue| Some(queue.browsers().get(&key)?.position()))
         else {
             return;
         };
-        let Some(page) = state.pages.get(page_id) else {
-            return self.browse_from(state, key, id, from, 0);
+        let Some(page) = store.page(page_id) else {
+            return self.browse_from(store, key, id, from, 0);
         };
         let last = cut_short || offset + bytes.len() as u64 >= page.written;
         let end = page.in_file.min(page.visible());
@@ -117,20 +117,20 @@ impl Consumers {
             let record = entry.decode_shared(&mut addresses);
             let message = record.as_ref().map(|record| &record.message);
             let before = message.map_or(MessageId(0), |message| message.id);
-            if entry.index >= end || !browse_up_to(state, key, id, before, turn) {
+            if entry.index >= end || !browse_up_to(store, key, id, before, turn) {
                 let to = InPage {
                     page: page_id,
                     index: entry.index.min(end),
                     offset: entry.offset,
                 };
-                return self.browse_from(state, key, id, to, 0);
+                return self.browse_from(store, key, id, to, 0);
             }
             index = entry.index + 1;
             let place = (page_id, entry.index);
             let is_browsed =
-                message.is_some_and(|it| is_browsed(state, key, id, place, it, turn.now.wall));
+                message.is_some_and(|it| is_browsed(store, key, id, place, it, turn.now.wall));
             if let Some(record) = is_browsed.then(|| entry.decode(&mut addresses)).flatten() {
-                deliver_to_browser(state, key, id, record.message, turn);
+                deliver_to_browser(store, key, id, record.message, turn);
             }
         }
         let resume = entries.resume();
@@ -140,17 +140,17 @@ impl Consumers {
             offset: resume.offset,
         };
         let at_least = if last { 0 } else { resume.at_least as u64 };
-        self.browse_from(state, key, id, to, at_least);
+        self.browse_from(store, key, id, to, at_least);
     }
 
     /// Moves browsers past the file of an unreadable page. The loss is reported when the queue itself reads it.
     pub(crate) fn browse_past(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         page_id: PageId,
         browsers: &[(QueueId, ConsumerKey)],
     ) {
-        let page = state.pages.get(page_id);
+        let page = store.page(page_id);
         let end = page.map_or(u32::MAX, |page| page.in_file);
         for (id, key) in browsers {
             let to = InPage {
@@ -158,7 +158,7 @@ impl Consumers {
                 index: end,
                 offset: 0,
             };
-            self.browse_from(state, *key, *id, to, 0);
+            self.browse_from(store, *key, *id, to, 0);
         }
     }
 
@@ -179,50 +179,50 @@ impl Consumers {
     /// Stores a browser's page position, and schedules it again.
     fn browse_from(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         key: ConsumerKey,
         id: QueueId,
         to: InPage,
         at_least: u64,
     ) {
-        let queue = state.queues.get_mut(id);
+        let queue = store.queue_mut(id);
         if let Some(browser) = queue.and_then(|queue| queue.browser_mut(key)) {
             browser.end_read(to, at_least);
-            self.schedule_browser(state, key, id);
+            self.schedule_browser(store, key, id);
         }
     }
 }
 
 /// Delivers the unpaged messages that precede `up_to`. Returns whether the browser has credit left.
 pub(super) fn browse_up_to(
-    state: &mut State,
+    store: &mut Store,
     key: ConsumerKey,
     id: QueueId,
     up_to: MessageId,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let queue = state.queues.get_mut(id);
+    let queue = store.queue_mut(id);
     queue.is_some_and(|it| it.browse_behind_pages(key, up_to, turn.now.wall, turn.events))
 }
 
 /// Whether a browser is to receive a paged message: it matches, is pending for the queue, is due, and is not being
 /// delivered.
 fn is_browsed(
-    state: &mut State,
+    store: &mut Store,
     key: ConsumerKey,
     id: QueueId,
     (page, index): (PageId, u32),
     message: &Message,
     wall: u64,
 ) -> bool {
-    let share = state.pages.get(page).and_then(|page| page.share(id));
+    let share = store.page(page).and_then(|page| page.share(id));
     let Some(share) = share.filter(|share| share.pending.contains(index)) else {
         return false;
     };
     let mark = share.marks.get(&index);
     let is_due = mark.is_none_or(|mark| mark.scheduled <= wall);
-    let origin = origin_of(state, PagePlace { page, index });
-    let Some(queue) = state.queues.get_mut(id) else {
+    let origin = origin_of(store.state(), PagePlace { page, index });
+    let Some(queue) = store.queue_mut(id) else {
         return false;
     };
     let entry = queue.entry(message.id);
@@ -232,13 +232,13 @@ fn is_browsed(
 }
 
 fn deliver_to_browser(
-    state: &mut State,
+    store: &mut Store,
     key: ConsumerKey,
     id: QueueId,
     message: Arc<Message>,
     turn: &mut Turn<'_>,
 ) {
-    let queue = state.queues.get_mut(id);
+    let queue = store.queue_mut(id);
     let browser = queue.and_then(|queue| queue.browser_mut(key));
     turn.events
         .extend(browser.map(|browser| browser.deliver(key, message)));

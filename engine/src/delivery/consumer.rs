@@ -13,20 +13,22 @@ use super::mqtt_subscription::{admit_subscription, lacks_client_session, store_s
 use super::settle::settle_messages;
 use super::source::{filter_for, find_source};
 use crate::bindings::delete_queue;
+use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
-use crate::context::facts::Fact;
-use crate::context::facts::Subscriber;
-use crate::context::plugin_log::Change;
 use crate::gate::Held;
 use crate::paging::non_destructive::restart_depaging;
 use crate::paging::search::forget_left_behind;
+use crate::plugin_log::Change;
+use crate::plugin_log::log_consumer;
 use crate::queue::browse::Browser;
 use crate::queue::consumer::{Consumer, Settled};
 use crate::queue::role_filter::RoleFilter;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::routing::Router;
+use crate::store::Store;
+use crate::store::facts::Fact;
+use crate::store::facts::Subscriber;
 use crate::turn::Turn;
 use crate::work::BINDING;
 
@@ -40,29 +42,40 @@ impl Consumers {
         open: &ConsumerOpen,
         turn: &mut Turn<'_>,
     ) {
-        router.cx.spend(BINDING);
+        router.store.spend(BINDING);
         let ticket = open.ticket;
-        if let Err(refusal) = admit_subscription(router.cx, from, open) {
-            return router.cx.answer(from, Some(ticket), Err(refusal), turn);
+        if let Err(refusal) = admit_subscription(router.store, router.clients, from, open) {
+            return router
+                .clients
+                .answer(router.store, from, Some(ticket), Err(refusal), turn);
         }
-        let stored = store_subscription(router.cx, from, open, turn);
+        let stored = store_subscription(router.store, router.clients, from, open, turn);
         let subscription = stored.as_ref().map(|stored| stored.id);
         let end = self.try_open_consumer(router, from, id, open, turn);
         let opened = end.as_ref().ok().copied();
         if let Some(stored) = stored {
-            stored.confirm(router.cx, from, opened, turn);
+            stored.confirm(router.store, from, opened, turn);
         }
         if let Some(queue) = opened {
-            self.configure_consumer(router.cx, (from, id), queue, open, subscription);
+            self.configure_consumer(
+                router.store,
+                router.clients,
+                (from, id),
+                queue,
+                open,
+                subscription,
+            );
         }
-        router.cx.answer(from, Some(ticket), end.map(|_| ()), turn);
+        router
+            .clients
+            .answer(router.store, from, Some(ticket), end.map(|_| ()), turn);
         if let Some(queue) = opened {
-            let position = router.cx.last_position(from);
-            if router.cx.gate.is_open(position) {
-                self.activate_consumer(router.cx, (from, id), queue, turn);
+            let position = router.store.last_position(from);
+            if router.store.gate().is_open(position) {
+                self.activate_consumer(router.store, (from, id), queue, turn);
             } else {
                 let held = Held::Consumer((from, id), queue);
-                router.cx.gate.hold(position, held);
+                router.store.hold(position, held);
             }
         }
     }
@@ -70,66 +83,68 @@ impl Consumers {
     /// Starts delivery to a consumer or browser.
     pub(crate) fn activate_consumer(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         key: ConsumerKey,
         queue: QueueId,
         turn: &mut Turn<'_>,
     ) {
-        if self.activate_browser(&mut cx.state, key, queue) {
+        if self.activate_browser(store, key, queue) {
             return;
         }
-        let found = cx.state.queues.get_mut(queue);
+        let found = store.queue_mut(queue);
         if !found.is_some_and(|queue| queue.activate_consumer(key)) {
             return;
         }
-        cx.mark_dirty(queue);
-        deliver_reserved(&mut cx.state, key, queue, turn);
+        store.mark_dirty(queue);
+        deliver_reserved(store, key, queue, turn);
     }
 
     /// Changes the options of an open consumer.
     pub(crate) fn reopen_consumer(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: ConsumerId,
         open: &ConsumerOpen,
         turn: &mut Turn<'_>,
     ) {
-        let client = cx.clients.get(from);
+        let client = clients.get(from);
         let queue = client.and_then(|client| client.consumers.get(&id)).copied();
         let end = match queue {
             None => Err(Refusal::Unknown("consumer")),
-            Some(_) if lacks_client_session(cx, from, open) => {
+            Some(_) if lacks_client_session(clients, from, open) => {
                 Err(Refusal::Unknown("client session"))
             }
             Some(queue) => {
-                let stored = store_subscription(cx, from, open, turn);
+                let stored = store_subscription(store, clients, from, open, turn);
                 let subscription = stored.as_ref().map(|stored| stored.id);
                 if let Some(stored) = stored {
-                    stored.confirm(cx, from, Some(queue), turn);
+                    stored.confirm(store, from, Some(queue), turn);
                 }
-                self.configure_consumer(cx, (from, id), queue, open, subscription);
-                cx.mark_dirty(queue);
+                self.configure_consumer(store, clients, (from, id), queue, open, subscription);
+                store.mark_dirty(queue);
                 Ok(())
             }
         };
-        cx.answer(from, Some(open.ticket), end, turn);
+        clients.answer(store, from, Some(open.ticket), end, turn);
     }
 
     /// Applies a consumer's settlement mode, MQTT session, no-local option and request for retained messages.
     pub(crate) fn configure_consumer(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         key: ConsumerKey,
         queue_id: QueueId,
         open: &ConsumerOpen,
         subscription: Option<SubscriptionId>,
     ) {
-        let session = cx.client_session_of(key.0);
+        let session = clients.client_session_of(key.0);
         let client_id = session
-            .and_then(|id| cx.state.client_sessions.get(id))
+            .and_then(|id| store.client_sessions().get(id))
             .map(|session| session.client_id.clone());
-        let Some(queue) = cx.state.queues.get_mut(queue_id) else {
+        let Some(queue) = store.queue_mut(queue_id) else {
             return;
         };
         let (is_shared, is_stream) = (queue.is_shared(), queue.is_stream());
@@ -159,41 +174,53 @@ impl Consumers {
         open: &ConsumerOpen,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
-        if lacks_client_session(router.cx, from, open) {
+        if lacks_client_session(router.clients, from, open) {
             return Err(Refusal::Unknown("client session"));
         }
-        let client = router.cx.clients.get(from);
+        let client = router.clients.get(from);
         let client = client.ok_or(Refusal::Unknown("client"))?;
         if client.consumers.contains_key(&id) {
             return Err(Refusal::Unknown("free consumer id"));
         }
-        if client.consumers.len() >= router.cx.settings.limits.consumers {
+        if client.consumers.len() >= router.store.settings().limits.consumers {
             return Err(Refusal::LimitReached("consumers of one connection"));
         }
         let session = client.sessions.get(&open.session);
         let stopped = session.is_some_and(|session| session.stopped);
         let selector = Selector::parse(&open.selector)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let is_stream = router.cx.state.stream_in(&open.address);
+        let is_stream = router.store.state().stream_in(&open.address);
         let (queue_id, selector) = match is_stream {
             Some(name) => {
-                let filter = (selector, role_filter(router.cx, from, open, None));
-                let parts = (&mut *router.cx, &mut *router.pages);
+                let filter = (
+                    selector,
+                    role_filter(router.store, router.clients, from, open, None),
+                );
+
                 (
-                    self.streams.open(parts, (from, open), name, filter, turn)?,
+                    self.streams.open(
+                        router.store,
+                        router.clients,
+                        router.pages,
+                        (from, open),
+                        name,
+                        filter,
+                        turn,
+                    )?,
                     None,
                 )
             }
             None => (find_source(router, from, open, turn)?, selector),
         };
         let is_stream = is_stream.is_some();
-        let has_client_session = router.cx.client_session_of(from);
-        let queue = router.cx.state.queues.get(queue_id);
-        let own_subscription =
-            queue.is_some_and(|queue| *queue.record().filter == *filter_for(router.cx, from, open));
+        let has_client_session = router.clients.client_session_of(from);
+        let queue = router.store.queue(queue_id);
+        let own_subscription = queue
+            .is_some_and(|queue| *queue.record().filter == *filter_for(router.clients, from, open));
         let selector = selector.filter(|_| !own_subscription);
-        let roles = role_filter(router.cx, from, open, selector.as_ref()).filter(|_| !is_stream);
-        let queue = router.cx.state.queues.get_mut(queue_id);
+        let roles = role_filter(router.store, router.clients, from, open, selector.as_ref())
+            .filter(|_| !is_stream);
+        let queue = router.store.queue_mut(queue_id);
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
         // A browser of its own subscription consumes instead, or the messages would stay there forever.
         let is_subscription = open.subscription != Subscription::Existing
@@ -202,13 +229,18 @@ impl Consumers {
         if open.browse && !is_subscription && !is_stream {
             let browser = Browser::new(open, selector, roles);
             queue.open_browser((from, id), browser);
-            if let Some(client) = router.cx.clients.get_mut(from) {
+            if let Some(client) = router.clients.get_mut(from) {
                 client.consumers.insert(id, queue_id);
                 client.no_local |= open.no_local;
             }
-            router
-                .cx
-                .log_consumer((from, id), queue_id, Change::Opened, turn);
+            log_consumer(
+                router.store,
+                router.clients,
+                (from, id),
+                queue_id,
+                Change::Opened,
+                turn,
+            );
             return Ok(queue_id);
         }
         let max_consumers = queue.options().max_consumers;
@@ -224,28 +256,33 @@ impl Consumers {
         consumer.since = turn.now.wall;
         consumer.stopped = stopped;
         queue.open_consumer((from, id), consumer, turn.now.wall);
-        if let Some(client) = router.cx.clients.get_mut(from) {
+        if let Some(client) = router.clients.get_mut(from) {
             client.consumers.insert(id, queue_id);
             client.no_local |= open.no_local;
         }
-        router.cx.set_alarm(queue_id);
-        self.start_slow_checks(&mut router.cx.state, queue_id, turn.now.monotonic);
-        restart_depaging(&mut router.cx.state, queue_id);
-        router
-            .cx
-            .log_consumer((from, id), queue_id, Change::Opened, turn);
+        router.store.set_alarm(queue_id);
+        self.start_slow_checks(router.store, queue_id, turn.now.monotonic);
+        restart_depaging(router.store, queue_id);
+        log_consumer(
+            router.store,
+            router.clients,
+            (from, id),
+            queue_id,
+            Change::Opened,
+            turn,
+        );
         if is_stream {
             return Ok(queue_id);
         }
-        let (key, state) = ((from, id), &router.cx.state);
+        let (key, state) = ((from, id), router.store.state());
         let consumer = state
-            .queues
+            .queues()
             .get(queue_id)
             .and_then(|it| it.consumers().get(&key));
-        let announced = consumer.filter(|_| !router.cx.is_core_bridge(from));
+        let announced = consumer.filter(|_| router.clients.role(from).is_announced());
         let announced = announced.and_then(|it| Subscriber::of(state, queue_id, it));
         router
-            .cx
+            .store
             .note(Fact::ConsumerOpened(key, queue_id, announced));
         Ok(queue_id)
     }
@@ -254,17 +291,26 @@ impl Consumers {
 /// The filter for a new consumer, if messages can require roles. Cluster members and the connections that this broker has made
 /// have none: they take a message to its consumer, whose own broker checks the role.
 fn role_filter(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     open: &ConsumerOpen,
     selector: Option<&Selector>,
 ) -> Option<Box<RoleFilter>> {
-    let properties = Vec::from_iter(cx.settings.management.role_properties().map(str::to_owned));
-    if properties.is_empty() || cx.is_outgoing(from) || cx.is_member(from, open.session) {
+    let properties = Vec::from_iter(
+        store
+            .settings()
+            .management
+            .role_properties()
+            .map(str::to_owned),
+    );
+    if properties.is_empty()
+        || clients.role(from).is_outgoing()
+        || clients.is_member(from, open.session)
+    {
         return None;
     }
-    let session = cx
-        .clients
+    let session = clients
         .get(from)
         .and_then(|it| it.sessions.get(&open.session));
     let roles = session.map(|it| it.identity.roles.clone());
@@ -273,12 +319,12 @@ fn role_filter(
 }
 
 /// Handles a consumer's request for all messages of its queue.
-pub(crate) fn make_exclusive(cx: &mut Context, key: ConsumerKey) {
-    if let Some(id) = cx.queue_of(key)
-        && let Some(queue) = cx.state.queues.get_mut(id)
+pub(crate) fn make_exclusive(store: &mut Store, clients: &Clients, key: ConsumerKey) {
+    if let Some(id) = clients.queue_of(key)
+        && let Some(queue) = store.queue_mut(id)
     {
         queue.request_exclusive(key);
-        cx.mark_dirty(id);
+        store.mark_dirty(id);
     }
 }
 
@@ -292,32 +338,38 @@ pub(crate) fn close_consumer(
     failed: bool,
     turn: &mut Turn<'_>,
 ) {
-    let client = router.cx.clients.get_mut(key.0);
+    let client = router.clients.get_mut(key.0);
     let Some(queue_id) = client.and_then(|client| client.consumers.remove(&key.1)) else {
         return;
     };
-    router.cx.spend(BINDING);
-    router
-        .cx
-        .log_consumer(key, queue_id, Change::Closed { failed }, turn);
-    let queue = router.cx.state.queues.get_mut(queue_id);
+    router.store.spend(BINDING);
+    log_consumer(
+        router.store,
+        router.clients,
+        key,
+        queue_id,
+        Change::Closed { failed },
+        turn,
+    );
+    let queue = router.store.queue_mut(queue_id);
     let closed = queue.and_then(|it| Some((it.close_consumer(key)?, it.is_stream())));
     let announced = closed
         .as_ref()
-        .filter(|(_, is_stream)| !is_stream && !router.cx.is_core_bridge(key.0));
-    let announced = announced.and_then(|(it, _)| Subscriber::of(&router.cx.state, queue_id, it));
-    router.cx.note(Fact::ConsumerClosed(key, announced));
+        .filter(|(_, is_stream)| !is_stream && router.clients.role(key.0).is_announced());
+    let announced =
+        announced.and_then(|(it, _)| Subscriber::of(router.store.state(), queue_id, it));
+    router.store.note(Fact::ConsumerClosed(key, announced));
     let Some((mut consumer, is_stream)) = closed else {
         return;
     };
-    let is_bridge = router.cx.count_forwarded(key.0, &consumer);
+    router.clients.count_forwarded(key.0, &consumer);
     let unsettled = consumer.unsettled.drain();
     if is_stream && consumer.client_session.is_some() {
         // Its packets in flight would otherwise count as acknowledgements in a transaction.
-        return delete_queue(router.cx, Some(key.0), queue_id, turn);
+        return delete_queue(router.store, router.clients, Some(key.0), queue_id, turn);
     }
 
-    let outcome = if failed && !is_bridge && !router.cx.serves_site(key.0, consumer.session) {
+    let outcome = if failed && !router.clients.role_of(key.0, consumer.session).is_link() {
         Outcome::Failed
     } else {
         Outcome::Released
@@ -344,7 +396,7 @@ pub(crate) fn leave_queue(
     outcome: Outcome,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+    let Some(queue) = router.store.queue_mut(queue_id) else {
         return;
     };
     let last = queue.has_no_consumers();
@@ -356,20 +408,20 @@ pub(crate) fn leave_queue(
     if last {
         queue.note_unused(turn.now.wall);
     }
-    let shared = router.cx.state.client_sessions.sharing(&name);
+    let shared = router.store.client_sessions().sharing(&name);
     let is_over = last && temporary && shared == 0;
-    if has_ended || is_over && !router.cluster.begin_drain(router.cx, queue_id, turn.now) {
-        delete_queue(router.cx, from, queue_id, turn);
+    if has_ended || is_over && !router.cluster.begin_drain(router.store, queue_id, turn.now) {
+        delete_queue(router.store, router.clients, from, queue_id, turn);
         return;
     }
-    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+    let Some(queue) = router.store.queue_mut(queue_id) else {
         return;
     };
     let unsettled = queue.taken_of(unsettled, outcome);
     settle_messages(router, from, queue_id, &unsettled, outcome, false, turn);
-    forget_left_behind(router.cx, queue_id);
+    forget_left_behind(router.store, queue_id);
     if last && purge {
-        purges.purge_queue(router.cx, queue_id, turn);
+        purges.purge_queue(router.store, queue_id, turn);
     }
-    router.cx.mark_dirty(queue_id);
+    router.store.mark_dirty(queue_id);
 }

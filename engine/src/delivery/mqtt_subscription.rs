@@ -7,10 +7,11 @@ use hind_model::command::{ConsumerOpen, Settling, Subscription};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
 
-use crate::context::Context;
-use crate::context::facts::Fact;
+use crate::clients::Clients;
 use crate::routing::Router;
 use crate::storage::record::{Record, SubscriptionRecord};
+use crate::store::Store;
+use crate::store::facts::Fact;
 use crate::turn::Turn;
 
 const FULL: Refusal = Refusal::LimitReached("bytes of client sessions");
@@ -23,24 +24,29 @@ pub(crate) struct StoredSubscription {
 }
 
 /// Whether a consumer needs an MQTT session and its connection has none.
-pub(super) fn lacks_client_session(cx: &Context, from: ConnectionId, open: &ConsumerOpen) -> bool {
+pub(super) fn lacks_client_session(
+    clients: &Clients,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+) -> bool {
     let needs = matches!(open.settling, Settling::ByPacket(_)) || open.kept.is_some();
-    needs && cx.client_session_of(from).is_none()
+    needs && clients.client_session_of(from).is_none()
 }
 
 /// Stores a subscription that is about to be opened, if its session is persistent.
 pub(super) fn store_subscription(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     open: &ConsumerOpen,
     turn: &mut Turn<'_>,
 ) -> Option<StoredSubscription> {
     let kept = open.kept.as_deref()?;
-    let session = cx.client_session_of(from)?;
-    if !cx.state.client_sessions.get(session)?.kept {
+    let session = clients.client_session_of(from)?;
+    if !store.client_sessions().get(session)?.kept {
         return None;
     }
-    let before = cx.state.client_sessions.subscription(session, &kept.filter);
+    let before = store.client_sessions().subscription(session, &kept.filter);
     let before = before.cloned();
     let (queue, shared) = match &open.subscription {
         Subscription::Existing | Subscription::Temporary | Subscription::Qualified { .. } => {
@@ -50,7 +56,7 @@ pub(super) fn store_subscription(
     };
     let id = match &before {
         Some(before) => before.id,
-        None => SubscriptionId(cx.new_id(turn)),
+        None => SubscriptionId(store.new_id(turn)),
     };
     let record = SubscriptionRecord {
         id,
@@ -64,7 +70,7 @@ pub(super) fn store_subscription(
         },
     };
     if before.as_ref() != Some(&record) {
-        cx.commit(Some(from), &[Record::Subscription(record)], true, turn);
+        store.commit(Some(from), &[Record::Subscription(record)], true, turn);
     }
     Some(StoredSubscription { id, before })
 }
@@ -73,15 +79,15 @@ impl StoredSubscription {
     /// Corrects the stored subscription for the queue that was opened, or reverts it if opening failed.
     pub(super) fn confirm(
         self,
-        cx: &mut Context,
+        store: &mut Store,
         from: ConnectionId,
         opened: Option<QueueId>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(mut record) = cx.state.client_sessions.subscription_record(self.id) else {
+        let Some(mut record) = store.client_sessions().subscription_record(self.id) else {
             return;
         };
-        let queue = opened.map(|queue| cx.state.queues.get(queue).map(|of| of.name().clone()));
+        let queue = opened.map(|queue| store.queue(queue).map(|of| of.name().clone()));
         let again = match (queue, self.before) {
             (Some(name), _) if name.as_ref() == Some(&record.queue) => return,
             (Some(_), _) => {
@@ -93,7 +99,7 @@ impl StoredSubscription {
             (None, Some(before)) => Record::Subscription(before),
             (None, None) => Record::SubscriptionRemoved(self.id),
         };
-        cx.commit(Some(from), &[again], true, turn);
+        store.commit(Some(from), &[again], true, turn);
     }
 }
 
@@ -106,8 +112,8 @@ pub(crate) fn make_queue_durable(
     id: QueueId,
     turn: &mut Turn<'_>,
 ) {
-    let logged_from = MessageId(router.cx.new_id(turn));
-    let queue = router.cx.state.queues.get_mut(id);
+    let logged_from = MessageId(router.store.new_id(turn));
+    let queue = router.store.queue_mut(id);
     let Some(queue) = queue.filter(|queue| queue.is_temporary()) else {
         return;
     };
@@ -115,18 +121,19 @@ pub(crate) fn make_queue_durable(
         return;
     }
     let record = Record::Queue(queue.record().clone());
-    let address = router.cx.state.addresses.get(queue.address_id());
+    let address = queue.address_id();
+    let address = router.store.address(address);
     if let Some(open) = address.and_then(|address| address.paging.open) {
-        router.pages.close_page(&mut router.cx.state, open);
+        router.pages.close_page(router.store, open);
     }
     router.own.fan_outs.rematch(id);
-    router.cx.commit(Some(from), &[record], true, turn);
-    router.cx.note(Fact::QueueChanged(id));
+    router.store.commit(Some(from), &[record], true, turn);
+    router.store.note(Fact::QueueChanged(id));
 }
 
-pub(crate) fn check_session_memory(cx: &Context) -> Result<(), Refusal> {
-    let taken = cx.state.client_sessions.memory();
-    if taken < cx.settings.limits.client_session_bytes {
+pub(crate) fn check_session_memory(store: &Store) -> Result<(), Refusal> {
+    let taken = store.client_sessions().memory();
+    if taken < store.settings().limits.client_session_bytes {
         Ok(())
     } else {
         Err(FULL)
@@ -135,17 +142,18 @@ pub(crate) fn check_session_memory(cx: &Context) -> Result<(), Refusal> {
 
 /// Checks the memory limit of MQTT sessions, if the subscription is new and persistent.
 pub(super) fn admit_subscription(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     open: &ConsumerOpen,
 ) -> Result<(), Refusal> {
-    let sessions = &cx.state.client_sessions;
-    let session = cx.client_session_of(from);
+    let sessions = store.client_sessions();
+    let session = clients.client_session_of(from);
     let session = session.filter(|id| sessions.get(*id).is_some_and(|session| session.kept));
     if let (Some(kept), Some(session)) = (&open.kept, session)
         && sessions.subscription(session, &kept.filter).is_none()
     {
-        check_session_memory(cx)?;
+        check_session_memory(store)?;
     }
     Ok(())
 }

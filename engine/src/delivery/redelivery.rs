@@ -11,7 +11,7 @@ use hind_model::message::Message;
 use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
 use hind_model::trace::Settlement;
 
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::fate::{DeadReason, Fate};
 use crate::incident::{Incident, REDELIVERIES};
 use crate::notice::Notice;
@@ -22,6 +22,7 @@ use crate::routing::undelivered::{Cause, copy_of, dead_copy_of, undelivered_sett
 use crate::session::transaction::Operation;
 use crate::state::State;
 use crate::storage::record::{Mark, Record};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// What happened to a dead or expired message.
@@ -41,10 +42,10 @@ pub(super) fn redeliver(
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(settings) = settings_of_queue(&router.cx.state, queue_id) else {
+    let Some(settings) = settings_of_queue(router.store.state(), queue_id) else {
         return;
     };
-    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+    let Some(queue) = router.store.queue_mut(queue_id) else {
         return;
     };
     let Some(entry) = queue.entry(message) else {
@@ -70,11 +71,13 @@ pub(super) fn redeliver(
         (attempts >= REDELIVERIES).into(),
         turn.now.wall,
     );
-    if let Some(tracer) = &mut router.cx.tracer {
-        tracer.returned(queue, message, Settlement::Failed, turn.now);
+    router
+        .store
+        .trace_return((queue_id, message), Settlement::Failed, turn.now);
+    if let Some(queue) = router.store.queue_mut(queue_id) {
+        queue.hold(message);
     }
-    queue.hold(message);
-    let delay = redelivery_delay(&settings, attempts, router.cx.random.number());
+    let delay = redelivery_delay(&settings, attempts, router.store.random().number());
     let at = if delay.is_zero() {
         0
     } else {
@@ -84,28 +87,28 @@ pub(super) fn redeliver(
         count: attempts,
         scheduled: at,
     };
-    store_attempt(router.cx, from, (queue_id, message), mark, turn);
-    if let Some(queue) = router.cx.state.queues.get_mut(queue_id) {
+    store_attempt(router.store, from, (queue_id, message), mark, turn);
+    if let Some(queue) = router.store.queue_mut(queue_id) {
         queue.set_attempts(message, attempts);
         queue.set_delivery_time(message, at);
     }
-    router.cx.make_ready(queue_id, message, turn.now);
+    router.store.make_ready(queue_id, message, turn.now);
 }
 
 /// Journals the new delivery count of a durable message, within `max-redelivery-records`, and a change of its scheduled time.
 fn store_attempt(
-    cx: &mut Context,
+    store: &mut Store,
     from: Option<ConnectionId>,
     (queue, message): (QueueId, MessageId),
     mark: Mark,
     turn: &mut Turn<'_>,
 ) {
-    let of = cx.state.queues.get(queue);
+    let of = store.queue(queue);
     let Some(entry) = of.and_then(|of| of.entry(message).filter(|it| of.logs(&it.message))) else {
         return;
     };
     let (count, at, mut unit) = (mark.count, mark.scheduled, Unit::new());
-    let counts = (cx.settings.max_redelivery_records).is_none_or(|max| count <= max);
+    let counts = (store.settings().max_redelivery_records).is_none_or(|max| count <= max);
     let is_rescheduled = at != entry.scheduled;
     match entry.paged {
         Some(place) if counts || is_rescheduled => unit.push(Record::PageMark {
@@ -124,17 +127,18 @@ fn store_attempt(
             unit.extend(is_rescheduled.then_some(Record::Scheduled { queue, message, at }));
         }
     }
-    cx.commit(from, &unit, false, turn);
+    store.commit(from, &unit, false, turn);
 }
 
 /// Counts an attempt for each message that a client holds unsettled or in an open transaction, as the end of its connection will.
-pub(crate) fn count_held_deliveries(cx: &mut Context, turn: &mut Turn<'_>) {
+pub(crate) fn count_held_deliveries(store: &mut Store, clients: &Clients, turn: &mut Turn<'_>) {
     let mut held = Vec::new();
-    for (id, client) in cx.accepted(ConnectionId(0)) {
+    for (id, client) in clients.accepted(ConnectionId(0)) {
         for (consumer, queue) in &client.consumers {
-            let of = cx.state.queues.get(*queue);
+            let of = store.queue(*queue);
             let consumer = of.and_then(|it| it.consumers().get(&(id, *consumer)));
-            if let Some(consumer) = consumer.filter(|it| !cx.serves_site(id, it.session)) {
+            if let Some(consumer) = consumer.filter(|it| !clients.role_of(id, it.session).is_link())
+            {
                 held.extend(consumer.unsettled.iter().map(|message| (*queue, message)));
             }
         }
@@ -148,12 +152,12 @@ pub(crate) fn count_held_deliveries(cx: &mut Context, turn: &mut Turn<'_>) {
         }
     }
     for (queue, message) in held {
-        if let Some(entry) = cx.state.queues.get(queue).and_then(|it| it.entry(message)) {
+        if let Some(entry) = store.queue(queue).and_then(|it| it.entry(message)) {
             let mark = Mark {
                 count: entry.attempts + 1,
                 scheduled: entry.scheduled,
             };
-            store_attempt(cx, None, (queue, message), mark, turn);
+            store_attempt(store, None, (queue, message), mark, turn);
         }
     }
 }
@@ -167,7 +171,7 @@ pub(crate) fn dead_letter(
     detail: Option<&str>,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = router.cx.state.queues.get(queue_id) else {
+    let Some(queue) = router.store.queue(queue_id) else {
         return;
     };
     let Some(entry) = queue.entry(message) else {
@@ -184,7 +188,7 @@ pub(crate) fn dead_letter(
             attempts,
         }),
         Some(Undelivered::Dropped(dead_letter_address)) => {
-            first_dropped(router.cx, queue_id, Cause::Dead).map(|queue| {
+            first_dropped(router.store, queue_id, Cause::Dead).map(|queue| {
                 Notice::DroppedAfterAttempts {
                     queue,
                     message,
@@ -205,12 +209,12 @@ pub(crate) fn expire_message(
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    if !router.cx.plugins.is_empty() {
+    if !router.store.plugins().is_empty() {
         report_expiry(router, queue_id, message, turn);
     }
     let moved = move_undelivered(router, None, queue_id, message, None, None, turn);
     if let Some(Undelivered::Dropped(expiry_address)) = moved
-        && let Some(queue) = first_dropped(router.cx, queue_id, Cause::Expired)
+        && let Some(queue) = first_dropped(router.store, queue_id, Cause::Expired)
     {
         turn.notices.push(Notice::DroppedExpired {
             queue,
@@ -220,16 +224,21 @@ pub(crate) fn expire_message(
 }
 
 /// Counts a dropped message. Returns the queue's name for the first one of its address, so that it is logged only once.
-fn first_dropped(cx: &mut Context, queue: QueueId, cause: Cause) -> Option<Arc<str>> {
-    let queue = cx.state.queues.get(queue)?;
-    let address = cx.state.addresses.get_mut(queue.address_id())?;
-    let (dropped, total) = match cause {
-        Cause::Dead => (&mut address.dropped_dead, &mut cx.dropped.dead),
-        Cause::Expired => (&mut address.dropped_expired, &mut cx.dropped.expired),
+fn first_dropped(store: &mut Store, queue: QueueId, cause: Cause) -> Option<Arc<str>> {
+    let address = store.queue(queue)?.address_id();
+    let address = store.address_mut(address)?;
+    let dropped = match cause {
+        Cause::Dead => &mut address.dropped_dead,
+        Cause::Expired => &mut address.dropped_expired,
     };
-    *total += 1;
     *dropped += 1;
-    (*dropped == 1).then(|| queue.name().clone())
+    let is_first = *dropped == 1;
+    match cause {
+        Cause::Dead => store.count_dropped(|it| &mut it.dead),
+        Cause::Expired => store.count_dropped(|it| &mut it.expired),
+    }
+    let queue = store.queue(queue).filter(|_| is_first)?;
+    Some(queue.name().clone())
 }
 
 /// Moves a message atomically to the dead-letter or expiry address, or drops it if no queue there takes it. `None` if
@@ -248,36 +257,36 @@ fn move_undelivered(
         turn.now.wall,
     );
     let fate = reason.map_or(Fate::Expired, Fate::DeadLettered);
-    let queue = router.cx.state.queues.get(queue_id)?;
+    let queue = router.store.queue(queue_id)?;
     if queue.is_stream() {
         // The message stays in its history, so it needs no copy.
-        remove_messages(router.cx, from, queue_id, &[message], fate, false, turn);
+        remove_messages(router.store, from, queue_id, &[message], fate, false, turn);
         return None;
     }
     let entry = queue.entry(message)?;
     let (original, from_address) = (entry.message.clone(), queue.address_name().clone());
-    let settings = undelivered_settings(router.cx, queue, &original, cause);
+    let settings = undelivered_settings(router.store, queue, &original, cause);
     let origins = router.cluster.origins(queue, &original);
-    let is_mirrored = router.cx.mirrors.is_on() && router.cx.is_mirrored(queue);
+    let is_mirrored = router.store.mirrors().is_on() && router.store.is_mirrored(queue);
     let target = router.undelivered_target(&settings, &original, &from_address, cause, turn);
     let (mut unit, mut copies, mut is_copied) = (Unit::new(), Vec::new(), false);
     for (origin, (target, name)) in origins.iter().zip(target.iter().cycle()) {
         let mut copy = undelivered_copy(&original, origin.as_deref(), reason, detail, wall);
         if cause == Cause::Expired {
             // Each site makes its own copy, and must know it by the same name.
-            router.cx.keep_identity(&original, &mut copy);
-            router.cx.mirrors.expiring = is_mirrored.then(|| from_address.clone());
+            router.store.keep_identity(&original, &mut copy);
+            router.store.mirrors_mut().expiring = is_mirrored.then(|| from_address.clone());
         }
         let plan = router.plan_undelivered(copy, *target, name.clone(), turn);
         is_copied |= plan.first.has_destination();
         copies.push(router.place(plan, turn));
-        router.cx.mirrors.expiring = None;
+        router.store.mirrors_mut().expiring = None;
     }
     copies.iter().for_each(|it| it.records(&mut unit));
-    remove_message(router.cx, queue_id, message, fate, &mut unit, turn);
-    router.cx.commit(from, &unit, true, turn);
+    remove_message(router.store, queue_id, message, fate, &mut unit, turn);
+    router.store.commit(from, &unit, true, turn);
     for routed in copies {
-        routed.enqueue(router.cx, router.pages, from, turn);
+        routed.enqueue(router.store, router.clients, router.pages, from, turn);
     }
     Some(match target {
         Some((_, name)) if is_copied => Undelivered::Copied(name),
@@ -305,7 +314,7 @@ fn undelivered_copy(
 }
 
 fn settings_of_queue(state: &State, queue: QueueId) -> Option<Arc<AddressSettings>> {
-    let queue = state.queues.get(queue)?;
+    let queue = state.queues().get(queue)?;
     if queue.is_stream() {
         // Redelivery at once and without limit, so that a stream keeps its order and has no gap.
         return Some(Arc::new(AddressSettings {
@@ -313,7 +322,7 @@ fn settings_of_queue(state: &State, queue: QueueId) -> Option<Arc<AddressSetting
             ..AddressSettings::default()
         }));
     }
-    Some(state.addresses.get(queue.address_id())?.settings.clone())
+    Some(state.addresses().get(queue.address_id())?.settings.clone())
 }
 
 /// The wait before attempt `attempts + 1`: `redelivery-delay` × multiplier for each attempt after the first, within

@@ -67,8 +67,8 @@ impl Consumers {
 
     /// Resumes the unfinished searches after replay.
     pub(crate) fn resume_copies(&mut self, state: &State) {
-        for record in state.client_sessions.subscriptions() {
-            let queue = state.queues.named(&record.queue);
+        for record in state.client_sessions().subscriptions() {
+            let queue = state.queues().named(&record.queue);
             let (Some(queue), Some(words)) = (queue, &record.owed) else {
                 continue;
             };
@@ -85,16 +85,16 @@ impl Consumers {
     pub(crate) fn copy_retained(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let queues: Vec<QueueId> = self.copies.by_queue.keys().copied().collect();
         for queue in queues {
-            if !accepts_copies(&router.cx.state, queue) {
+            if !accepts_copies(router.store.state(), queue) {
                 continue;
             }
             let Some(mut search) = self.copies.by_queue.remove(&queue) else {
                 continue;
             };
-            if router.cx.state.queues.get(queue).is_none() {
+            if router.store.queue(queue).is_none() {
                 continue;
             }
-            let retained = router.cx.state.retained();
+            let retained = router.store.retained();
             let (found, after) =
                 retained.search(&search.pattern, search.after.as_ref(), SCAN_BUDGET);
             copy_to(router, queue, &found, &search, after.as_ref(), turn);
@@ -107,7 +107,7 @@ impl Consumers {
 }
 
 fn accepts_copies(state: &State, queue: QueueId) -> bool {
-    let queue = state.queues.get(queue);
+    let queue = state.queues().get(queue);
     queue.is_none_or(|queue| queue.len() < QUEUE_LEN_MAX)
 }
 
@@ -122,21 +122,20 @@ fn copy_to(
 ) {
     let (mut copies, mut unit) = (Vec::new(), Unit::new());
     for id in found {
-        let message = retained_now(&router.cx.state, *id, turn.now.wall);
+        let message = retained_now(router.store.state(), *id, turn.now.wall);
         let copy = message.and_then(|message| copy_for(router, queue, &message, turn));
         copies.extend(copy);
     }
     copies.iter().for_each(|copy| copy.records(&mut unit));
     let subscription = search.subscription;
-    let record =
-        subscription.and_then(|id| router.cx.state.client_sessions.subscription_record(id));
+    let record = subscription.and_then(|id| router.store.client_sessions().subscription_record(id));
     if let Some(mut record) = record.filter(|record| record.owed.is_some()) {
         record.owed = after.map(|cursor| cursor.0.clone());
         unit.push(Record::Subscription(record));
     }
-    router.cx.commit(None, &unit, false, turn);
+    router.store.commit(None, &unit, false, turn);
     for copy in copies {
-        copy.enqueue(router.cx, router.pages, None, turn);
+        copy.enqueue(router.store, router.clients, router.pages, None, turn);
     }
 }
 
@@ -154,7 +153,7 @@ fn copy_for(
         let without = copy.properties.without(&[properties::DUPLICATE_ID]);
         copy.properties = without.finish();
     }
-    let queue = router.cx.state.queues.get(id)?;
+    let queue = router.store.queue(id)?;
     // Copies that the subscriber may not have would fill its queue, and so keep the others from it.
     let is_denied = queue.consumers().values().any(|it| !it.may_have(&copy));
     if is_denied || queue.is_excluded(&copy) || !queue.accepts(&copy, || None) {

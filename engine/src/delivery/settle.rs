@@ -7,17 +7,17 @@ use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
 use hind_model::trace::Settlement;
 
 use super::redelivery::{dead_letter, expire_message, redeliver};
+use crate::audit_log::messages::audit_acknowledged;
+use crate::clients::Clients;
+use crate::clients::settlements::{SettlementKind, Settlements};
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
-use crate::context::audit_messages::audit_acknowledged;
-use crate::context::unfinished::{SettlementKind, Settlements};
 use crate::fate::{DeadReason, Fate};
 use crate::queue::consumer::Settled;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::session::transaction::Operation;
-use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Applies a consumer's outcome outside a transaction.
@@ -31,19 +31,13 @@ pub(crate) fn try_settle(
     settle: Settle,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let queue = consumer_queue(router.cx, (from, id))?;
-    let Some(messages) = take_deliveries(
-        &mut router.cx.state,
-        (from, id),
-        queue,
-        settle,
-        turn.now.wall,
-    )?
+    let queue = consumer_queue(router.clients, (from, id))?;
+    let Some(messages) = take_deliveries(router.store, (from, id), queue, settle, turn.now.wall)?
     else {
         return Ok(());
     };
-    if router.cx.settings.audit.message && settle.outcome == Outcome::Accepted {
-        audit_acknowledged(router.cx, from, queue, &messages, turn);
+    if router.store.settings().audit.message && settle.outcome == Outcome::Accepted {
+        audit_acknowledged(router.store, router.clients, from, queue, &messages, turn);
     }
     let confirmed = settle.ticket.is_some();
     settle_messages(
@@ -56,7 +50,7 @@ pub(crate) fn try_settle(
         turn,
     );
     // The limit of unsettled deliveries may have held the consumer back.
-    router.cx.mark_dirty(queue);
+    router.store.mark_dirty(queue);
     Ok(())
 }
 
@@ -70,25 +64,28 @@ pub(crate) fn try_reject(
     reject: &Reject,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let queue = consumer_queue(router.cx, key)?;
+    let queue = consumer_queue(router.clients, key)?;
     let settle = Settle {
         deliveries: reject.deliveries,
         outcome: Outcome::Rejected,
         transaction: None,
         ticket: reject.ticket,
     };
-    let messages = take_deliveries(&mut router.cx.state, key, queue, settle, turn.now.wall)?;
+    let messages = take_deliveries(router.store, key, queue, settle, turn.now.wall)?;
     for message in messages.unwrap_or_default() {
         let (reason, detail) = (DeadReason::Rejected, Some(reject.cause.as_str()));
         dead_letter(router, Some(key.0), (queue, message), reason, detail, turn);
     }
-    router.cx.mark_dirty(queue);
+    router.store.mark_dirty(queue);
     Ok(())
 }
 
 /// The queue of a consumer, or the refusal for an unknown one.
-pub(crate) fn consumer_queue(cx: &Context, (from, id): ConsumerKey) -> Result<QueueId, Refusal> {
-    let client = cx.clients.get(from).ok_or(Refusal::Unknown("client"))?;
+pub(crate) fn consumer_queue(
+    clients: &Clients,
+    (from, id): ConsumerKey,
+) -> Result<QueueId, Refusal> {
+    let client = clients.get(from).ok_or(Refusal::Unknown("client"))?;
     let queue = client.consumers.get(&id).copied();
     queue.ok_or(Refusal::Unknown("consumer"))
 }
@@ -96,13 +93,13 @@ pub(crate) fn consumer_queue(cx: &Context, (from, id): ConsumerKey) -> Result<Qu
 /// Removes deliveries from their consumer, and returns the messages that the outcome applies to. `None` for a browser,
 /// which holds no message.
 pub(crate) fn take_deliveries(
-    state: &mut State,
+    store: &mut Store,
     key: ConsumerKey,
     queue: QueueId,
     settle: Settle,
     wall: u64,
 ) -> Result<Option<Settled>, Refusal> {
-    let queue = state.queues.get_mut(queue);
+    let queue = store.queue_mut(queue);
     let queue = queue.ok_or(Refusal::Unknown("queue"))?;
     if queue.browsers().contains_key(&key) {
         return Ok(None);
@@ -123,14 +120,15 @@ pub(crate) fn take_deliveries(
 
 /// Excludes the message of a delivery from redelivery to the same consumer.
 pub(crate) fn decline_delivery(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     id: ConsumerId,
     delivery: DeliveryId,
 ) {
-    let client = cx.clients.get(from);
+    let client = clients.get(from);
     let queue = client.and_then(|client| client.consumers.get(&id));
-    let queue = queue.and_then(|queue| cx.state.queues.get_mut(*queue));
+    let queue = queue.and_then(|queue| store.queue_mut(*queue));
     // A stream has no other consumer that could take the message.
     if let Some(queue) = queue.filter(|it| !it.is_stream()) {
         queue.decline((from, id), delivery);
@@ -138,8 +136,8 @@ pub(crate) fn decline_delivery(
 }
 
 /// Switches a consumer to explicit settlement of each delivery.
-pub(crate) fn settle_by_delivery(cx: &mut Context, key: ConsumerKey) {
-    if let Some(consumer) = cx.consumer_mut(key) {
+pub(crate) fn settle_by_delivery(store: &mut Store, clients: &Clients, key: ConsumerKey) {
+    if let Some(consumer) = clients.consumer_mut(store, key) {
         consumer.settling = Settling::ByDelivery;
     }
 }
@@ -152,7 +150,7 @@ pub(crate) fn settle_in_rolled_back_branch(
     deliveries: Deliveries,
     turn: &mut Turn<'_>,
 ) {
-    let queue = router.cx.state.queues.get_mut(queue_id);
+    let queue = router.store.queue_mut(queue_id);
     let consumer = queue.and_then(|queue| queue.consumer_mut(key));
     let messages = consumer.map(|consumer| consumer.unsettled.settle(deliveries));
     let messages = messages.unwrap_or_default();
@@ -165,7 +163,7 @@ pub(crate) fn settle_in_rolled_back_branch(
         false,
         turn,
     );
-    router.cx.mark_dirty(queue_id);
+    router.store.mark_dirty(queue_id);
 }
 
 /// Applies an outcome to messages that were taken from their consumer. `confirmed`: the client waits until it is
@@ -179,10 +177,10 @@ pub(crate) fn settle_messages(
     confirmed: bool,
     turn: &mut Turn<'_>,
 ) {
-    let mut portions = messages.chunks(router.cx.state.work.portion());
+    let mut portions = messages.chunks(router.store.portion());
     for portion in portions.by_ref() {
         settle_portion(router, from, queue, portion, outcome, confirmed, turn);
-        if router.cx.is_exhausted() {
+        if router.store.is_exhausted() {
             break;
         }
     }
@@ -195,12 +193,15 @@ pub(crate) fn settle_messages(
         outcome,
     };
     let returns = matches!(outcome, Outcome::Released | Outcome::Failed);
-    router.cx.defer_settlements(Settlements {
-        from,
-        operations: Vec::from_iter(portions.map(operation)).into_iter(),
-        kind: SettlementKind::Apply { confirmed },
-        suspended: Vec::from_iter(returns.then_some(queue)),
-    });
+    router.clients.defer_settlements(
+        router.store,
+        Settlements {
+            from,
+            operations: Vec::from_iter(portions.map(operation)).into_iter(),
+            kind: SettlementKind::Apply { confirmed },
+            suspended: Vec::from_iter(returns.then_some(queue)),
+        },
+    );
 }
 
 fn settle_portion(
@@ -215,9 +216,9 @@ fn settle_portion(
     match outcome {
         Outcome::Accepted => {
             let fate = Fate::Acknowledged;
-            remove_messages(router.cx, from, queue, messages, fate, confirmed, turn);
+            remove_messages(router.store, from, queue, messages, fate, confirmed, turn);
         }
-        Outcome::Released => release_messages(router.cx, queue, messages, turn),
+        Outcome::Released => release_messages(router.store, queue, messages, turn),
         Outcome::Failed => messages
             .iter()
             .for_each(|message| redeliver(router, from, queue, *message, turn)),
@@ -229,26 +230,24 @@ fn settle_portion(
             .for_each(|message| expire_message(router, queue, *message, turn)),
     }
     if matches!(outcome, Outcome::Released | Outcome::Failed) {
-        purge_returned(router.cx, queue, messages, turn);
+        purge_returned(router.store, queue, messages, turn);
     }
 }
 
 fn release_messages(
-    cx: &mut Context,
+    store: &mut Store,
     queue_id: QueueId,
     messages: &[MessageId],
     turn: &mut Turn<'_>,
 ) {
     for (place, message) in messages.iter().enumerate() {
-        if let Some(queue) = cx.state.queues.get_mut(queue_id) {
-            if let Some(tracer) = &mut cx.tracer {
-                tracer.returned(queue, *message, Settlement::Released, turn.now);
-            }
+        store.trace_return((queue_id, *message), Settlement::Released, turn.now);
+        if let Some(queue) = store.queue_mut(queue_id) {
             queue.hold(*message);
             if place == 0 {
                 queue.count_release(*message, turn.now.wall);
             }
         }
-        cx.make_ready(queue_id, *message, turn.now);
+        store.make_ready(queue_id, *message, turn.now);
     }
 }

@@ -14,6 +14,7 @@ use crate::notice::Notice;
 use crate::queue::slow_consumer::Rate;
 use crate::routing::Router;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The schedule of slow consumer checks, one entry per queue.
@@ -31,11 +32,11 @@ impl SlowChecks {
 
 impl Consumers {
     /// Starts checking a queue that has gained a consumer, if its address has a `slow-consumer-threshold`.
-    pub(super) fn start_slow_checks(&mut self, state: &mut State, id: QueueId, now: Instant) {
-        let Some((settings, _)) = slow_consumer_settings(state, id) else {
+    pub(super) fn start_slow_checks(&mut self, store: &mut Store, id: QueueId, now: Instant) {
+        let Some((settings, _)) = slow_consumer_settings(store.state(), id) else {
             return;
         };
-        let Some(queue) = state.queues.get_mut(id) else {
+        let Some(queue) = store.queue_mut(id) else {
             return;
         };
         if queue.start_slow_checks(now) {
@@ -49,13 +50,13 @@ impl Consumers {
         let now = turn.now.monotonic;
         while let Some((at, id)) = self.slow_checks.due.first().copied()
             && at <= now
-            && !router.cx.is_exhausted()
+            && !router.store.is_exhausted()
         {
-            router.cx.spend(2);
+            router.store.spend(2);
             self.slow_checks.due.remove(&(at, id));
-            let waiting = router.cx.state.message_count(id);
-            let settings = slow_consumer_settings(&router.cx.state, id);
-            let Some(queue) = router.cx.state.queues.get_mut(id) else {
+            let waiting = router.store.message_count(id);
+            let settings = slow_consumer_settings(router.store.state(), id);
+            let Some(queue) = router.store.queue_mut(id) else {
                 continue;
             };
             let Some((settings, least)) = settings.filter(|_| !queue.consumers().is_empty()) else {
@@ -64,7 +65,7 @@ impl Consumers {
             };
             let name = queue.name().clone();
             for (consumer, rate) in queue.slow_consumers(least, waiting, now) {
-                if router.cx.is_outgoing(consumer.0) {
+                if router.clients.role(consumer.0).is_outgoing() {
                     continue;
                 }
                 turn.notices.push(Notice::SlowConsumer {
@@ -75,7 +76,8 @@ impl Consumers {
                     actual: rate.per_kilosecond(),
                 });
                 router.own.advisories.advise_of_slow_consumer(
-                    router.cx,
+                    router.store,
+                    router.clients,
                     router.pages,
                     consumer,
                     turn,
@@ -101,8 +103,8 @@ impl Consumers {
 }
 
 fn slow_consumer_settings(state: &State, id: QueueId) -> Option<(Arc<AddressSettings>, Rate)> {
-    let queue = state.queues.get(id)?;
-    let settings = &state.addresses.get(queue.address_id())?.settings;
+    let queue = state.queues().get(id)?;
+    let settings = &state.addresses().get(queue.address_id())?.settings;
     let least = Rate {
         messages: settings.slow_consumer_threshold?,
         time: settings.slow_consumer_threshold_measurement_unit.period(),

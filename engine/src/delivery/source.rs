@@ -17,9 +17,10 @@ use super::mqtt_subscription::make_queue_durable;
 use crate::bindings::auto_create_queue;
 use crate::bindings::create_queue;
 use crate::bindings::{NewQueue, check_queue_limit};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::routing::Router;
 use crate::routing::target::mqtt_routing;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Finds or creates a consumer's queue. Permissions are checked for the queue's real address and name, not for the name
@@ -33,17 +34,13 @@ pub(super) fn find_source(
     // A temporary topic has a queue of its own name, which stands for its owner.
     let (address, who) = (split_fqqn(&open.address).0, (from, open.session));
     router
-        .cx
-        .check_not_private(who, permission(open), address)?;
+        .clients
+        .check_not_private(router.store, who, permission(open), address)?;
     let id = named_source(router, from, open, turn)?;
-    if let Some(name) = router
-        .cx
-        .state
-        .queues
-        .get(id)
-        .map(|it| Arc::clone(it.name()))
-    {
-        router.cx.check_not_private(who, permission(open), &name)?;
+    if let Some(name) = router.store.queue(id).map(|it| Arc::clone(it.name())) {
+        router
+            .clients
+            .check_not_private(router.store, who, permission(open), &name)?;
     }
     Ok(id)
 }
@@ -56,11 +53,11 @@ fn named_source(
 ) -> Result<QueueId, Refusal> {
     let (address, queue) = split_fqqn(&open.address);
     if open.subscription == Subscription::Existing {
-        return existing_source(router.cx, from, open);
+        return existing_source(router.store, router.clients, from, open);
     }
     let routing = match open.routing {
-        None if router.cx.client_session_of(from).is_some() => {
-            mqtt_routing(&router.cx.state, address)
+        None if router.clients.client_session_of(from).is_some() => {
+            mqtt_routing(router.store.state(), address)
         }
         asked => asked,
     };
@@ -68,7 +65,7 @@ fn named_source(
         return fqqn_source(router, from, open, routing, turn);
     }
     if routing != Some(RoutingType::Multicast)
-        && let Some(queue) = router.cx.state.queues.named(address)
+        && let Some(queue) = router.store.queues().named(address)
         && queue.routing() == RoutingType::Anycast
     {
         let (id, address, name) = (
@@ -76,13 +73,19 @@ fn named_source(
             queue.address_name().clone(),
             queue.name().clone(),
         );
-        let cx = &mut *router.cx;
-        cx.authorize_queue(from, open.session, permission(open), &address, &name)?;
+        router.clients.authorize_queue(
+            router.store,
+            from,
+            open.session,
+            permission(open),
+            &address,
+            &name,
+        )?;
         return Ok(id);
     }
     let (id, routing) = router.address_for_use(from, open.session, &open.address, routing, turn)?;
     match routing {
-        RoutingType::Anycast => anycast_source(router, from, open, id, turn),
+        RoutingType::Anycast => anycast_source(router.store, router.clients, from, open, id, turn),
         RoutingType::Multicast => subscription_queue(router, from, open, id, turn),
     }
 }
@@ -95,8 +98,13 @@ fn fqqn_source(
     routing: Option<RoutingType>,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    let cx = &mut *router.cx;
-    cx.authorize(from, open.session, permission(open), &open.address)?;
+    router.clients.authorize(
+        router.store,
+        from,
+        open.session,
+        permission(open),
+        &open.address,
+    )?;
     let wanted = match open.subscription {
         Subscription::Qualified { filtered: false } => "",
         _ => &open.selector,
@@ -104,7 +112,7 @@ fn fqqn_source(
     let id = router.queue_by_fqqn(from, open.session, &open.address, routing, wanted, turn)?;
     // With another consumer's selector as the filter, this one would miss messages without noticing.
     if !matches!(open.subscription, Subscription::Qualified { .. })
-        && let Some(queue) = router.cx.state.queues.get(id)
+        && let Some(queue) = router.store.queue(id)
         && queue.record().auto_created
         && queue.routing() == RoutingType::Multicast
         && let filter = &*queue.record().filter
@@ -120,34 +128,35 @@ fn fqqn_source(
 
 /// The queue that a consumer names, which must exist.
 fn existing_source(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     open: &ConsumerOpen,
 ) -> Result<QueueId, Refusal> {
     let (address, queue) = split_fqqn(&open.address);
-    let existing = cx.state.queues.named(queue.unwrap_or(address));
+    let existing = store.queues().named(queue.unwrap_or(address));
     let existing = existing.filter(|of| queue.is_none() || **of.address_name() == *address);
     let Some(existing) = existing else {
         return Err(Refusal::QueueMissing(open.address.clone()));
     };
     let id = existing.id();
     let (address, name) = (existing.address_name().clone(), existing.name().clone());
-    cx.authorize_queue(from, open.session, permission(open), &address, &name)?;
+    clients.authorize_queue(store, from, open.session, permission(open), &address, &name)?;
     Ok(id)
 }
 
 fn anycast_source(
-    router: &mut Router<'_>,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     open: &ConsumerOpen,
     id: AddressId,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    let cx = &mut *router.cx;
-    let address = cx.state.addresses.get(id);
+    let address = store.address(id);
     let address = address.ok_or_else(|| Refusal::AddressMissing(open.address.clone()))?;
     let is_anycast = |queue: &&QueueId| {
-        let queue = cx.state.queues.get(**queue);
+        let queue = store.queue(**queue);
         queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
     };
     let existing = address.queues.iter().find(is_anycast).copied();
@@ -155,15 +164,16 @@ fn anycast_source(
         return Err(Refusal::QueueMissing(open.address.clone()));
     }
     let name = existing
-        .and_then(|id| cx.state.queues.get(id))
+        .and_then(|id| store.queue(id))
         .map_or_else(|| open.address.clone(), |queue| queue.name().clone());
     let permission = permission(open);
-    cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
+    clients.authorize_queue(store, from, open.session, permission, &open.address, &name)?;
     if let Some(existing) = existing {
         return Ok(existing);
     }
     auto_create_queue(
-        router.cx,
+        store,
+        clients,
         from,
         open.session,
         name,
@@ -180,12 +190,11 @@ fn subscription_queue(
     address: AddressId,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    let cx = &mut *router.cx;
     let (name, durable, shared) = match &open.subscription {
         Subscription::Existing | Subscription::Qualified { .. } => {
             return Err(Refusal::QueueMissing(open.address.clone()));
         }
-        Subscription::Temporary => (Arc::from(cx.random.uuid()), false, false),
+        Subscription::Temporary => (Arc::from(router.store.random().uuid()), false, false),
         Subscription::Named {
             queue,
             durable,
@@ -193,9 +202,16 @@ fn subscription_queue(
         } => (queue.clone(), *durable, *shared),
     };
     let permission = permission(open);
-    cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
-    let filter: Arc<str> = filter_for(cx, from, open).into();
-    if let Some(existing) = cx.state.queues.named(&name) {
+    router.clients.authorize_queue(
+        router.store,
+        from,
+        open.session,
+        permission,
+        &open.address,
+        &name,
+    )?;
+    let filter: Arc<str> = filter_for(router.clients, from, open).into();
+    if let Some(existing) = router.store.queues().named(&name) {
         let same = existing.address_id() == address && *existing.record().filter == *filter;
         if !same || (!shared && !existing.consumers().is_empty()) {
             return Err(Refusal::SubscriptionInUse(name));
@@ -205,18 +221,25 @@ fn subscription_queue(
             make_queue_durable(router, from, id, turn);
         }
         // The queue's record may not be durable yet.
-        router.cx.wait_for_everything(from, turn);
+        router.store.wait_for_everything(from, turn);
         return Ok(id);
     }
-    let client = cx.clients.get(from);
+    let client = router.clients.get(from);
     let permission = if durable || client.is_some_and(|client| client.durable_leave) {
         Permission::CreateDurableQueue
     } else {
         Permission::CreateNonDurableQueue
     };
-    cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
-    check_queue_limit(router.cx, from, open.session)?;
-    let bound_to = router.cx.state.addresses.get(address);
+    router.clients.authorize_queue(
+        router.store,
+        from,
+        open.session,
+        permission,
+        &open.address,
+        &name,
+    )?;
+    check_queue_limit(router.store, router.clients, from, open.session)?;
+    let bound_to = router.store.address(address);
     let settings = bound_to.map(|of| of.settings.clone());
     let chosen = QueueOptionsOverrides {
         max_consumers: (!shared).then_some(Some(1)),
@@ -228,13 +251,13 @@ fn subscription_queue(
         address,
         routing: RoutingType::Multicast,
         filter,
-        user: router.cx.user_of(from, open.session),
+        user: router.clients.user_of(from, open.session),
         options,
         durable,
         auto_created: false,
     };
-    let id = create_queue(router.cx, Some(from), new, turn);
-    if !durable && let Some(queue) = router.cx.state.queues.get_mut(id) {
+    let id = create_queue(router.store, Some(from), new, turn);
+    if !durable && let Some(queue) = router.store.queue_mut(id) {
         queue.end_with_last_consumer();
     }
     Ok(id)
@@ -243,13 +266,12 @@ fn subscription_queue(
 /// The filter of a subscription's queue. A named no-local subscription excludes its own client's messages, even while
 /// that client is disconnected.
 pub(super) fn filter_for<'a>(
-    cx: &Context,
+    clients: &Clients,
     from: ConnectionId,
     open: &'a ConsumerOpen,
 ) -> Cow<'a, str> {
     let has_name = matches!(open.subscription, Subscription::Named { .. });
-    let client = cx
-        .clients
+    let client = clients
         .get(from)
         .filter(|client| has_name && open.no_local && client.client_session.is_none());
     no_local::add(&open.selector, client.and_then(|client| client.client_id()))

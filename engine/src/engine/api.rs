@@ -11,7 +11,6 @@ use hind_model::xa::XaError;
 
 use super::Engine;
 use crate::address::divert::Diverts;
-use crate::context::facts::Fact;
 use crate::management::connection_router::RouterReport;
 use crate::management::facts::{Backup, LockState, NodeRequest};
 use crate::management::host::{HostAnswer, HostState};
@@ -24,6 +23,7 @@ use crate::storage::Level;
 use crate::storage::file::File;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{Heuristic, Record};
+use crate::store::facts::Fact;
 use crate::turn::Turn;
 
 impl Engine {
@@ -70,13 +70,13 @@ impl Engine {
 
     /// The number of queues that have a timer for a scheduled message.
     pub fn schedule_timer_count(&self) -> usize {
-        self.cx.alarm_count()
+        self.store.alarm_count()
     }
 
     /// Bytes of memory in the unfinished chunks of uploads. A client can hold them indefinitely, so they count against
     /// `global-max-size`.
     pub fn upload_buffer_bytes(&self) -> u64 {
-        self.cx.upload_buffers
+        self.store.upload_buffers()
     }
 
     /// Bytes of large bodies that were submitted to the disk and are not yet written. The host uses it for back-pressure.
@@ -87,12 +87,12 @@ impl Engine {
     /// Records the state of a named lock. This cancels an operator's stop of the acceptors that depend on the lock.
     pub fn set_lock_state(&mut self, name: Arc<str>, state: LockState) {
         self.management
-            .set_lock_state(&self.cx.settings, name, state);
+            .set_lock_state(self.store.settings(), name, state);
     }
 
     /// Sets the node id that management reports.
     pub fn set_node_id(&mut self, node_id: String) {
-        self.cx.node_id = node_id.into();
+        self.store.set_node_id(node_id.into());
     }
 
     /// Sets the topology that is announced to clients.
@@ -108,7 +108,7 @@ impl Engine {
 
     /// Records the state of the other broker of the pair, for management and flow control.
     pub fn set_backup_state(&mut self, backup: Backup) {
-        self.cx.gate.set_stalled(backup.is_awaited());
+        self.store.stall_gate(backup.is_awaited());
         self.management.set_backup_state(backup);
     }
 
@@ -131,13 +131,20 @@ impl Engine {
     /// Takes a report of the host's connection routers.
     #[doc(hidden)]
     pub fn router_reported(&mut self, report: RouterReport, turn: &mut Turn<'_>) {
-        self.management.router_reported(&mut self.cx, report, turn);
+        self.management
+            .router_reported(&mut self.store, report, turn);
     }
 
     /// Takes the host's answer to a [`NodeRequest::Host`].
     pub fn host_answered(&mut self, ticket: Ticket, answer: HostAnswer, turn: &mut Turn<'_>) {
-        self.management
-            .host_answered(&mut self.cx, &mut self.deployment, ticket, answer, turn);
+        self.management.host_answered(
+            &mut self.store,
+            &mut self.clients,
+            &mut self.deployment,
+            ticket,
+            answer,
+            turn,
+        );
     }
 
     /// Sets the highest format level that the other broker of the pair supports.
@@ -168,12 +175,12 @@ impl Engine {
     /// Starts or resumes the merge of a peer's journal tail. With `parks`, its messages are not delivered: they wait for an
     /// operator on queues whose names begin with [`PARKED`](crate::merge::PARKED).
     pub fn begin_merging(&self, tail: Tail, parks: bool) -> (MergeTarget, Progress) {
-        begin_merging(&self.cx.state, tail, parks)
+        begin_merging(self.store.state(), tail, parks)
     }
 
     /// Allocates an id for the body of a large message that is being merged.
     pub fn body_to_merge(&mut self, turn: &mut Turn<'_>) -> LargeId {
-        body_to_merge(&mut self.cx, turn)
+        body_to_merge(&mut self.store, turn)
     }
 
     /// Merges one item from the peer. If it has a large body, that must already be stored locally under the id `body`.
@@ -188,18 +195,18 @@ impl Engine {
             item,
             Item::Record(Record::Prepared(_) | Record::CommitPart(_))
         );
-        self.cx.skip_ids_of_peer(turn.now.wall);
+        self.store.skip_ids_of_peer(turn.now.wall);
         target.merge_item(&mut router!(self), item, body, turn);
         self.publish_facts(turn);
         if is_branch {
             let commits = &mut self.transactions.large_commits;
-            commits.resume(&mut self.cx, false);
+            commits.resume(&mut self.store, &mut self.clients, false);
         }
     }
 
     /// Unpins a message group from its consumer, or all groups if `group` is `None`.
     pub fn reset_group(&mut self, id: QueueId, group: Option<&str>, _turn: &mut Turn<'_>) {
-        reset_group(&mut self.cx, id, group);
+        reset_group(&mut self.store, id, group);
     }
 
     /// The page, if any, in which an intact entry of an unknown format was read. The broker must stop, or it would lose
@@ -210,29 +217,29 @@ impl Engine {
 
     /// Stops delivery from a queue until [`Engine::resume_queue`]. With `persist`, the pause survives a restart.
     pub fn pause_queue(&mut self, id: QueueId, persist: bool, turn: &mut Turn<'_>) {
-        pause_queue(&mut self.cx, id, persist, turn);
+        pause_queue(&mut self.store, id, persist, turn);
     }
 
     /// Resumes delivery from a queue, unless its address is paused too.
     pub fn resume_queue(&mut self, id: QueueId, turn: &mut Turn<'_>) {
-        resume_queue(&mut self.cx, id, turn);
+        resume_queue(&mut self.store, id, turn);
     }
 
     /// Stops delivery from all present and future queues of an address until [`Engine::resume_address`]. With `persist`,
     /// the pause survives a restart.
     pub fn pause_address(&mut self, id: AddressId, persist: bool, turn: &mut Turn<'_>) {
-        pause_address(&mut self.cx, id, persist, turn);
+        pause_address(&mut self.store, id, persist, turn);
     }
 
     /// Resumes delivery from the queues of an address, except those that are paused themselves.
     pub fn resume_address(&mut self, id: AddressId, turn: &mut Turn<'_>) {
-        resume_address(&mut self.cx, id, turn);
+        resume_address(&mut self.store, id, turn);
     }
 
     /// Removes all messages of a queue that are not in delivery, counts them as killed, and returns their number. The purge
     /// takes one turn per few thousand messages, and delivery pauses until it ends. Messages that arrive meanwhile stay.
     pub fn purge_queue(&mut self, id: QueueId, turn: &mut Turn<'_>) -> u64 {
-        self.purges.purge_queue(&mut self.cx, id, turn)
+        self.purges.purge_queue(&mut self.store, id, turn)
     }
 
     /// Updates a queue, keeping its messages and consumers. A refused update changes nothing.
@@ -246,21 +253,21 @@ impl Engine {
         update: QueueUpdate,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        update_queue(&mut self.cx, id, update, turn)?;
-        self.cx.note(Fact::QueueChanged(id));
+        update_queue(&mut self.store, id, update, turn)?;
+        self.store.note(Fact::QueueChanged(id));
         Ok(())
     }
 
     /// The number of client connections.
     pub fn client_count(&self) -> usize {
-        self.cx.client_count()
+        self.clients.client_count()
     }
 
     /// Takes the page and body files that no record has needed since the last call. A backup, which only applies records,
     /// deletes its files this way.
     pub fn take_unneeded_files(&mut self) -> Vec<File> {
-        let pages = self.cx.state.pages.take_done().into_iter();
-        let bodies = self.cx.state.take_unneeded_bodies().into_iter();
+        let pages = self.store.take_done_pages().into_iter();
+        let bodies = self.store.take_unneeded_bodies().into_iter();
         let pages = pages.map(|(id, _)| File::Page(id));
         pages.chain(bodies.map(File::Body)).collect()
     }

@@ -11,8 +11,8 @@ impl Engine {
         const BYTES_PER_TURN: u64 = 64 * 1024;
         for key in turn.storage.keys_to_compact(BYTES_PER_TURN) {
             if let Key::OpenPage(page) = key {
-                self.pages.close_page(&mut self.cx.state, page);
-            } else if let Some(record) = self.cx.state.record(&key) {
+                self.pages.close_page(&mut self.store, page);
+            } else if let Some(record) = self.store.state().record(&key) {
                 turn.storage.append(&record, false, false);
             } else {
                 turn.storage.live().dead(key);

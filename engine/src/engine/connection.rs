@@ -7,12 +7,13 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, SessionId};
 
 use super::Engine;
+use crate::audit_log::audit_connection;
 use crate::bindings::temporary::delete_temporary;
-use crate::context::mirror_sync::forget_hold;
-use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::redelivery::count_held_deliveries;
 use crate::large_message::download::close_downloads;
+use crate::plugin_log::Change;
+use crate::plugin_log::log_session;
 use crate::routing::plugin_events::report_connection;
 use crate::session::facts::ConnectionFacts;
 use crate::turn::Turn;
@@ -20,7 +21,7 @@ use crate::turn::Turn;
 impl Engine {
     /// Registers a new connection.
     pub fn connected(&mut self, client: ConnectionId) {
-        self.cx.clients.insert(client, Box::default());
+        self.clients.insert(&mut self.store, client, Box::default());
         self.management.count_connection();
     }
 
@@ -34,26 +35,27 @@ impl Engine {
         if facts.protocol == ConnectionFacts::OUTGOING {
             self.mark_outgoing(client);
         }
-        if let Some(client) = self.cx.clients.get_mut(client) {
+        if let Some(client) = self.clients.get_mut(client) {
             client.facts = facts;
             client.since = turn.now.wall;
         }
-        self.cx.audit_connection(client, true, turn);
+        audit_connection(&self.store, &self.clients, client, true, turn);
         report_connection(&mut router!(self), client, true, turn);
     }
 
     /// Reports that no login module authenticated a client, for the audit log and notifications.
     pub fn login_failed(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
-        self.cx.authentications.failed += 1;
+        self.clients.count_login(false);
         router!(self).notify_of_failed_login(client, user, turn);
     }
 
     /// Removes a connection after its deferred commands: rolls back its open transactions and returns its unsettled
     /// deliveries to their queues.
     pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        forget_hold(&mut self.cx, client, turn);
-        let is_known = self.cx.clients.contains_key(client);
-        let must_wait = is_known && self.deferred.must_wait(&self.cx, client);
+        self.clients
+            .forget_mirror_waits(&mut self.store, client, turn);
+        let is_known = self.clients.contains(client);
+        let must_wait = is_known && self.deferred.must_wait(&self.store, &self.clients, client);
         if must_wait || !self.close_connection(client, turn) && is_known {
             self.deferred.push_disconnection(client);
         }
@@ -61,7 +63,7 @@ impl Engine {
 
     /// Closes a connection. Returns false if the work budget ended first or its jobs go on; another call continues.
     pub(super) fn close_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
-        let is_released = match self.cx.client_session_of(client) {
+        let is_released = match self.clients.client_session_of(client) {
             // The next connection of an MQTT client may take the same queues as soon as this one has left the session.
             Some(_) => {
                 self.close_surplus_consumers(client, true, turn)
@@ -69,7 +71,7 @@ impl Engine {
             }
             None => self.release_connection(client, turn),
         };
-        let is_closed = is_released && self.cx.jobs_of(client) == 0;
+        let is_closed = is_released && self.clients.jobs_of(client) == 0;
         if is_closed {
             self.remove_connection(client, turn);
         }
@@ -84,11 +86,11 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> bool {
         const AT_ONCE: usize = 256;
-        while let Some(state) = self.cx.clients.get(client)
+        while let Some(state) = self.clients.get(client)
             && state.consumers.len() > AT_ONCE
             && let Some((&id, _)) = state.consumers.last_key_value()
         {
-            if self.cx.is_exhausted() {
+            if self.store.is_exhausted() {
                 return false;
             }
             close_consumer(
@@ -105,20 +107,21 @@ impl Engine {
     /// Ends a connection's transactions, consumers, transfers and temporary queues. Returns false if the work budget ended
     /// first.
     fn release_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
-        let state = self.cx.clients.get_mut(client);
+        let state = self.clients.get_mut(client);
         if !state.is_some_and(|state| std::mem::replace(&mut state.is_closing, true)) {
             self.begin_release(client, turn);
         }
         if !self.close_consumers(client, None, true, turn) {
             return false;
         }
-        self.large.abort_uploads(&mut self.cx, client, None, turn);
-        close_downloads(&mut self.cx, client);
-        delete_temporary(&mut self.cx, client, turn)
+        self.large
+            .abort_uploads(&mut self.store, &mut self.clients, client, None, turn);
+        close_downloads(&mut self.store, &mut self.clients, client);
+        delete_temporary(&mut self.store, &mut self.clients, client, turn)
     }
 
     fn begin_release(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        self.cx.spend(2);
+        self.store.spend(2);
         self.mqtt_sessions.disconnect_session(
             &mut router!(self),
             &mut self.flow,
@@ -126,8 +129,8 @@ impl Engine {
             client,
             turn,
         );
-        self.cx.audit_connection(client, false, turn);
-        let Some(state) = self.cx.clients.get(client) else {
+        audit_connection(&self.store, &self.clients, client, false, turn);
+        let Some(state) = self.clients.get(client) else {
             return;
         };
         for id in Vec::from_iter(state.transactions.keys().copied()) {
@@ -147,12 +150,13 @@ impl Engine {
     }
 
     fn remove_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        if !self.cx.clients.contains_key(client) {
+        if !self.clients.contains(client) {
             return;
         }
         self.publish_facts(turn);
         self.routing.advisories.advise_of_disconnection(
-            &mut self.cx,
+            &mut self.store,
+            &self.clients,
             &mut self.pages,
             client,
             turn,
@@ -160,23 +164,27 @@ impl Engine {
         (self.bridges).end_downstreams(&mut router!(self), client, turn);
         self.connection_names.forget(client);
         self.flow.forget_credit_requests(client);
-        let state = self.cx.clients.get(client);
+        let state = self.clients.get(client);
         let sessions = state.map(|state| state.sessions.keys().copied());
         for session in sessions.map(Vec::from_iter).unwrap_or_default() {
             let lost = Change::Closed { failed: true };
-            self.cx.log_session(client, session, lost, turn);
+            log_session(&self.store, &self.clients, client, session, lost, turn);
             router!(self).notify_of_session(client, session, false, turn);
         }
         report_connection(&mut router!(self), client, false, turn);
-        let state = self.cx.clients.remove(client).unwrap_or_default();
+        let state = self
+            .clients
+            .remove(&mut self.store, client)
+            .unwrap_or_default();
         for session in state.sessions.into_values() {
             self.metadata.forget(*session);
         }
-        self.cx.blocks.forget(client);
-        self.sites.closed(&mut self.cx, client);
+
+        self.sites.closed(client);
         self.mirrors.closed(client);
-        forget_hold(&mut self.cx, client, turn);
-        if let Some(forwarded) = self.cx.outgoing.remove(&client) {
+        self.clients
+            .forget_mirror_waits(&mut self.store, client, turn);
+        if let Some(forwarded) = self.clients.take_forwarded(client) {
             self.bridges
                 .connection_closed(&mut router!(self), client, forwarded, turn);
         }
@@ -190,7 +198,7 @@ impl Engine {
         name: Arc<str>,
         turn: &mut Turn<'_>,
     ) {
-        let user = self.cx.user_of(from, session);
+        let user = self.clients.user_of(from, session);
         if let Some(former) = self.connection_names.claim(from, (user, name)) {
             turn.events.push((former, Event::Stopping));
             // The client's next commands need the former connection's consumers and names, and it repeats what was not
@@ -205,16 +213,15 @@ impl Engine {
     /// that they hold as redelivered.
     #[doc(hidden)]
     pub fn prepare_hand_over(&mut self, turn: &mut Turn<'_>) {
-        count_held_deliveries(&mut self.cx, turn);
+        count_held_deliveries(&mut self.store, &self.clients, turn);
     }
 
     /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
         self.bridges.shut_down();
         self.roaming.shut_down();
-        self.scale_downs.shut_down(&self.cx, turn);
-        let clients = self.cx.clients.keys();
+        self.scale_downs.shut_down(&self.store, &self.clients, turn);
         turn.events
-            .extend(clients.map(|client| (client, Event::Stopping)));
+            .extend(self.clients.iter().map(|(id, _)| (id, Event::Stopping)));
     }
 }

@@ -9,7 +9,8 @@ use hind_model::ordered::OrderedMap;
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
-use crate::context::Context;
+use crate::clients::Clients;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Above this many bytes of deferred commands, the host stops reading from a connection until half of them are done.
@@ -62,13 +63,13 @@ pub fn command_size(command: &Command) -> u64 {
 
 impl Deferred {
     /// Whether a connection's next input has to wait.
-    pub fn must_wait(&self, cx: &Context, client: ConnectionId) -> bool {
-        cx.is_exhausted() || cx.jobs_of(client) > 0 || self.by_client.contains_key(&client)
+    pub fn must_wait(&self, store: &Store, clients: &Clients, client: ConnectionId) -> bool {
+        store.is_exhausted() || clients.jobs_of(client) > 0 || self.by_client.contains_key(&client)
     }
 
     /// Whether some connection can continue.
-    pub fn is_ready(&self, cx: &Context) -> bool {
-        !self.by_client.is_empty() && self.by_client.keys().any(|it| cx.jobs_of(*it) == 0)
+    pub fn is_ready(&self, clients: &Clients) -> bool {
+        !self.by_client.is_empty() && self.by_client.keys().any(|it| clients.jobs_of(*it) == 0)
     }
 
     /// Whether a connection's input ends with its disconnection or with an MQTT DISCONNECT.
@@ -162,7 +163,8 @@ impl Engine {
     /// The number of connections whose end has not been reported.
     pub fn connected_count(&self) -> usize {
         let backlogs = self.deferred.by_client.iter();
-        let ended = backlogs.filter(|(id, it)| it.has_disconnected && !self.cx.is_outgoing(**id));
+        let ended = backlogs
+            .filter(|(id, it)| it.has_disconnected && !self.clients.role(**id).is_outgoing());
         self.client_count() - ended.count()
     }
 
@@ -171,30 +173,29 @@ impl Engine {
         const SHARES_MAX: usize = 64;
         let waiting = self.deferred.by_client.len();
         let shares = waiting.clamp(1, SHARES_MAX) as u64;
-        let share = self.cx.state.work.budget().div_ceil(shares);
+        let share = self.store.budget().div_ceil(shares);
         for _ in 0..waiting {
             let all = &self.deferred.by_client;
             let next = all.range(self.deferred.next..).next();
             let Some((&client, _)) = next.or_else(|| all.first_key_value()) else {
                 return;
             };
-            let work = &mut self.cx.state.work;
-            if work.is_exhausted() {
+            if self.store.is_exhausted() {
                 return;
             }
-            let (left, before) = (work.allow(share), work.done());
+            let (left, before) = (self.store.allow(share), self.store.work_done());
             self.deferred.next = ConnectionId(client.0.wrapping_add(1));
             self.continue_input_of(client, turn);
-            let work = &mut self.cx.state.work;
-            work.allow(left.saturating_sub(work.done() - before));
+            self.store
+                .allow(left.saturating_sub(self.store.work_done() - before));
         }
     }
 
     fn continue_input_of(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         while let Some(backlog) = self.deferred.by_client.get_mut(&client)
             && backlog.debt == 0
-            && self.cx.jobs_of(client) == 0
-            && !self.cx.is_exhausted()
+            && self.clients.jobs_of(client) == 0
+            && !self.store.is_exhausted()
         {
             let has_disconnected = backlog.has_disconnected;
             if let Some(session) = backlog.closing_session.take() {

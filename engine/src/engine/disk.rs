@@ -16,41 +16,51 @@ impl Engine {
     pub fn disk_space(&mut self, space: DiskSpace, turn: &mut Turn<'_>) {
         self.flow.note_disk_space(space);
         self.free_history(turn);
-        let Self {
-            cx, pages, flow, ..
-        } = self;
         let under_way =
-            turn.storage.backlog() + self.large.unwritten_bytes() + pages.write_backlog();
-        flow.set_disk_space(cx, pages, space, under_way, turn);
+            turn.storage.backlog() + self.large.unwritten_bytes() + self.pages.write_backlog();
+        self.flow.set_disk_space(
+            &mut self.store,
+            &mut self.clients,
+            &mut self.pages,
+            space,
+            under_way,
+            turn,
+        );
     }
 
     /// Reports the size of the disk and its free space, in bytes. Once `max-disk-usage` or `min-disk-free` is reached,
     /// every address follows its `disk-full-policy`.
     pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
         self.management.record_disk_usage(total, free);
-        self.flow.note_disk_usage(&self.cx.settings, total, free);
+        self.flow
+            .note_disk_usage(self.store.settings(), total, free);
         self.free_history(turn);
-        let Self {
-            cx, pages, flow, ..
-        } = self;
-        flow.set_disk_usage(cx, pages, total, free, turn);
+        self.flow.set_disk_usage(
+            &mut self.store,
+            &mut self.clients,
+            &mut self.pages,
+            total,
+            free,
+            turn,
+        );
     }
 
     /// Has the oldest history deleted while the disk is near a limit. Until none is left, producers are not blocked.
     fn free_history(&mut self, turn: &Turn<'_>) {
         let (shortage, now) = (self.flow.disk_shortage(), turn.now.monotonic);
-        let can_free = !self.cx.state.histories.is_empty()
-            && self.retention.set_shortage(&self.cx, shortage, now);
+        let can_free = !self.store.histories().is_empty()
+            && self.retention.set_shortage(&self.store, shortage, now);
         self.flow.expect_freed_space(can_free);
     }
 
     /// Handles the completion of a page request.
     pub fn page_completed(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
-        let Self { cx, pages, .. } = self;
         match completion {
-            PageCompletion::Pages(files) => pages.delete_unknown(&mut cx.state, &files, turn),
-            PageCompletion::Appended(_, bytes) => pages.page_appended(bytes),
-            PageCompletion::Sealed(id) => pages.page_sealed(cx, id, turn),
+            PageCompletion::Pages(files) => {
+                self.pages.delete_unknown(&mut self.store, &files, turn)
+            }
+            PageCompletion::Appended(_, bytes) => self.pages.page_appended(bytes),
+            PageCompletion::Sealed(id) => self.pages.page_sealed(&mut self.store, id, turn),
             PageCompletion::Read {
                 page,
                 offset,
@@ -67,7 +77,10 @@ impl Engine {
 
     /// Handles the completion of a request for the body of a large message.
     pub fn large_completed(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
-        if let Some(read) = self.large.handle_completion(&mut self.cx, completion, turn) {
+        if let Some(read) =
+            self.large
+                .handle_completion(&mut self.store, &mut self.clients, completion, turn)
+        {
             self.management.body_read(read);
         }
     }
@@ -80,40 +93,45 @@ impl Engine {
         self.consumers.finish_browser_reads(read.browsers.len());
         for browser in read.browsers {
             self.consumers
-                .browse_chunk(&mut self.cx.state, browser, chunk, bytes, turn);
+                .browse_chunk(&mut self.store, browser, chunk, bytes, turn);
         }
         self.management
             .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn);
         (self.consumers.streams).page_read((page, offset), Ok((bytes, cut_short)));
         (self.management.history_jobs).page_read((page, offset), Ok((bytes, cut_short)));
         let part = ((page, offset), Some(bytes));
-        self.mirrors.page_read(&mut self.cx, part, turn);
+        self.mirrors
+            .page_read(&mut self.store, &mut self.clients, part, turn);
         for (id, purpose) in read.readers {
             self.depager
-                .read_chunk(&mut self.cx, id, purpose, chunk, bytes, turn);
+                .read_chunk(&mut self.store, id, purpose, chunk, bytes, turn);
         }
     }
 
     /// Retries a failed read of a page chunk. After the last attempt, the rest of the file is skipped.
     fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
-        let cx = &mut self.cx;
         let read = self.depager.finish_read(page, offset);
-        let Some(read) = self
-            .depager
-            .schedule_retry(&cx.state, (page, offset), read, why, turn)
+        let Some(read) =
+            self.depager
+                .schedule_retry(self.store.state(), (page, offset), read, why, turn)
         else {
             return;
         };
         self.consumers.finish_browser_reads(read.browsers.len());
         self.consumers
-            .browse_past(&mut cx.state, page, &read.browsers);
+            .browse_past(&mut self.store, page, &read.browsers);
         self.management
-            .skip_unreadable_chunk(&cx.state, page, offset);
+            .skip_unreadable_chunk(self.store.state(), page, offset);
         (self.consumers.streams).page_read((page, offset), Err(why));
         (self.management.history_jobs).page_read((page, offset), Err(why));
-        self.mirrors.page_read(cx, ((page, offset), None), turn);
+        self.mirrors.page_read(
+            &mut self.store,
+            &mut self.clients,
+            ((page, offset), None),
+            turn,
+        );
         for (id, purpose) in read.readers {
-            skip_unreadable(cx, id, purpose, (page, offset), why, turn);
+            skip_unreadable(&mut self.store, id, purpose, (page, offset), why, turn);
         }
     }
 }

@@ -9,7 +9,7 @@ impl Engine {
     /// notifications name.
     #[inline]
     pub(super) fn publish_facts(&mut self, turn: &mut Turn<'_>) {
-        if !self.cx.facts.is_empty() {
+        if self.store.has_facts() {
             self.publish_each(turn);
         }
     }
@@ -18,7 +18,7 @@ impl Engine {
     fn publish_each(&mut self, turn: &mut Turn<'_>) {
         loop {
             router!(self).follow_retroactive(turn);
-            let Some(fact) = self.cx.facts.take() else {
+            let Some(fact) = self.store.take_fact() else {
                 return;
             };
             self.sites.note(&fact);

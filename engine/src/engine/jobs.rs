@@ -23,8 +23,8 @@ const JOBS: &[Job] = &[
     // Scheduled delivery.
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, now| Some(now.at_wall(engine.cx.next_alarm()?)),
-        run: |engine, turn| engine.cx.release_scheduled(turn.now),
+        deadline: |engine, now| Some(now.at_wall(engine.store.next_alarm()?)),
+        run: |engine, turn| engine.store.release_scheduled(turn.now),
     },
     // MQTT sessions that a new connection waits to take over.
     Job {
@@ -44,7 +44,7 @@ const JOBS: &[Job] = &[
     // Expiry of MQTT sessions, and delayed wills.
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, now| Some(now.at_wall(engine.cx.state.client_sessions.next_alarm()?)),
+        deadline: |engine, now| Some(now.at_wall(engine.store.client_sessions().next_alarm()?)),
         run: |engine, turn| expire_client_sessions(&mut router!(engine), &mut engine.flow, turn),
     },
     // Expiry of AMQP termini.
@@ -84,7 +84,7 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             engine
                 .scans
-                .run_expiry_scan(&mut engine.cx, &engine.cluster, turn)
+                .run_expiry_scan(&mut engine.store, &engine.cluster, turn)
         },
     },
     // `address-queue-scan-period`
@@ -97,12 +97,7 @@ const JOBS: &[Job] = &[
     Job {
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.management.sampler.deadline(),
-        run: |engine, turn| {
-            engine
-                .management
-                .sampler
-                .run(&mut engine.cx.state, turn.now)
-        },
+        run: |engine, turn| engine.management.sampler.run(&mut engine.store, turn.now),
     },
     // The retries of bridges, and their time limit for finishing.
     Job {
@@ -115,9 +110,12 @@ const JOBS: &[Job] = &[
         trigger: Trigger::Timer,
         deadline: |engine, now| engine.cluster.grouping_deadline(now),
         run: |engine, turn| {
-            engine
-                .cluster
-                .expire_groups(&mut engine.cx, &mut engine.pages, turn)
+            engine.cluster.expire_groups(
+                &mut engine.store,
+                &mut engine.clients,
+                &mut engine.pages,
+                turn,
+            )
         },
     },
     // Cluster members whose link stays down.
@@ -125,7 +123,7 @@ const JOBS: &[Job] = &[
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.cluster.outage_due,
         run: |engine, turn| {
-            (engine.cluster).expire_outages(&engine.cx.settings, turn.now.monotonic)
+            (engine.cluster).expire_outages(engine.store.settings(), turn.now.monotonic)
         },
     },
     // `redistribution-delay`
@@ -135,7 +133,7 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             engine
                 .cluster
-                .review_queues(&mut engine.cx, &engine.deployment, turn)
+                .review_queues(&mut engine.store, &engine.deployment, turn)
         },
     },
     // Shared subscriptions without a local member.
@@ -145,22 +143,22 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             while let Some(id) = engine
                 .cluster
-                .next_drained(&mut engine.cx, turn.now.monotonic)
+                .next_drained(&mut engine.store, turn.now.monotonic)
             {
-                delete_queue(&mut engine.cx, None, id, turn);
+                delete_queue(&mut engine.store, &mut engine.clients, None, id, turn);
             }
         },
     },
     // Consumers that may have lost their permission. It precedes dispatch.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.cx.reviews.is_empty()),
-        deadline: |engine, now| at_once(!engine.cx.reviews.is_empty(), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.clients.has_reviews()),
+        deadline: |engine, now| at_once(engine.clients.has_reviews(), now),
         run: Engine::review_consumers,
     },
     // Settlements and rollbacks of many messages.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.cx.settlements.is_empty()),
-        deadline: |engine, now| at_once(!engine.cx.settlements.is_empty(), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.clients.has_settlements()),
+        deadline: |engine, now| at_once(engine.clients.has_settlements(), now),
         run: |engine, turn| continue_settlements(&mut router!(engine), turn),
     },
     // Large commits and XA branches.
@@ -187,14 +185,18 @@ const JOBS: &[Job] = &[
             engine
                 .routing
                 .fan_outs
-                .continue_enqueuing(&mut engine.cx, turn)
+                .continue_enqueuing(&mut engine.store, &mut engine.clients, turn)
         },
     },
     // Addresses that are deleted with many queues.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.deletions.is_busy()),
         deadline: |engine, now| at_once(engine.deletions.is_busy(), now),
-        run: |engine, turn| engine.deletions.continue_deletion(&mut engine.cx, turn),
+        run: |engine, turn| {
+            engine
+                .deletions
+                .continue_deletion(&mut engine.store, &mut engine.clients, turn)
+        },
     },
     // A reload, or a changed address setting.
     Job {
@@ -211,14 +213,14 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|engine| engine.management.has_replies()),
         deadline: |engine, now| {
             let management = Some(&engine.management).filter(|it| it.has_replies())?;
-            management.reply_deadline(&engine.cx, now.monotonic)
+            management.reply_deadline(&engine.clients, now.monotonic)
         },
         run: |engine, turn| engine.management.continue_replies(managed!(engine), turn),
     },
     // CONNECTs that have waited for the end of an MQTT session.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.mqtt_sessions.can_retry(&engine.cx.state)),
-        deadline: |engine, now| at_once(engine.mqtt_sessions.can_retry(&engine.cx.state), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.mqtt_sessions.can_retry(engine.store.state())),
+        deadline: |engine, now| at_once(engine.mqtt_sessions.can_retry(engine.store.state()), now),
         run: |engine, turn| {
             engine
                 .mqtt_sessions
@@ -227,14 +229,14 @@ const JOBS: &[Job] = &[
     },
     // Deferred commands and disconnections.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.deferred.is_ready(&engine.cx)),
-        deadline: |engine, now| at_once(engine.deferred.is_ready(&engine.cx), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.deferred.is_ready(&engine.clients)),
+        deadline: |engine, now| at_once(engine.deferred.is_ready(&engine.clients), now),
         run: Engine::continue_deferred,
     },
     // Retained messages for new subscriptions.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.consumers.has_retained_copies()),
-        deadline: |engine, now| at_once(engine.consumers.can_copy(&engine.cx.state), now),
+        deadline: |engine, now| at_once(engine.consumers.can_copy(engine.store.state()), now),
         run: |engine, turn| engine.consumers.copy_retained(&mut router!(engine), turn),
     },
     // Bulk queue operations.
@@ -256,7 +258,7 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|engine| engine.management.history_jobs.is_in_use()),
         deadline: |engine, now| {
             let jobs = Some(&engine.management.history_jobs).filter(|it| it.is_in_use())?;
-            jobs.deadline(&engine.cx, now.monotonic)
+            jobs.deadline(&engine.store, now.monotonic)
         },
         run: |engine, turn| {
             let jobs = &mut engine.management.history_jobs;
@@ -276,12 +278,15 @@ const JOBS: &[Job] = &[
     },
     // The lists of all bindings for cluster members.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.cluster.can_list(&engine.cx.state)),
-        deadline: |engine, now| at_once(engine.cluster.can_list(&engine.cx.state), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.cluster.can_list(engine.store.state())),
+        deadline: |engine, now| at_once(engine.cluster.can_list(engine.store.state()), now),
         run: |engine, turn| {
-            engine
-                .cluster
-                .continue_lists(&mut engine.cx, &mut engine.pages, turn)
+            engine.cluster.continue_lists(
+                &mut engine.store,
+                &engine.clients,
+                &mut engine.pages,
+                turn,
+            )
         },
     },
     // Outdated bindings of cluster members.
@@ -295,20 +300,20 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|engine| {
             engine
                 .cluster
-                .has_reviews(&engine.cx.state, &engine.deployment)
+                .has_reviews(engine.store.state(), &engine.deployment)
         }),
         deadline: |engine, now| {
             at_once(
                 engine
                     .cluster
-                    .has_reviews(&engine.cx.state, &engine.deployment),
+                    .has_reviews(engine.store.state(), &engine.deployment),
                 now,
             )
         },
         run: |engine, turn| {
             engine
                 .cluster
-                .review_queues(&mut engine.cx, &engine.deployment, turn)
+                .review_queues(&mut engine.store, &engine.deployment, turn)
         },
     },
     // MQTT sessions that move between nodes.
@@ -319,30 +324,34 @@ const JOBS: &[Job] = &[
     },
     // MQTT client ids and retained messages for cluster members.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.cluster.has_mqtt_to_share(&engine.cx.state)),
-        deadline: |engine, now| at_once(engine.cluster.has_mqtt_to_share(&engine.cx.state), now),
+        trigger: Trigger::EndOfTurn(|engine| {
+            engine.cluster.has_mqtt_to_share(engine.store.state())
+        }),
+        deadline: |engine, now| {
+            at_once(engine.cluster.has_mqtt_to_share(engine.store.state()), now)
+        },
         run: |engine, turn| {
             engine
                 .cluster
-                .share_mqtt(&mut engine.cx, &mut engine.pages, turn)
+                .share_mqtt(&mut engine.store, &engine.clients, &mut engine.pages, turn)
         },
     },
     // Purges.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.purges.is_busy()),
         deadline: |engine, now| at_once(engine.purges.is_busy(), now),
-        run: |engine, turn| engine.purges.continue_purges(&mut engine.cx, turn),
+        run: |engine, turn| engine.purges.continue_purges(&mut engine.store, turn),
     },
     // The backlog of deleted queues.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.cx.state.has_deleted_backlog()),
-        deadline: |engine, now| at_once(engine.cx.state.has_deleted_backlog(), now),
-        run: |engine, turn| engine.cx.state.clear_deleted_backlog(turn.storage.live()),
+        trigger: Trigger::EndOfTurn(|engine| engine.store.state().has_deleted_backlog()),
+        deadline: |engine, now| at_once(engine.store.state().has_deleted_backlog(), now),
+        run: |engine, turn| engine.store.clear_deleted_backlog(turn.storage.live()),
     },
     // Expired messages that dispatch has had no budget for.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.cx.expired.is_empty()),
-        deadline: |engine, now| at_once(!engine.cx.expired.is_empty(), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.store.has_expired()),
+        deadline: |engine, now| at_once(engine.store.has_expired(), now),
         run: Engine::expire_found,
     },
     // Scale-down: this node's own, and the messages for members that have scaled down.
@@ -357,8 +366,10 @@ const JOBS: &[Job] = &[
     },
     // The events, backlogs and waiting clients of mirrors.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.mirrors.is_in_use(&engine.cx)),
-        deadline: |engine, now| engine.mirrors.deadline(&engine.cx, now),
+        trigger: Trigger::EndOfTurn(|engine| {
+            engine.mirrors.is_in_use(&engine.store, &engine.clients)
+        }),
+        deadline: |engine, now| engine.mirrors.deadline(&engine.store, &engine.clients, now),
         run: |engine, turn| {
             (engine.mirrors).advance(&mut router!(engine), &mut engine.depager, turn)
         },
@@ -372,11 +383,11 @@ const JOBS: &[Job] = &[
     // Stream consumers.
     Job {
         trigger: Trigger::EndOfTurn(|engine| {
-            engine.consumers.streams.is_in_use() || engine.consumers.streams.is_busy(&engine.cx)
+            engine.consumers.streams.is_in_use() || engine.consumers.streams.is_busy(&engine.store)
         }),
-        deadline: |engine, now| at_once(engine.consumers.streams.is_busy(&engine.cx), now),
+        deadline: |engine, now| at_once(engine.consumers.streams.is_busy(&engine.store), now),
         run: |engine, turn| {
-            (engine.consumers.streams).run(&mut engine.cx, &mut engine.depager, turn)
+            (engine.consumers.streams).run(&mut engine.store, &mut engine.depager, turn)
         },
     },
     // Dispatch and depaging.
@@ -392,14 +403,18 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             engine
                 .consumers
-                .browse(&mut engine.cx.state, &mut engine.depager, turn)
+                .browse(&mut engine.store, &mut engine.depager, turn)
         },
     },
     // Replies to consumer flushes.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.consumers.has_flushes()),
         deadline: |_, _| None,
-        run: |engine, turn| engine.consumers.end_flushes(&mut engine.cx, turn),
+        run: |engine, turn| {
+            engine
+                .consumers
+                .end_flushes(&mut engine.store, &mut engine.clients, turn)
+        },
     },
     // Cluster bridges for a changed topology, and messages for members. The node takes requests only once in a turn.
     Job {
@@ -414,15 +429,15 @@ const JOBS: &[Job] = &[
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.pages.has_new_entries()),
         deadline: |engine, now| at_once(engine.pages.has_new_entries(), now),
-        run: |engine, turn| engine.pages.finish_entries(&mut engine.cx, turn),
+        run: |engine, turn| engine.pages.finish_entries(&mut engine.store, turn),
     },
     // The limits of histories.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.cx.state.histories.is_empty()),
-        deadline: |engine, now| engine.retention.deadline(&engine.cx, &engine.pages, now),
+        trigger: Trigger::EndOfTurn(|engine| !engine.store.histories().is_empty()),
+        deadline: |engine, now| engine.retention.deadline(&engine.store, &engine.pages, now),
         run: |engine, turn| {
             engine.retention.run(
-                &mut engine.cx,
+                &mut engine.store,
                 &mut engine.pages,
                 &engine.consumers.streams,
                 turn,
@@ -431,54 +446,73 @@ const JOBS: &[Job] = &[
     },
     // Page writes and page cursors.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.pages.is_idle(&engine.cx.state)),
+        trigger: Trigger::EndOfTurn(|engine| !engine.pages.is_idle(engine.store.state())),
         deadline: |_, _| None,
-        run: |engine, turn| engine.pages.finish_pages(&mut engine.cx, turn),
+        run: |engine, turn| {
+            engine
+                .pages
+                .finish_pages(&mut engine.store, &mut engine.clients, turn)
+        },
     },
     // Queues that cluster members take to be full.
     Job {
         trigger: Trigger::EndOfTurn(|engine| !engine.cluster.dropping.is_empty()),
         deadline: |_, _| None,
         run: |engine, turn| {
-            (engine.cluster).review_dropping(&mut engine.cx, &mut engine.pages, turn)
+            (engine.cluster).review_dropping(
+                &mut engine.store,
+                &engine.clients,
+                &mut engine.pages,
+                turn,
+            )
         },
     },
     // Blocked producers.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.flow.has_blocked_addresses()),
         deadline: |_, _| None,
-        run: |engine, turn| engine.flow.unblock(&mut engine.cx, &engine.pages, turn),
-    },
-    // Producers that were blocked until a replica was in sync.
-    Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.flow.has_awaited_replica(&engine.cx)),
-        deadline: |_, _| None,
         run: |engine, turn| {
             engine
                 .flow
-                .unblock_with_replica(&mut engine.cx, &engine.pages, turn)
+                .unblock(&mut engine.store, &mut engine.clients, &engine.pages, turn)
+        },
+    },
+    // Producers that were blocked until a replica was in sync.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.flow.has_awaited_replica(&engine.store)),
+        deadline: |_, _| None,
+        run: |engine, turn| {
+            engine.flow.unblock_with_replica(
+                &mut engine.store,
+                &mut engine.clients,
+                &engine.pages,
+                turn,
+            )
         },
     },
     // The log lines about `global-max-size`.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
-        run: |engine, turn| engine.flow.note_global_limit(&engine.cx, turn),
+        run: |engine, turn| engine.flow.note_global_limit(&engine.store, turn),
     },
     // Large bodies that no message refers to.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
-        run: |engine, turn| delete_unreferenced(&mut engine.cx, turn),
+        run: |engine, turn| delete_unreferenced(&mut engine.store, turn),
     },
     // Free disk space.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
         run: |engine, turn| {
-            engine
-                .flow
-                .check_disk_budget(&mut engine.cx, &engine.pages, turn)
+            engine.flow.check_disk_budget(
+                &mut engine.store,
+                &mut engine.clients,
+                &engine.pages,
+                turn,
+            )
         },
     },
     // Compaction.
@@ -559,14 +593,14 @@ impl Engine {
     /// Starts a turn in which the commands, and each background job, may use `budget` units of [work](crate::work). The
     /// rest is left for later turns, which [`Engine::deadline`] asks for. An engine without this call has no budget.
     pub fn begin_turn(&mut self, budget: u64) {
-        self.cx.state.work.begin_turn(budget);
+        self.store.begin_turn(budget);
         self.usage = JobUsage::default();
         self.deferred.pay_debts(budget);
     }
 
     /// The units of [work](crate::work) that the engine has done.
     pub fn work_done(&self) -> u64 {
-        self.cx.state.work.done()
+        self.store.work_done()
     }
 
     /// Runs the timers, after a deadline has passed.
@@ -583,7 +617,7 @@ impl Engine {
         if self.failed {
             return;
         }
-        self.cx.denials.set_time(turn.now.wall);
+        self.clients.date_denials(turn.now.wall);
         self.publish_facts(turn);
         for_each_job!(PLACE, JOB => {
             if matches!(JOB.trigger, Trigger::EndOfTurn(has_work) if has_work(self)) {
@@ -597,7 +631,7 @@ impl Engine {
     fn run_job(&mut self, place: usize, turn: &mut Turn<'_>) {
         let job = &JOBS[place];
         let is_due = |at: Instant| at <= turn.now.monotonic;
-        let is_spent = self.usage.0[place] >= self.cx.state.work.budget();
+        let is_spent = self.usage.0[place] >= self.store.budget();
         if !(is_spent && (job.deadline)(self, turn.now).is_some_and(is_due)) {
             self.metered(place, |engine| {
                 (job.run)(engine, turn);
@@ -608,28 +642,25 @@ impl Engine {
 
     /// Runs `action` with what is left of a job's budget.
     pub(super) fn metered(&mut self, job: usize, action: impl FnOnce(&mut Self)) {
-        let work = &mut self.cx.state.work;
-        let allowed = work.budget().saturating_sub(self.usage.0[job]);
-        let (left, before) = (work.allow(allowed), work.done());
+        let allowed = self.store.budget().saturating_sub(self.usage.0[job]);
+        let (left, before) = (self.store.allow(allowed), self.store.work_done());
         action(self);
-        let work = &mut self.cx.state.work;
-        self.usage.0[job] += work.done() - before;
-        work.allow(left);
+        self.usage.0[job] += self.store.work_done() - before;
+        self.store.allow(left);
     }
 
     /// Runs work that must not be interrupted. It still counts against the caller's budget.
     pub(super) fn unmetered<T>(&mut self, action: impl FnOnce(&mut Self) -> T) -> T {
-        let work = &mut self.cx.state.work;
-        let (left, before) = (work.allow(u64::MAX), work.done());
+        let (left, before) = (self.store.allow(u64::MAX), self.store.work_done());
         let result = action(self);
-        let work = &mut self.cx.state.work;
-        work.allow(left.saturating_sub(work.done() - before));
+        self.store
+            .allow(left.saturating_sub(self.store.work_done() - before));
         result
     }
 }
 
 fn can_commit(engine: &Engine) -> bool {
-    engine.transactions.large_commits.is_ready(&engine.cx)
+    engine.transactions.large_commits.is_ready(&engine.store)
 }
 
 fn at_once(has_work: bool, now: Now) -> Option<Instant> {
@@ -637,7 +668,10 @@ fn at_once(has_work: bool, now: Now) -> Option<Instant> {
 }
 
 fn dispatch_deadline(engine: &Engine, now: Now) -> Option<Instant> {
-    let cx = &engine.cx;
     let retry = || engine.depager.retry_deadline(engine.other_page_reads());
-    at_once(!cx.dirty.is_empty() || !cx.to_depage.is_empty(), now).or_else(retry)
+    at_once(
+        !engine.store.dirty().is_empty() || !engine.store.to_depage().is_empty(),
+        now,
+    )
+    .or_else(retry)
 }

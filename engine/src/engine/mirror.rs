@@ -7,7 +7,6 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
-use crate::context::mirror_sync::block_behind_mirror;
 use crate::flow_control::refusal_without_replica;
 use crate::mirror::Applied;
 use crate::turn::Turn;
@@ -22,14 +21,23 @@ impl Engine {
     /// Returns a command, unless it has to wait behind the replies that a synchronous mirror delays. Deliveries do not wait
     /// there, so they would overtake the reply to a command that starts them.
     #[inline]
-    pub(super) fn await_mirror(&mut self, from: ConnectionId, command: Command) -> Option<Command> {
+    pub(super) fn await_mirror(
+        &mut self,
+        from: ConnectionId,
+        command: Command,
+        turn: &mut Turn<'_>,
+    ) -> Option<Command> {
         let starts_deliveries = matches!(
             command,
             Command::Consumer(_, ConsumerCommand::Open(_) | ConsumerCommand::Reopen(_))
                 | Command::Terminus(_, TerminusCommand::Attach(_))
                 | Command::ClientSession(_, ClientSessionCommand::Attach(_))
         );
-        if starts_deliveries && block_behind_mirror(&mut self.cx, from) {
+        if starts_deliveries
+            && self
+                .clients
+                .block_behind_mirror(&mut self.store, from, turn)
+        {
             self.deferred.repeat(from, command);
             return None;
         }
@@ -46,19 +54,24 @@ impl Engine {
     ) {
         match self.try_mirror_event(from, session, &send, turn) {
             Ok(false) => return self.deferred.repeat(from, Command::Send(session, send)),
-            Ok(true) => self.cx.answer(from, send.ticket, Ok(()), turn),
+            Ok(true) => self
+                .clients
+                .answer(&mut self.store, from, send.ticket, Ok(()), turn),
             Err(refusal) => {
-                self.large.abort_upload_of(&mut self.cx, from, &send, turn);
+                self.large
+                    .abort_upload_of(&mut self.store, &mut self.clients, from, &send, turn);
                 self.mirrors.refuse(from, &refusal);
-                self.cx.answer(from, send.ticket, Err(refusal), turn);
+                self.clients
+                    .answer(&mut self.store, from, send.ticket, Err(refusal), turn);
             }
         }
         // Whatever the policy of its address says, the source keeps the messages until there is space.
         if self.flow.is_disk_full() {
             turn.events
-                .extend(self.cx.blocks.begin(from, Block::DiskFull));
+                .extend(self.clients.block(from, Block::DiskFull));
         }
-        self.flow.block_without_replica(&mut self.cx, from, turn);
+        self.flow
+            .block_without_replica(&self.store, &mut self.clients, from, turn);
     }
 
     fn try_mirror_event(
@@ -68,15 +81,17 @@ impl Engine {
         send: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
-        self.flow.check_disk_budget(&mut self.cx, &self.pages, turn);
-        self.mirrors.admit(&mut self.cx, (from, session), send)?;
-        refusal_without_replica(&self.cx, from, send).map_or(Ok(()), Err)?;
+        self.flow
+            .check_disk_budget(&mut self.store, &mut self.clients, &self.pages, turn);
+        self.mirrors
+            .admit(&mut self.store, &mut self.clients, (from, session), send)?;
+        refusal_without_replica(&self.store, from, send).map_or(Ok(()), Err)?;
         let mut body = None;
         if let Some(upload) = send.upload {
             let dropped = || Refusal::AddressFull(send.message.address.clone());
             body = Some(
                 self.large
-                    .take_upload(&mut self.cx, from, upload)?
+                    .take_upload(&mut self.store, &mut self.clients, from, upload)?
                     .ok_or_else(dropped)?,
             );
         }

@@ -59,15 +59,22 @@ impl Engine {
         let Some(envelope) = Envelope::of(message) else {
             self.management.receive_inquiry(message);
             self.cluster
-                .apply_shared_mqtt(&mut self.cx, from, message, turn);
+                .apply_shared_mqtt(&mut self.store, &mut self.clients, from, message, turn);
             return Ok(());
         };
-        match bridge_id::remember(&mut self.cx, from, session, message, turn)? {
+        match bridge_id::remember(
+            &mut self.store,
+            &mut self.clients,
+            from,
+            session,
+            message,
+            turn,
+        )? {
             Some(unit) => {
                 self.roaming
                     .receive(&mut router!(self), envelope, (from, message, unit), turn)
             }
-            None => self.cx.wait_for_everything(from, turn),
+            None => self.store.wait_for_everything(from, turn),
         }
         Ok(())
     }

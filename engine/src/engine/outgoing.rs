@@ -9,7 +9,6 @@ use hind_model::outgoing::{OutgoingId, Report};
 use hind_model::site::{BrokerConnection, SiteSettings};
 
 use super::Engine;
-use crate::context::outgoing::Forwarded;
 use crate::management::bridge_deployments;
 use crate::scale_down::Dialer;
 use crate::turn::Turn;
@@ -53,7 +52,9 @@ impl Engine {
         let lacks_lock =
             |it: &&Arc<BrokerConnection>| !it.lock_coordinator.as_ref().is_none_or(holds);
         let unlocked = self.sites.settings.connections.iter().filter(lacks_lock);
-        (self.cx.mirrors).set_unlocked(unlocked.map(|it| Arc::clone(&it.name)).collect());
+        self.store
+            .mirrors_mut()
+            .set_unlocked(unlocked.map(|it| Arc::clone(&it.name)).collect());
         self.bridges.follow_locks(&mut router!(self), &holds, turn);
     }
 
@@ -71,7 +72,7 @@ impl Engine {
             OutgoingId::Node(_) => {}
             OutgoingId::Engine(number) if Dialer::has_made(number) => {
                 self.scale_downs
-                    .report(&mut self.cx, (number, from), report, turn);
+                    .report(&mut self.store, (number, from), report, turn);
             }
             OutgoingId::Engine(number) => {
                 let established = match &report {
@@ -91,16 +92,14 @@ impl Engine {
 
     /// From now on the connection does not count as a client.
     pub(super) fn mark_outgoing(&mut self, id: ConnectionId) {
-        let cx = &mut self.cx;
-        if cx.clients.contains_key(id) && !cx.is_outgoing(id) {
-            cx.outgoing.insert(id, Forwarded::default());
+        if self.clients.mark_outgoing(id) {
             self.management.uncount_connection();
         }
     }
 
     /// Deploys the configured bridges, those that operators have created, and the connections to other sites.
     pub(super) fn deploy_bridges(&mut self, turn: &mut Turn<'_>) {
-        let wanted = bridge_deployments(&self.cx, turn);
+        let wanted = bridge_deployments(&self.store, turn);
         self.bridges.deploy_all(&mut router!(self), wanted, turn);
         let wanted = &self.sites.settings;
         self.bridges.deploy_sites(&mut router!(self), wanted, turn);

@@ -20,10 +20,9 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let units = self.flat_cost(&query);
-        let work = &mut self.cx.state.work;
-        work.spend(units);
-        let left = work.allow(work.budget());
-        let from = self.cx.callers.add(caller.clone());
+        self.store.spend(units);
+        let left = self.store.allow(self.store.budget());
+        let from = self.clients.add_caller(caller.clone());
         let call = self.management.call(managed!(self), from, SESSION, turn);
         let begun = call.begin_query(caller, query, availability);
         self.management.await_answer(from, ticket, &begun);
@@ -35,7 +34,7 @@ impl Engine {
             }
             Err(_) => {}
         }
-        self.cx.state.work.allow(left);
+        self.store.allow(left);
     }
 
     /// The units that a query costs besides those that it counts itself. Many attributes and operations of the broker pass
@@ -45,9 +44,10 @@ impl Engine {
             Query::Read(resource, _) | Query::Invoke(resource, ..) => resource.kind,
             Query::Rows { kind, .. } => *kind,
         };
-        let cx = &self.cx;
         match kind {
-            Kind::Broker => 4 * BINDING + (cx.state.queues.count() + cx.client_count()) as u64 / 4,
+            Kind::Broker => {
+                4 * BINDING + (self.store.queues().count() + self.clients.client_count()) as u64 / 4
+            }
             _ => 4 * BINDING,
         }
     }
@@ -55,7 +55,11 @@ impl Engine {
     /// Appends the answers that are complete and whose changes are durable. With `abandon`, all other queries fail: the
     /// node no longer runs the jobs or stores the records that they wait for.
     pub fn take_answers(&mut self, abandon: bool, answers: &mut Vec<Answered>) {
-        self.management
-            .take_answers(&mut self.cx, abandon || self.failed, answers);
+        self.management.take_answers(
+            &self.store,
+            &mut self.clients,
+            abandon || self.failed,
+            answers,
+        );
     }
 }

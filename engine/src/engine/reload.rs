@@ -13,24 +13,23 @@ use crate::turn::Turn;
 impl Engine {
     /// Takes the Core bridges, connectors and discovery groups for the next [`Engine::configure`] or [`Engine::reconfigure`].
     pub fn configure_cluster(&mut self, anew: ClusterSettings) {
-        self.cx.state.configure_cluster(anew);
+        self.store.configure_cluster(anew);
     }
 
     /// Stores a new configuration for when the node becomes active. Creates and deletes nothing.
     pub fn configure(&mut self, anew: Reloadable) {
-        self.cx.state.configure(anew);
-        self.cx.settings = self.cx.state.settings();
+        self.store.configure(anew);
     }
 
     /// Applies a new configuration as a restart would: creates the new resources, and deletes the removed ones if their
     /// address settings allow it.
     pub fn reconfigure(&mut self, anew: Reloadable, turn: &mut Turn<'_>) {
         turn.notices.push(Notice::Reconfiguring);
-        let before = Arc::clone(&self.cx.settings);
+        let before = Arc::clone(self.store.settings());
         self.configure(anew);
         self.management
-            .reopen_changed_acceptors(&self.cx.settings, &before.management.acceptors);
-        self.cx.review_permissions();
+            .reopen_changed_acceptors(self.store.settings(), &before.management.acceptors);
+        self.clients.review_permissions(&self.store);
         self.deploy_mirrors(turn);
         self.deploy_bridges(turn);
         self.deployment.redeploy_all(&mut router!(self), turn);

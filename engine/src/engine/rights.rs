@@ -10,11 +10,12 @@ use hind_model::security::permissions::Permission;
 use hind_model::security::rights::Rights;
 
 use super::Engine;
+use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
 use crate::delivery::consumer::close_consumer;
 use crate::mqtt_session::will::sign_again;
 use crate::session::reviews::Review;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The [work](crate::work) of checking one consumer.
@@ -28,46 +29,57 @@ impl Engine {
         rights: Rights,
         turn: &mut Turn<'_>,
     ) {
-        let Some(client) = self.cx.clients.get_mut(from) else {
+        let Some(client) = self.clients.get_mut(from) else {
             return;
         };
         let sessions = client.sessions.iter_mut();
         let demoted =
             Vec::from_iter(sessions.filter_map(|(id, it)| it.apply(&rights).then_some(*id)));
-        self.cx.state.work.spend_each(client.sessions.len());
+        self.store.spend_each(client.sessions.len());
         client.rights.retain(|it| it.login != rights.login);
         if rights.roles.as_ref() != Some(&rights.login.1) {
             client.rights.push(rights);
         }
-        self.cx.permission_changes += 1;
-        sign_again(&mut self.cx, from, turn);
-        if !demoted.is_empty() {
-            self.cx.reviews.begin(from).demoted.extend(demoted);
-            self.bridges
-                .review_downstream(&self.cx, from, &self.sites.settings, turn);
+        let is_demoted = !demoted.is_empty();
+        self.clients.note_changed_rights(from, demoted);
+        sign_again(&mut self.store, &self.clients, from, turn);
+        if is_demoted {
+            self.bridges.review_downstream(
+                &self.store,
+                &self.clients,
+                from,
+                &self.sites.settings,
+                turn,
+            );
         }
     }
 
     pub(super) fn note_given_name(&mut self, from: ConnectionId, name: Option<Arc<str>>) {
-        if let Some(client) = self.cx.clients.get_mut(from) {
+        if let Some(client) = self.clients.get_mut(from) {
             client.given_name = name;
         }
     }
 
     /// Checks consumers until the work budget ends.
     pub(super) fn review_consumers(&mut self, turn: &mut Turn<'_>) {
-        while !self.cx.is_exhausted() {
-            self.cx.spend(1);
-            let Some((from, mut review)) = next_review(&mut self.cx) else {
+        while !self.store.is_exhausted() {
+            self.store.spend(1);
+            let Some((from, mut review)) = self.clients.next_review() else {
                 return;
             };
-            while let Some((id, queue)) = next_consumer(&self.cx, from, review.next) {
-                if self.cx.is_exhausted() {
-                    self.cx.reviews.of_connections.insert(from, review);
+            while let Some((id, queue)) = next_consumer(&self.clients, from, review.next) {
+                if self.store.is_exhausted() {
+                    self.clients.continue_review(from, review);
                     return;
                 }
-                self.cx.spend(CHECK);
-                if let Some(refusal) = refusal_of(&mut self.cx, (from, id), queue, &review) {
+                self.store.spend(CHECK);
+                if let Some(refusal) = refusal_of(
+                    &mut self.store,
+                    &mut self.clients,
+                    (from, id),
+                    queue,
+                    &review,
+                ) {
                     self.end_consumer((from, id), refusal, turn);
                 }
                 let Some(next) = id.0.checked_add(1) else {
@@ -83,38 +95,33 @@ impl Engine {
         self.termini
             .suspend(&mut router!(self), &mut self.purges, key, false, turn);
         close_consumer(&mut router!(self), &mut self.purges, key, false, turn);
-        self.cx
-            .send_event(key.0, Event::Detached(key.1, refusal), turn);
+        self.clients.send_event(
+            &mut self.store,
+            key.0,
+            Event::Detached(key.1, refusal),
+            turn,
+        );
     }
-}
-
-fn next_review(cx: &mut Context) -> Option<(ConnectionId, Review)> {
-    if let Some(first) = cx.reviews.all_from.take()
-        && let Some((id, _)) = cx.clients.from(first).next()
-    {
-        cx.reviews.all_from = id.0.checked_add(1).map(ConnectionId);
-        cx.reviews.begin(id);
-    }
-    cx.reviews.of_connections.pop_first()
 }
 
 fn next_consumer(
-    cx: &Context,
+    clients: &Clients,
     client: ConnectionId,
     first: ConsumerId,
 ) -> Option<(ConsumerId, QueueId)> {
-    let mut consumers = cx.clients.get(client)?.consumers.range(first..);
+    let mut consumers = clients.get(client)?.consumers.range(first..);
     consumers.next().map(|(id, queue)| (*id, *queue))
 }
 
 /// Why the consumer could not be opened now, if it could not.
 fn refusal_of(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     key: ConsumerKey,
     queue: QueueId,
     review: &Review,
 ) -> Option<Refusal> {
-    let queue = cx.state.queues.get(queue)?;
+    let queue = store.queue(queue)?;
     let session_id = queue.session_of(key)?;
     let browses = queue.is_stream() || queue.consumers().get(&key).is_none_or(|it| it.browses);
     let permission = if browses {
@@ -126,12 +133,22 @@ fn refusal_of(
         true => Arc::clone(queue.address_name()),
         false => format!("{}{QUALIFIER}{}", queue.address_name(), queue.name()).into(),
     };
-    let session = cx.clients.get_mut(key.0)?.sessions.get_mut(&session_id)?;
-    if session.authorize(&cx.settings, permission, &name).is_err() {
+    let session = clients.get_mut(key.0)?.sessions.get_mut(&session_id)?;
+    if session
+        .authorize(store.settings(), permission, &name)
+        .is_err()
+    {
         // Once more, for the audit log and `hind why`.
-        return cx.authorize(key.0, session_id, permission, &name).err();
+        return clients
+            .authorize(store, key.0, session_id, permission, &name)
+            .err();
     }
-    let filters_by_roles = cx.settings.management.role_properties().next().is_some();
+    let filters_by_roles = store
+        .settings()
+        .management
+        .role_properties()
+        .next()
+        .is_some();
     (filters_by_roles && review.demoted.contains(&session_id)).then_some(Refusal::Unknown(
         "consumer: it was closed because its user has lost a role",
     ))

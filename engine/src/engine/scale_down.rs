@@ -17,7 +17,7 @@ impl Engine {
 
     /// Continues what the last run has left unfinished: this node's scale-down, and the redirects for members that have scaled down.
     pub fn restore_scale_downs(&mut self, turn: &mut Turn<'_>) {
-        self.scale_downs.restore(&self.cx, &self.cluster, turn);
+        self.scale_downs.restore(&self.store, &self.cluster, turn);
     }
 
     /// Whether a scale-down is under way.
@@ -28,7 +28,7 @@ impl Engine {
     /// Whether a scale-down is under way, and all clients but the cluster's bridges have left.
     #[doc(hidden)]
     pub fn scales_down_without_clients(&self) -> bool {
-        self.is_scaling_down() && !has_clients(&self.cx)
+        self.is_scaling_down() && !has_clients(&self.store, &self.clients)
     }
 
     /// Whether a scale-down has ended, completely or not.

@@ -5,12 +5,12 @@ use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::paging::depage::scan_expired_pages;
 use crate::routing::Router;
 use crate::routing::auto_delete::ScanPosition;
 use crate::routing::retain::expire_retained;
 use crate::settings::ClusteredSettings;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The maximum number of messages that one turn finds on one queue.
@@ -33,10 +33,10 @@ impl Scans {
     }
 
     /// Runs the scan for expired messages if it is due.
-    pub fn run_expiry_scan(&mut self, cx: &mut Context, cluster: &Cluster, turn: &mut Turn<'_>) {
+    pub fn run_expiry_scan(&mut self, store: &mut Store, cluster: &Cluster, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
-        if self.expiry_due.is_some_and(|at| at <= now) && self.scan_expired(cx, cluster, turn) {
-            let period = cx.settings.expiry_scan_period;
+        if self.expiry_due.is_some_and(|at| at <= now) && self.scan_expired(store, cluster, turn) {
+            let period = store.settings().expiry_scan_period;
             self.expiry_due = period.map(|period| now.after(period));
             self.expiry_after = QueueId(0);
         }
@@ -51,38 +51,40 @@ impl Scans {
         let next = router.delete_unused(self.address_position, turn);
         self.address_position = next.unwrap_or_default();
         if next.is_none() {
-            let period = router.cx.settings.address_queue_scan_period;
+            let period = router.store.settings().address_queue_scan_period;
             self.address_due = period.map(|period| now.after(period));
         }
     }
 
     /// Returns whether the scan has reached its end.
-    fn scan_expired(&mut self, cx: &mut Context, cluster: &Cluster, turn: &mut Turn<'_>) -> bool {
-        if !cx.expired.is_empty() {
+    fn scan_expired(&mut self, store: &mut Store, cluster: &Cluster, turn: &mut Turn<'_>) -> bool {
+        if store.has_expired() {
             // The scan would find these again.
             return false;
         }
-        let portion = EXPIRY_PORTION.min(cx.state.work.portion());
-        while let Some(queue) = cx.state.queues.next_after(self.expiry_after) {
-            if cx.is_exhausted() {
+        let portion = EXPIRY_PORTION.min(store.portion());
+        while let Some(queue) = store.queues().next_after(self.expiry_after) {
+            if store.is_exhausted() {
                 return false;
             }
             let id = queue.id();
-            let expired = queue.expired(turn.now.wall, portion, &cx.state.client_sessions);
-            cx.state.work.spend_each(1 + 4 * expired.len());
-            if let Some(queue) = cx.state.queues.get_mut(id) {
+            let expired = queue.expired(turn.now.wall, portion, store.client_sessions());
+            store.spend_each(1 + 4 * expired.len());
+            if let Some(queue) = store.queue_mut(id) {
                 expired.iter().for_each(|message| queue.hold(*message));
             }
-            cx.expired.extend(expired.iter().map(|it| (id, *it)));
+            for message in &expired {
+                store.mark_expired(id, *message);
+            }
             if expired.len() == portion {
                 return false;
             }
             self.expiry_after = id;
         }
-        if expire_retained(cx, cluster, turn) {
+        if expire_retained(store, cluster, turn) {
             return false;
         }
-        scan_expired_pages(cx, turn.now.wall);
+        scan_expired_pages(store, turn.now.wall);
         true
     }
 }

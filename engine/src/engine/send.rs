@@ -14,10 +14,11 @@ use super::Engine;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
-use crate::flow_control::address_full::{is_cluster_link, note_dropped};
+use crate::flow_control::address_full::note_dropped;
 use crate::flow_control::refusal_without_replica;
 use crate::incident::Incident;
 use crate::management::{Close, Executed};
+use crate::plugin_log::log_refused;
 use crate::routing::address_stamps::stamp_sent;
 use crate::routing::cluster::groups::{Admission, await_decision};
 use crate::routing::fan_out::wide_reach;
@@ -25,6 +26,7 @@ use crate::routing::forwarded;
 use crate::routing::place::note_unrouted;
 use crate::routing::send::Sender;
 use crate::routing::target::is_management_request;
+use crate::session::role::Role;
 use crate::turn::{Turn, Unit};
 
 impl Engine {
@@ -36,10 +38,17 @@ impl Engine {
         mut send: Send,
         turn: &mut Turn<'_>,
     ) {
-        stamp_sent(&self.cx, (from, session), &mut send.message, turn.now.wall);
-        match wide_reach(&mut self.cx, from, &send) {
+        stamp_sent(
+            &self.store,
+            &self.clients,
+            (from, session),
+            &mut send.message,
+            turn.now.wall,
+        );
+        match wide_reach(&mut self.store, &self.clients, from, &send) {
             Some(queues) => self.routing.fan_outs.begin_matching(
-                &mut self.cx,
+                &self.store,
+                &mut self.clients,
                 from,
                 session,
                 send,
@@ -67,8 +76,9 @@ impl Engine {
             Admission::Wait => self.deferred.repeat(from, command),
             Admission::Refuse(refusal) => {
                 let refusal = self.discard_send(from, send, refusal, turn);
-                self.cx.log_refused(from, session, &refusal, turn);
-                self.cx.answer(from, send.ticket, Err(refusal), turn);
+                log_refused(&self.store, from, session, &refusal, turn);
+                self.clients
+                    .answer(&mut self.store, from, send.ticket, Err(refusal), turn);
             }
         }
         None
@@ -76,16 +86,18 @@ impl Engine {
 
     /// Matches queues for the postponed sends, and carries out each whose queues are all matched.
     pub(super) fn continue_postponed_sends(&mut self, turn: &mut Turn<'_>) {
-        while let Some((from, session, send)) = self
-            .routing
-            .fan_outs
-            .continue_matching(&mut self.cx, turn.now.wall)
+        while let Some((from, session, send)) =
+            self.routing
+                .fan_outs
+                .continue_matching(&mut self.store, &self.clients, turn.now.wall)
         {
             // A newer connection of the same client may have replaced this one, and repeats the send.
-            if self.cx.clients.contains_key(from) {
+            if self.clients.contains(from) {
                 self.send_now(from, session, send, turn);
             }
-            self.routing.fan_outs.end_matching(&mut self.cx, from, turn);
+            self.routing
+                .fan_outs
+                .end_matching(&mut self.store, &mut self.clients, from, turn);
         }
     }
 
@@ -99,31 +111,32 @@ impl Engine {
         let (ticket, routing, transaction) = (send.ticket, send.routing, send.transaction);
         let result = self.try_send(from, session, send, turn);
         if let Err(refusal) = &result {
-            self.cx.log_refused(from, session, refusal, turn);
+            log_refused(&self.store, from, session, refusal, turn);
             // A transaction that lost one of its messages must not commit the others.
             if let Some(id) = transaction {
                 self.transactions
-                    .fail_transaction(&mut self.cx, from, id, refusal.clone());
+                    .fail_transaction(&mut self.clients, from, id, refusal.clone());
             }
         }
         // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
         if let Err(Refusal::AddressMissing(name)) = &result
-            && let Some(address) = self.cx.state.addresses.id(name)
+            && let Some(address) = self.store.addresses().id(name)
         {
             if ticket.is_none() {
-                note_unrouted(&mut self.cx, address, routing, false, turn);
-            } else if let Some(address) = self.cx.state.addresses.get_mut(address) {
+                note_unrouted(&mut self.store, address, routing, false, turn);
+            } else if let Some(address) = self.store.address_mut(address) {
                 address.last_unrouted = Some((turn.now.wall, routing));
             }
         }
         if let Err(Refusal::AddressFull(name)) = &result
-            && let Some(address) = self.cx.state.addresses.id(split_fqqn(name).0)
+            && let Some(address) = self.store.addresses().id(split_fqqn(name).0)
         {
-            let addresses = &mut self.cx.state.addresses;
-            addresses.count_incident(address, Incident::Refused, turn.now.wall);
+            self.store
+                .count_incident(address, Incident::Refused, turn.now.wall);
         }
         // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
-        self.cx.answer(from, ticket, result, turn);
+        self.clients
+            .answer(&mut self.store, from, ticket, result, turn);
     }
 
     /// Handles a send on a resumable link, and records its tag at the target terminus.
@@ -137,16 +150,24 @@ impl Engine {
     ) {
         debug_assert!(send.transaction.is_none());
         let (from, ticket) = (link.0, send.ticket);
-        stamp_sent(&self.cx, (from, session), &mut send.message, turn.now.wall);
-        let admitted = self.termini.admit_transfer(&self.cx.settings, link);
+        stamp_sent(
+            &self.store,
+            &self.clients,
+            (from, session),
+            &mut send.message,
+            turn.now.wall,
+        );
+        let admitted = self.termini.admit_transfer(self.store.settings(), link);
         if admitted.is_err() {
-            self.large.abort_upload_of(&mut self.cx, from, &send, turn);
+            self.large
+                .abort_upload_of(&mut self.store, &mut self.clients, from, &send, turn);
         }
         let result = admitted.and_then(|()| self.try_send(from, session, send, turn));
         if result.is_ok() {
             self.termini.accept(link, tag);
         }
-        self.cx.answer(from, ticket, result, turn);
+        self.clients
+            .answer(&mut self.store, from, ticket, result, turn);
     }
 
     /// Handles a send without replying.
@@ -158,7 +179,7 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        match self.cx.tracer {
+        match self.store.tracer() {
             None => self.try_untraced_send(from, session, send, turn),
             Some(_) => self.try_traced_send(from, session, send, turn),
         }
@@ -171,21 +192,20 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let Self {
-            cx, pages, flow, ..
-        } = self;
-        flow.check_disk_budget(cx, pages, turn);
-        if is_management_request(&self.cx.settings, &send) {
+        self.flow
+            .check_disk_budget(&mut self.store, &mut self.clients, &mut self.pages, turn);
+        if is_management_request(self.store.settings(), &send) {
             return self.manage(from, session, &send, turn);
         }
-        if let Some(refusal) = refusal_without_replica(&self.cx, from, &send) {
+        if let Some(refusal) = refusal_without_replica(&self.store, from, &send) {
             return Err(self.discard_send(from, &send, refusal, turn));
         }
         let result = match self.flow.is_disk_full() {
             true => self.send_on_full_disk(from, session, send, turn),
             false => self.send_to_address(from, session, send, turn),
         };
-        self.flow.block_without_replica(&mut self.cx, from, turn);
+        self.flow
+            .block_without_replica(&self.store, &mut self.clients, from, turn);
         result
     }
 
@@ -197,10 +217,15 @@ impl Engine {
         refusal: Refusal,
         turn: &mut Turn<'_>,
     ) -> Refusal {
-        self.large.abort_upload_of(&mut self.cx, from, send, turn);
+        self.large
+            .abort_upload_of(&mut self.store, &mut self.clients, from, send, turn);
         if let Some(transaction) = send.transaction {
-            self.transactions
-                .fail_transaction(&mut self.cx, from, transaction, refusal.clone());
+            self.transactions.fail_transaction(
+                &mut self.clients,
+                from,
+                transaction,
+                refusal.clone(),
+            );
         }
         refusal
     }
@@ -214,17 +239,20 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if let Some(upload) = send.upload {
-            match self.large.take_upload(&mut self.cx, from, upload)? {
+            match self
+                .large
+                .take_upload(&mut self.store, &mut self.clients, from, upload)?
+            {
                 Some(body) => Arc::make_mut(&mut send.message).body = body,
                 // The upload was dropped on arrival.
                 None if !forwarded::is_bridged(&send.message) => return Ok(()),
                 None => return Err(Refusal::AddressFull(send.message.address.clone())),
             }
         }
-        if is_shared_mqtt(&self.cx, from, session, &send.message) {
+        if is_shared_mqtt(&self.store, &self.clients, from, session, &send.message) {
             return self.apply_shared_mqtt((from, session), &send.message, turn);
         }
-        let sender = Sender::of(&self.cx, from, session);
+        let sender = Sender::of(&self.clients, from, session);
         let (router, transactions) = (&mut router!(self), &mut self.transactions);
         match (send.transaction, forwarded::has_headers(&send.message)) {
             (None, false) => router.send_with(&mut self.flow, sender, send, Unit::new(), turn),
@@ -248,7 +276,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         // Without an address the policy is `BLOCK`.
-        let address = match is_cluster_link(&self.cx, from) {
+        let address = match self.clients.role(from) == Role::Node {
             true => Ok(AddressId::default()),
             false => router!(self)
                 .target(from, session, &send, turn)
@@ -261,18 +289,22 @@ impl Engine {
             // The normal path produces the refusal for the other cause.
             return self.send_to_address(from, session, send, turn);
         };
-        let Self { cx, flow, .. } = self;
-        match flow.policy_for_send_in_flight(&cx.state, address) {
+        match self
+            .flow
+            .policy_for_send_in_flight(self.store.state(), address)
+        {
             DiskFullPolicy::Block => {
                 let result = self.send_to_address(from, session, send, turn);
-                let Self { cx, flow, .. } = self;
-                turn.events.extend(cx.blocks.begin(from, Block::DiskFull));
-                flow.note_blocked_by_disk(&cx.state, address, turn);
+                turn.events
+                    .extend(self.clients.block(from, Block::DiskFull));
+                self.flow
+                    .note_blocked_by_disk(self.store.state(), address, turn);
                 result
             }
             DiskFullPolicy::Drop if !forwarded::is_bridged(&send.message) => {
-                self.large.abort_upload_of(&mut self.cx, from, &send, turn);
-                note_dropped(&mut self.cx, address, None, turn);
+                self.large
+                    .abort_upload_of(&mut self.store, &mut self.clients, from, &send, turn);
+                note_dropped(&mut self.store, address, None, turn);
                 Ok(())
             }
             DiskFullPolicy::Fail | DiskFullPolicy::Drop => {
@@ -284,7 +316,7 @@ impl Engine {
 
     /// Whether the transaction or XA branch of the send, if it has one, exists.
     fn has_transaction_of(&self, from: ConnectionId, send: &Send) -> bool {
-        let client = self.cx.clients.get(from);
+        let client = self.clients.get(from);
         send.transaction.is_none_or(|id| {
             client.is_some_and(|it| {
                 it.transactions.contains_key(&id) || it.associations.contains_key(&id)
@@ -301,7 +333,8 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if send.upload.is_some() {
-            self.large.abort_upload_of(&mut self.cx, from, send, turn);
+            self.large
+                .abort_upload_of(&mut self.store, &mut self.clients, from, send, turn);
             return Err(Refusal::LimitReached("size of a request to management"));
         }
         let Some(executed) = self
@@ -329,7 +362,7 @@ impl Engine {
                     close_consumer(&mut router!(self), &mut self.purges, key, false, turn);
                     let refusal = Refusal::Unknown("consumer: it was closed by management");
                     let event = Event::Detached(key.1, refusal);
-                    self.cx.send_event(key.0, event, turn);
+                    self.clients.send_event(&mut self.store, key.0, event, turn);
                 }
                 Close::Session(client, id) => {
                     self.unmetered(|engine| engine.close_session(client, id, false, turn));

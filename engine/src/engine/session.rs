@@ -7,12 +7,16 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId};
 
 use super::Engine;
 use super::deferred::ClosingSession;
-use crate::context::Context;
-use crate::context::plugin_log::Change;
+use crate::clients::Clients;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::credit::stop_consumers;
 use crate::flow_control::producer_credit::CreditRequest;
+use crate::plugin_log::Change;
+use crate::plugin_log::log_metadata;
+use crate::plugin_log::log_session;
 use crate::session::Session;
+use crate::session::role::Role;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The metadata key of a session's client id.
@@ -30,24 +34,26 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         session.since = turn.now.wall;
-        if self.cx.dialled.contains(&from) {
+        if self.clients.role(from) == Role::OwnSiteLink {
             session.trust();
         }
-        if let Some(client) = self.cx.clients.get_mut(from) {
+        if let Some(client) = self.clients.get_mut(from) {
             session.given_name.clone_from(&client.given_name);
             for rights in &client.rights {
                 session.apply(rights);
             }
             client.sessions.insert(id, Box::new(session));
-            if self.cx.is_outgoing(from) {
+            if self.clients.role(from).is_outgoing() {
                 return;
             }
             self.management.count_session();
-            let cx = &mut self.cx;
-            cx.authentications.succeeded += u64::from(cx.settings.security_enabled);
+            if self.store.settings().security_enabled {
+                self.clients.count_login(true);
+            }
         }
-        self.flow.block_on_full_disk(&mut self.cx, from, turn);
-        self.cx.log_session(from, id, Change::Opened, turn);
+        self.flow
+            .block_on_full_disk(&self.store, &mut self.clients, from, turn);
+        log_session(&self.store, &self.clients, from, id, Change::Opened, turn);
         router!(self).notify_of_session(from, id, true, turn);
     }
 
@@ -59,7 +65,9 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         match self.close_session(from, session.id, session.lost, turn) {
-            true => self.cx.answer(from, session.ticket, Ok(()), turn),
+            true => self
+                .clients
+                .answer(&mut self.store, from, session.ticket, Ok(()), turn),
             false => self.deferred.continue_closing(from, session),
         }
     }
@@ -73,7 +81,7 @@ impl Engine {
         lost: bool,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let Some(client) = self.cx.clients.get(from) else {
+        let Some(client) = self.clients.get(from) else {
             return true;
         };
         let open = client
@@ -105,15 +113,17 @@ impl Engine {
         if !self.close_consumers(from, Some(id), lost, turn) {
             return false;
         }
-        self.large.abort_uploads(&mut self.cx, from, Some(id), turn);
-        self.transactions.leave_branches(&mut self.cx, from, id);
+        self.large
+            .abort_uploads(&mut self.store, &mut self.clients, from, Some(id), turn);
+        self.transactions
+            .leave_branches(&mut self.clients, from, id);
         self.flow
-            .refuse_credit_requests(&mut self.cx, from, id, turn);
+            .refuse_credit_requests(&mut self.store, &mut self.clients, from, id, turn);
         self.publish_facts(turn);
         let change = Change::Closed { failed: lost };
-        self.cx.log_session(from, id, change, turn);
+        log_session(&self.store, &self.clients, from, id, change, turn);
         router!(self).notify_of_session(from, id, false, turn);
-        let client = self.cx.clients.get_mut(from);
+        let client = self.clients.get_mut(from);
         if let Some(session) = client.and_then(|client| client.sessions.remove(&id)) {
             self.metadata.forget(*session);
         }
@@ -130,13 +140,15 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> bool {
         let mut next = ConsumerId(0);
-        while let Some((id, of)) = next_consumer(&self.cx, from, session, next) {
-            let cx = &mut self.cx;
-            if cx.is_exhausted() {
+        while let Some((id, of)) = next_consumer(&self.store, &self.clients, from, session, next) {
+            if self.store.is_exhausted() {
                 if let Some(of) = of
-                    && cx.session_mut(from, of).is_some_and(|it| !it.stopped)
+                    && self
+                        .clients
+                        .session_mut(from, of)
+                        .is_some_and(|it| !it.stopped)
                 {
-                    stop_consumers(cx, from, of, true);
+                    stop_consumers(&mut self.store, &mut self.clients, from, of, true);
                 }
                 return false;
             }
@@ -155,17 +167,21 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         match command {
-            SessionCommand::Start => stop_consumers(&mut self.cx, from, id, false),
+            SessionCommand::Start => {
+                stop_consumers(&mut self.store, &mut self.clients, from, id, false)
+            }
             SessionCommand::Stop(ticket) => {
-                stop_consumers(&mut self.cx, from, id, true);
-                self.cx.answer(from, ticket, Ok(()), turn);
+                stop_consumers(&mut self.store, &mut self.clients, from, id, true);
+                self.clients
+                    .answer(&mut self.store, from, ticket, Ok(()), turn);
             }
             SessionCommand::Metadata(metadata) => {
                 let result = self.set_metadata(from, id, &metadata);
                 if result.is_ok() {
-                    self.cx.log_metadata(from, id, &metadata, turn);
+                    log_metadata(&self.store, from, id, &metadata, turn);
                 }
-                self.cx.answer(from, metadata.ticket, result, turn);
+                self.clients
+                    .answer(&mut self.store, from, metadata.ticket, result, turn);
             }
             SessionCommand::Room {
                 address,
@@ -177,22 +193,27 @@ impl Engine {
                     address,
                     waits_on_fail: patient,
                 };
-                let Self {
-                    cx, pages, flow, ..
-                } = self;
-                flow.request_credit(cx, pages, from, request, ticket, turn);
+                self.flow.request_credit(
+                    &mut self.store,
+                    &mut self.clients,
+                    &mut self.pages,
+                    from,
+                    request,
+                    ticket,
+                    turn,
+                );
             }
             SessionCommand::Supersede(name) => self.supersede(from, id, name, turn),
             SessionCommand::AddProducer(producer) => {
-                let most = self.cx.settings.limits.consumers;
-                let session = self.cx.session_mut(from, id);
+                let most = self.store.settings().limits.consumers;
+                let session = self.clients.session_mut(from, id);
                 if let Some(session) = session.filter(|session| session.producers.len() < most) {
                     let since = turn.now.wall;
                     session.producers.insert(producer.id, (*producer, since));
                 }
             }
             SessionCommand::RemoveProducer(producer) => {
-                if let Some(session) = self.cx.session_mut(from, id) {
+                if let Some(session) = self.clients.session_mut(from, id) {
                     session.producers.remove(&producer);
                 }
             }
@@ -206,7 +227,7 @@ impl Engine {
         id: SessionId,
         entry: &Metadata,
     ) -> Result<(), Refusal> {
-        let client = self.cx.clients.get_mut(from);
+        let client = self.clients.get_mut(from);
         let session = client.and_then(|client| client.sessions.get_mut(&id));
         let session = session.ok_or(Refusal::Unknown("session"))?;
         let before = session.metadata.get(&entry.key);
@@ -233,14 +254,15 @@ impl Engine {
 
 /// The first consumer from `first` on that belongs to the session, or to any; with its session.
 fn next_consumer(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     client: ConnectionId,
     session: Option<SessionId>,
     first: ConsumerId,
 ) -> Option<(ConsumerId, Option<SessionId>)> {
-    let consumers = cx.clients.get(client)?.consumers.range(first..);
+    let consumers = clients.get(client)?.consumers.range(first..);
     let mut with_sessions = consumers.map(|(id, queue)| {
-        let queue = cx.state.queues.get(*queue);
+        let queue = store.queue(*queue);
         (*id, queue.and_then(|it| it.session_of((client, *id))))
     });
     with_sessions.find(|(_, of)| session.is_none() || *of == session)

@@ -26,15 +26,14 @@ pub struct Summary {
 impl Engine {
     /// The current [`Summary`].
     pub fn summary(&self) -> Summary {
-        let cx = &self.cx;
         Summary {
-            memory_used: cx.state.memory().bytes,
-            memory_limit: cx.settings.global_max_bytes,
+            memory_used: self.store.state().memory().bytes,
+            memory_limit: self.store.settings().global_max_bytes,
             is_disk_full: self.flow.is_disk_full(),
             backup: self.management.backup_state(),
-            dropped_full: cx.dropped.full,
-            dropped_expired: cx.dropped.expired,
-            dropped_dead: cx.dropped.dead,
+            dropped_full: self.store.dropped().full,
+            dropped_expired: self.store.dropped().expired,
+            dropped_dead: self.store.dropped().dead,
         }
     }
 }

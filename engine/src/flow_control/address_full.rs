@@ -11,11 +11,13 @@ use hind_model::message::Message;
 use super::FlowControl;
 use crate::address::full_policy::{Admission, Verdict};
 use crate::address::registry::Address;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::incident::Incident;
 use crate::notice::{Fill, Notice};
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
+use crate::session::role::Role;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The minimum interval between log lines about one blocked address.
@@ -30,7 +32,8 @@ impl FlowControl {
     /// The address refuses the message.
     pub(crate) fn admit_message(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
         from: ConnectionId,
         message: &Message,
@@ -38,13 +41,13 @@ impl FlowControl {
         turn: &mut Turn<'_>,
     ) -> Result<Verdict, Refusal> {
         if message.original.is_some()
-            && let Some(address) = cx.state.addresses.get(id)
+            && let Some(address) = store.address(id)
             && address.exceeds_reject_threshold()
-            && !is_cluster_link(cx, from)
+            && clients.role(from) != Role::Node
         {
             return Err(full(address));
         }
-        self.admit(cx, pages, from, id, turn)
+        self.admit(store, clients, pages, from, id, turn)
     }
 
     /// Applies the address's policy to one more message, and blocks its producer if the policy says so.
@@ -53,30 +56,33 @@ impl FlowControl {
     /// The address refuses the message.
     pub(crate) fn admit(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
         from: ConnectionId,
         id: AddressId,
         turn: &mut Turn<'_>,
     ) -> Result<Verdict, Refusal> {
-        let Some(address) = cx.state.addresses.get(id) else {
+        let Some(address) = store.address(id) else {
             return Ok(Verdict::Accept);
         };
         let admission = match address.shut {
             true => Admission::Block,
-            false => admission_of(cx, pages, address),
+            false => admission_of(store, pages, address),
         };
         match admission {
             Admission::Accept if !address.pages_by_policy() => {}
-            Admission::Accept => pages.wait_for_pages(cx, from, id, turn),
-            _ if is_cluster_link(cx, from) => pages.wait_for_pages(cx, from, id, turn),
+            Admission::Accept => pages.wait_for_pages(store, clients, from, id, turn),
+            _ if clients.role(from) == Role::Node => {
+                pages.wait_for_pages(store, clients, from, id, turn)
+            }
             Admission::Refuse => return Err(full(address)),
             Admission::Drop => {
-                let fill = cx.fill(id);
-                note_dropped(cx, id, Some(fill), turn);
+                let fill = store.fill(id);
+                note_dropped(store, id, Some(fill), turn);
                 return Ok(Verdict::Drop);
             }
-            Admission::Block => self.block(cx, from, id, turn),
+            Admission::Block => self.block(store, clients, from, id, turn),
         }
         Ok(Verdict::Accept)
     }
@@ -84,67 +90,81 @@ impl FlowControl {
     /// The refusal that a send to the address would get now, if any. It can be checked before the message has arrived.
     pub(crate) fn refuses_at_once(
         &self,
-        cx: &Context,
+        store: &Store,
         pages: &PageStore,
         id: AddressId,
     ) -> Option<Refusal> {
-        let address = cx.state.addresses.get(id)?;
-        let fails = admission_of(cx, pages, address) == Admission::Refuse;
+        let address = store.address(id)?;
+        let fails = admission_of(store, pages, address) == Admission::Refuse;
         let disk_fails = self.disk_full.is_some()
-            && self.policy_for_send_in_flight(&cx.state, id) == DiskFullPolicy::Fail;
+            && self.policy_for_send_in_flight(store.state(), id) == DiskFullPolicy::Fail;
         (fails || disk_fails).then(|| full(address))
     }
 
     /// Logs that the broker has reached a global memory limit, or is well below it again.
-    pub(crate) fn note_global_limit(&mut self, cx: &Context, turn: &mut Turn<'_>) {
-        if cx.is_globally_full() {
+    pub(crate) fn note_global_limit(&mut self, store: &Store, turn: &mut Turn<'_>) {
+        if store.is_globally_full() {
             let now = turn.now.monotonic;
             if self.global_limit.begins(now, GLOBAL_LOG_INTERVAL) {
-                turn.notices.push(Notice::GlobalFull(cx.global_fill()));
+                turn.notices.push(Notice::GlobalFull(store.global_fill()));
             }
-        } else if cx.is_well_below_global_limit() && self.global_limit.ends() {
-            turn.notices.push(Notice::GlobalNotFull(cx.global_fill()));
+        } else if store.is_well_below_global_limit() && self.global_limit.ends() {
+            turn.notices
+                .push(Notice::GlobalNotFull(store.global_fill()));
         }
     }
 
     /// Blocks the connection's producers until the address has capacity.
-    fn block(&mut self, cx: &mut Context, from: ConnectionId, id: AddressId, turn: &mut Turn<'_>) {
-        let Some(address) = cx.state.addresses.get(id) else {
+    fn block(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        from: ConnectionId,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(address) = store.address(id) else {
             return;
         };
         let block = Block::AddressFull(address.record.name.clone());
-        self.note_waiting(cx, id, &block, turn);
-        turn.events.extend(cx.blocks.begin(from, block));
+        self.note_waiting(store, id, &block, turn);
+        turn.events.extend(clients.block(from, block));
     }
 
     /// Records and logs that a producer waits for the address.
     pub(super) fn note_waiting(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         id: AddressId,
         block: &Block,
         turn: &mut Turn<'_>,
     ) {
         let Block::AddressFull(address) = block else {
-            return self.note_blocked_by_disk(&cx.state, id, turn);
+            return self.note_blocked_by_disk(store.state(), id, turn);
         };
         self.blocking.insert(id, address.clone());
-        let known = cx.state.addresses.get_mut(id);
+        let known = store.address_mut(id);
         // Under `FAIL`, producers learn of the full address from their refusals.
         let known = known.filter(|known| {
             known.shut || known.settings.address_full_policy != AddressFullPolicy::Fail
         });
         let now = turn.now.monotonic;
         if known.is_some_and(|known| known.blocked.begins(now, ADDRESS_LOG_INTERVAL)) {
-            let (address, fill) = (address.clone(), cx.fill(id));
+            let (address, fill) = (address.clone(), store.fill(id));
             turn.notices.push(Notice::AddressBlocked { address, fill });
         }
     }
 
     /// Resumes the producers of all addresses that have capacity again.
-    pub(crate) fn unblock(&mut self, cx: &mut Context, pages: &PageStore, turn: &mut Turn<'_>) {
-        let addresses = &cx.state.addresses;
-        let waits = |one: &Address| one.shut || cx.is_full(one);
+    pub(crate) fn unblock(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        pages: &PageStore,
+        turn: &mut Turn<'_>,
+    ) {
+        let addresses = store.addresses();
+        let waits = |one: &Address| one.shut || store.is_full(one);
         let full = |id: &AddressId| addresses.get(*id).is_some_and(waits);
         let free: Vec<AddressId> = self
             .blocking
@@ -153,14 +173,15 @@ impl FlowControl {
             .filter(|id| !full(id))
             .collect();
         for id in free {
-            self.unblock_address(cx, pages, id, turn);
+            self.unblock_address(store, clients, pages, id, turn);
         }
     }
 
     /// Resumes the producers of an address that has capacity or was deleted.
     fn unblock_address(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         id: AddressId,
         turn: &mut Turn<'_>,
@@ -169,36 +190,29 @@ impl FlowControl {
             return;
         };
         let block = Block::AddressFull(address.clone());
-        turn.events.extend(cx.blocks.end(&block));
-        let known = cx.state.addresses.get_mut(id);
+        turn.events.extend(clients.unblock(&block));
+        let known = store.address_mut(id);
         if known.is_some_and(|known| known.blocked.ends()) {
-            let fill = cx.fill(id);
+            let fill = store.fill(id);
             turn.notices
                 .push(Notice::AddressUnblocked { address, fill });
         }
-        self.grant_waiting_credit(cx, pages, &block, turn);
+        self.grant_waiting_credit(store, clients, pages, &block, turn);
     }
-}
-
-/// Whether the connection brings messages that another node has already accepted. No policy of an address applies to those:
-/// one that dropped them would lose them, and one that held them up would hold up all other addresses too.
-pub(crate) fn is_cluster_link(cx: &Context, from: ConnectionId) -> bool {
-    cx.clients.get(from).is_some_and(|it| it.is_cluster_link)
 }
 
 /// Counts a dropped message, and logs the first of an address.
 pub(crate) fn note_dropped(
-    cx: &mut Context,
+    store: &mut Store,
     id: AddressId,
     fill: Option<Fill>,
     turn: &mut Turn<'_>,
 ) {
-    let addresses = &mut cx.state.addresses;
-    addresses.count_incident(id, Incident::Dropped, turn.now.wall);
-    let Some(address) = addresses.get_mut(id) else {
+    store.count_incident(id, Incident::Dropped, turn.now.wall);
+    store.count_dropped(|it| &mut it.full);
+    let Some(address) = store.address_mut(id) else {
         return;
     };
-    cx.dropped.full += 1;
     address.dropped += 1;
     if address.dropped == 1 {
         turn.notices.push(Notice::AddressDropping {

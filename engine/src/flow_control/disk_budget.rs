@@ -5,12 +5,13 @@ use hind_model::event::Refusal;
 
 use super::FlowControl;
 use super::disk_headroom::Headroom;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::notice::DiskLimit;
 use crate::paging::PageStore;
 use crate::session::transaction::Transaction;
 use crate::state::State;
 use crate::storage::{Scarcity, Storage};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// How many more bytes the broker may write for producers, as the host has measured it.
@@ -58,7 +59,8 @@ impl FlowControl {
     /// Starts a new budget. `under_way` is the number of bytes that the disk had not written when it was measured.
     pub(crate) fn set_disk_space(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         space: DiskSpace,
         under_way: u64,
@@ -66,7 +68,7 @@ impl FlowControl {
     ) {
         self.disk_budget.space = Some(space);
         self.disk_budget.written = turn.storage.issued().saturating_sub(under_way);
-        let spent = self.disk_spent(&cx.state, turn.storage);
+        let spent = self.disk_spent(store.state(), turn.storage);
         let was_scarce = self.disk_budget.scarcity > Scarcity::Ample;
         let scarcity = match space.scarcity_after(spent) {
             Scarcity::Ample if was_scarce && space.until_blocked - spent < space.hysteresis() => {
@@ -74,22 +76,23 @@ impl FlowControl {
             }
             scarcity => scarcity,
         };
-        self.set_scarcity(cx, pages, scarcity, turn);
+        self.set_scarcity(store, clients, pages, scarcity, turn);
     }
 
     /// Blocks producers if the writes since the last report have used up the budget.
     pub(crate) fn check_disk_budget(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
         let Some(space) = self.disk_budget.space else {
             return;
         };
-        let scarcity = space.scarcity_after(self.disk_spent(&cx.state, turn.storage));
+        let scarcity = space.scarcity_after(self.disk_spent(store.state(), turn.storage));
         if scarcity > self.disk_budget.scarcity {
-            self.set_scarcity(cx, pages, scarcity, turn);
+            self.set_scarcity(store, clients, pages, scarcity, turn);
         }
     }
 
@@ -115,17 +118,18 @@ impl FlowControl {
         // The commit of a prepared branch cannot be refused. It writes its messages to the journal, and perhaps to a page.
         let prepared = 2 * state.prepared().memory().bytes;
         let issued = storage.issued().saturating_sub(self.disk_budget.written);
-        issued + state.pages.unwritten_bytes() + prepared
+        issued + state.pages().unwritten_bytes() + prepared
     }
 
     fn set_scarcity(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         scarcity: Scarcity,
         turn: &mut Turn<'_>,
     ) {
         self.disk_budget.scarcity = scarcity;
-        self.apply_disk_limits(cx, pages, turn);
+        self.apply_disk_limits(store, clients, pages, turn);
     }
 }

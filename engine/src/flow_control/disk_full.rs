@@ -7,12 +7,13 @@ use hind_model::id::{AddressId, ConnectionId};
 use hind_model::ordered::OrderedSet;
 
 use super::FlowControl;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::notice::{DiskLimit, Notice};
 use crate::paging::PageStore;
 use crate::settings::Settings;
 use crate::state::State;
 use crate::storage::Scarcity;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// A disk that has reached a limit.
@@ -27,14 +28,15 @@ impl FlowControl {
     /// Compares the disk with `max-disk-usage` and `min-disk-free`.
     pub(crate) fn set_disk_usage(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         total: u64,
         free: u64,
         turn: &mut Turn<'_>,
     ) {
-        self.disk_budget.configured = reached_limit(&cx.settings, total, free);
-        self.apply_disk_limits(cx, pages, turn);
+        self.disk_budget.configured = reached_limit(store.settings(), total, free);
+        self.apply_disk_limits(store, clients, pages, turn);
     }
 
     /// Whether the disk has reached a configured limit or its reserve.
@@ -50,7 +52,8 @@ impl FlowControl {
     /// Blocks or unblocks producers, by the configured limit and the reserve.
     pub(super) fn apply_disk_limits(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
@@ -71,16 +74,16 @@ impl FlowControl {
                     blocked_addresses,
                 });
                 turn.notices.push(Notice::DiskFull(limit));
-                for client in Vec::from_iter(cx.clients.keys()) {
-                    self.block_on_full_disk(cx, client, turn);
+                for client in Vec::from_iter(clients.iter().map(|(id, _)| id)) {
+                    self.block_on_full_disk(store, clients, client, turn);
                 }
             }
             (Some(full), None) => {
                 turn.notices.push(Notice::DiskFree(full.limit));
-                turn.events.extend(cx.blocks.end(&Block::DiskFull));
-                self.grant_waiting_credit(cx, pages, &Block::DiskFull, turn);
+                turn.events.extend(clients.unblock(&Block::DiskFull));
+                self.grant_waiting_credit(store, clients, pages, &Block::DiskFull, turn);
                 for address in full.blocked_addresses {
-                    self.note_unblocked_by_disk(cx, address, turn);
+                    self.note_unblocked_by_disk(store, address, turn);
                 }
             }
             (full, _) => self.disk_full = full,
@@ -94,7 +97,7 @@ impl FlowControl {
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        let address = state.addresses.get(id);
+        let address = state.addresses().get(id);
         if let (Some(full), Some(address)) = (&mut self.disk_full, address)
             && full.blocked_addresses.insert(id)
         {
@@ -104,11 +107,11 @@ impl FlowControl {
     }
 
     /// Logs that the producers of an address resume, unless the address itself is full.
-    fn note_unblocked_by_disk(&self, cx: &Context, id: AddressId, turn: &mut Turn<'_>) {
-        let address = cx.state.addresses.get(id);
+    fn note_unblocked_by_disk(&self, store: &Store, id: AddressId, turn: &mut Turn<'_>) {
+        let address = store.address(id);
         if let Some(address) = address.filter(|_| !self.blocking.contains_key(&id)) {
             let address = address.record.name.clone();
-            let fill = cx.fill(id);
+            let fill = store.fill(id);
             turn.notices
                 .push(Notice::AddressUnblocked { address, fill });
         }
@@ -118,19 +121,20 @@ impl FlowControl {
     /// yet is blocked unless some address setting has `FAIL` or `DROP`.
     pub(crate) fn block_on_full_disk(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         client: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
         if self.disk_full.is_none() {
             return;
         }
-        let client_of = cx.clients.get(client);
+        let client_of = clients.get(client);
         let last = client_of.and_then(|client| client.last_address.as_ref());
         let last = last.map(|(_, address)| *address);
         let waits = match last {
-            Some(address) => policy_on_full_disk(&cx.state, address) == DiskFullPolicy::Block,
-            None => cx.settings.address_settings.values().all(|written| {
+            Some(address) => policy_on_full_disk(store.state(), address) == DiskFullPolicy::Block,
+            None => store.settings().address_settings.values().all(|written| {
                 matches!(
                     written.disk_full_policy.flatten(),
                     None | Some(DiskFullPolicy::Block)
@@ -138,9 +142,9 @@ impl FlowControl {
             }),
         };
         if waits {
-            turn.events.extend(cx.blocks.begin(client, Block::DiskFull));
+            turn.events.extend(clients.block(client, Block::DiskFull));
             if let Some(address) = last {
-                self.note_blocked_by_disk(&cx.state, address, turn);
+                self.note_blocked_by_disk(store.state(), address, turn);
             }
         }
     }
@@ -163,7 +167,7 @@ impl FlowControl {
 }
 
 fn policy_on_full_disk(state: &State, address: AddressId) -> DiskFullPolicy {
-    let address = state.addresses.get(address);
+    let address = state.addresses().get(address);
     address
         .and_then(|address| address.settings.disk_full_policy)
         .unwrap_or(DiskFullPolicy::Block)

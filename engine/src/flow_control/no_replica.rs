@@ -6,8 +6,9 @@ use hind_model::event::{Block, Refusal};
 use hind_model::id::ConnectionId;
 
 use super::FlowControl;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::PageStore;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// From this many held effects on, a producer whose sends wait is blocked. Below it, a producer that waits for each
@@ -17,23 +18,23 @@ const BLOCK_FROM: usize = 10_000;
 const REFUSE_FROM: usize = 1_000_000;
 
 /// Whether a connection's own records wait at the gate, and with them all its later sends.
-fn waits(cx: &Context, client: ConnectionId) -> bool {
-    !cx.gate.is_open(cx.last_position(client))
+fn waits(store: &Store, client: ConnectionId) -> bool {
+    !store.gate().is_open(store.last_position(client))
 }
 
 /// Whether a connection is to send no more until a replica is in sync.
-pub(super) fn must_block(cx: &Context, client: ConnectionId) -> bool {
-    cx.gate.is_stalled() && cx.gate.waiting() >= BLOCK_FROM && waits(cx, client)
+pub(super) fn must_block(store: &Store, client: ConnectionId) -> bool {
+    store.gate().is_stalled() && store.gate().waiting() >= BLOCK_FROM && waits(store, client)
 }
 
 /// The refusal of a send for which the stalled gate has no capacity.
 pub(crate) fn refusal_without_replica(
-    cx: &Context,
+    store: &Store,
     from: ConnectionId,
     send: &Send,
 ) -> Option<Refusal> {
-    let is_full = cx.gate.is_stalled() && cx.gate.waiting() >= REFUSE_FROM;
-    let is_refused = is_full && (send.message.durable || waits(cx, from));
+    let is_full = store.gate().is_stalled() && store.gate().waiting() >= REFUSE_FROM;
+    let is_refused = is_full && (send.message.durable || waits(store, from));
     is_refused.then_some(Refusal::LimitReached("messages that wait for a backup"))
 }
 
@@ -41,30 +42,32 @@ impl FlowControl {
     /// After a send: blocks its connection if too much waits for a replica.
     pub(crate) fn block_without_replica(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         from: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
-        if must_block(cx, from) {
+        if must_block(store, from) {
             self.awaits_replica = true;
-            turn.events.extend(cx.blocks.begin(from, Block::NoReplica));
+            turn.events.extend(clients.block(from, Block::NoReplica));
         }
     }
 
     /// Whether producers are blocked for a replica that is in sync by now.
-    pub(crate) fn has_awaited_replica(&self, cx: &Context) -> bool {
-        self.awaits_replica && !cx.gate.is_stalled()
+    pub(crate) fn has_awaited_replica(&self, store: &Store) -> bool {
+        self.awaits_replica && !store.gate().is_stalled()
     }
 
     /// Resumes those producers.
     pub(crate) fn unblock_with_replica(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
         self.awaits_replica = false;
-        turn.events.extend(cx.blocks.end(&Block::NoReplica));
-        self.grant_waiting_credit(cx, pages, &Block::NoReplica, turn);
+        turn.events.extend(clients.unblock(&Block::NoReplica));
+        self.grant_waiting_credit(store, clients, pages, &Block::NoReplica, turn);
     }
 }

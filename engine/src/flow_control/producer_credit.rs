@@ -11,10 +11,11 @@ use hind_model::id::{ConnectionId, SessionId, Ticket};
 use hind_model::ordered::OrderedMap;
 
 use super::FlowControl;
-use super::address_full::is_cluster_link;
 use super::no_replica::must_block;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::PageStore;
+use crate::session::role::Role;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The waiting credit requests, grouped by what blocks them.
@@ -70,29 +71,30 @@ impl FlowControl {
     /// Grants or refuses a request for credit, or queues it until the address has capacity.
     pub(crate) fn request_credit(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         from: ConnectionId,
         request: CreditRequest,
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let refusal = match self.blocking_reason(cx, pages, from, &request) {
-            Ok(Some(_)) if self.credit_requests.count(from) >= cx.settings.limits.rooms => {
+        let refusal = match self.blocking_reason(store, clients, pages, from, &request) {
+            Ok(Some(_)) if self.credit_requests.count(from) >= store.settings().limits.rooms => {
                 Refusal::LimitReached("producers that wait for credit")
             }
             Ok(Some(block)) => {
                 if block == Block::NoReplica {
                     self.awaits_replica = true;
-                } else if let Some(id) = cx.state.addresses.id(split_fqqn(&request.address).0) {
-                    self.note_waiting(cx, id, &block, turn);
+                } else if let Some(id) = store.addresses().id(split_fqqn(&request.address).0) {
+                    self.note_waiting(store, id, &block, turn);
                 }
                 let list = self.credit_requests.waiting.entry(block).or_default();
                 list.insert((from, ticket), request);
                 return;
             }
             Ok(None) => {
-                let event = if is_ample(cx, &request.address) {
+                let event = if is_ample(store, &request.address) {
                     Event::Answer(ticket, Box::new(Answer::AmpleRoom))
                 } else {
                     Event::Done(ticket)
@@ -103,33 +105,35 @@ impl FlowControl {
             }
             Err(refusal) => refusal,
         };
-        cx.answer(from, Some(ticket), Err(refusal), turn);
+        clients.answer(store, from, Some(ticket), Err(refusal), turn);
     }
 
     /// Evaluates again the requests that waited for a block that has ended.
     pub(super) fn grant_waiting_credit(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         block: &Block,
         turn: &mut Turn<'_>,
     ) {
         for ((client, ticket), request) in self.credit_requests.take(block) {
-            self.request_credit(cx, pages, client, request, ticket, turn);
+            self.request_credit(store, clients, pages, client, request, ticket, turn);
         }
     }
 
     /// Refuses the waiting requests of a session that has closed.
     pub(crate) fn refuse_credit_requests(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         session: SessionId,
         turn: &mut Turn<'_>,
     ) {
         for ticket in self.credit_requests.forget(from, Some(session)) {
             let gone = Err(Refusal::Unknown("session"));
-            cx.answer(from, Some(ticket), gone, turn);
+            clients.answer(store, from, Some(ticket), gone, turn);
         }
     }
 
@@ -141,26 +145,27 @@ impl FlowControl {
     /// What currently blocks the request, if anything.
     fn blocking_reason(
         &self,
-        cx: &Context,
+        store: &Store,
+        clients: &Clients,
         pages: &PageStore,
         from: ConnectionId,
         request: &CreditRequest,
     ) -> Result<Option<Block>, Refusal> {
         let (name, _) = split_fqqn(&request.address);
-        let settings = cx.settings_for(name);
-        let is_link = is_cluster_link(cx, from);
+        let settings = store.settings_for(name);
+        let is_link = clients.role(from) == Role::Node;
         // An operator must be able to inspect and purge the queues that fill the disk.
-        if self.disk_full.is_some() && name != &*cx.settings.management.address {
+        if self.disk_full.is_some() && name != &*store.settings().management.address {
             match settings.disk_full_policy.filter(|_| !is_link) {
                 None | Some(DiskFullPolicy::Block) => return Ok(Some(Block::DiskFull)),
                 Some(DiskFullPolicy::Fail) => return Err(Refusal::AddressFull(name.into())),
                 Some(DiskFullPolicy::Drop) => {}
             }
         }
-        if must_block(cx, from) {
+        if must_block(store, from) {
             return Ok(Some(Block::NoReplica));
         }
-        let Some(address) = cx.state.addresses.named(name).filter(|_| !is_link) else {
+        let Some(address) = store.addresses().named(name).filter(|_| !is_link) else {
             return Ok(None);
         };
         let waits = match settings.address_full_policy {
@@ -168,10 +173,10 @@ impl FlowControl {
             AddressFullPolicy::Fail => request.waits_on_fail,
             AddressFullPolicy::Page | AddressFullPolicy::Drop => false,
         };
-        if address.shut || waits && cx.is_full(address) {
+        if address.shut || waits && store.is_full(address) {
             return Ok(Some(Block::AddressFull(address.record.name.clone())));
         }
-        match self.refuses_at_once(cx, pages, address.record.id) {
+        match self.refuses_at_once(store, pages, address.record.id) {
             Some(refusal) => Err(refusal),
             None => Ok(None),
         }
@@ -179,8 +184,8 @@ impl FlowControl {
 }
 
 /// Whether the address's policy never blocks or refuses a producer, however full the address is.
-fn is_ample(cx: &Context, name: &str) -> bool {
-    let settings = cx.settings_for(split_fqqn(name).0);
+fn is_ample(store: &Store, name: &str) -> bool {
+    let settings = store.settings_for(split_fqqn(name).0);
     match settings.address_full_policy {
         AddressFullPolicy::Page => settings.page_full_policy.is_none(),
         AddressFullPolicy::Drop => true,

@@ -19,6 +19,7 @@ use crate::queue::page_cursor::Place;
 use crate::state::State;
 use crate::storage::page::Entries;
 use crate::storage::record::{HistoryId, LastAddress};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most bytes that a cursor reads at once, unless a message is larger.
@@ -141,8 +142,8 @@ impl Cursor {
 
     /// Whether the next step may ask the disk for a read.
     pub fn needs_read(&self, state: &State) -> bool {
-        let history = state.histories.get(self.history);
-        let page = history.and_then(|it| state.pages.of_history(it.page_at(self.next)?));
+        let history = state.histories().get(self.history);
+        let page = history.and_then(|it| state.pages().of_history(it.page_at(self.next)?));
         self.read.is_none()
             && page.is_some_and(|(page, part)| self.next < part.first + u64::from(page.in_file))
     }
@@ -161,7 +162,7 @@ impl Cursor {
     /// Examines the next portion. Damage is logged and skipped.
     pub fn advance(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         depager: &mut Depager,
         wanted: &Wanted<'_>,
         turn: &mut Turn<'_>,
@@ -169,9 +170,9 @@ impl Cursor {
         if self.is_waiting() {
             return Step::Waiting;
         }
-        state.work.spend(1);
+        store.spend(1);
         let read = self.read.take();
-        let Some(history) = state.histories.get(self.history) else {
+        let Some(history) = store.histories().get(self.history) else {
             return Step::End;
         };
         let (first, end) = (history.bounds().first, wanted.end.min(history.end()));
@@ -184,29 +185,29 @@ impl Cursor {
         }
         let id = history.page_at(self.next).unwrap_or_default();
         let next_page = history.next_page_start(self.next);
-        let page = state.pages.of_history(id);
+        let page = store.pages().of_history(id);
         let page = page.filter(|(page, part)| self.next < part.first + u64::from(page.messages));
         let Some((page, part)) = page else {
-            self.skip_to(state, id, next_page, "the journal does not list them", turn);
+            self.skip_to(store, id, next_page, "the journal does not list them", turn);
             return Step::Found(Vec::new());
         };
         let in_file = part.first + u64::from(page.in_file);
         if self.next >= in_file {
-            return Step::Found(self.take_unwritten(state, (id, end), wanted, turn));
+            return Step::Found(self.take_unwritten(store, (id, end), wanted, turn));
         }
         match read
             .filter(|it| it.page == id)
             .map(|it| (it.byte, it.result))
         {
             Some((byte, Some(Ok(chunk)))) => {
-                let found = self.take_chunk(state, (id, byte), &chunk, (end, wanted), turn);
+                let found = self.take_chunk(store, (id, byte), &chunk, (end, wanted), turn);
                 Step::Found(found.unwrap_or_else(|| {
                     depager.refuse_format(id);
                     Vec::new()
                 }))
             }
             Some((_, Some(Err(why)))) => {
-                self.skip_to(state, id, in_file, &why, turn);
+                self.skip_to(store, id, in_file, &why, turn);
                 Step::Found(Vec::new())
             }
             _ => {
@@ -219,7 +220,7 @@ impl Cursor {
                     index,
                     offset: byte,
                 };
-                depager.request_read(state, place, wanted.bytes.max(self.at_least), turn);
+                depager.request_read(store.state(), place, wanted.bytes.max(self.at_least), turn);
                 self.read = Some(Read {
                     page: id,
                     byte,
@@ -233,18 +234,18 @@ impl Cursor {
     /// Takes messages before `end` that are not in the page's file yet.
     fn take_unwritten(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         (id, end): (PageId, u64),
         wanted: &Wanted<'_>,
         turn: &mut Turn<'_>,
     ) -> Vec<Found> {
         let (mut found, mut bytes, from) = (Vec::new(), 0, self.next);
-        let Some((page, part)) = state.pages.of_history(id) else {
+        let Some((page, part)) = store.pages().of_history(id) else {
             return found;
         };
         let offset_of = |index: u32| part.first + u64::from(index);
         let start = (page.unwritten).partition_point(|it| offset_of(it.index) < from);
-        for kept in page.unwritten.range(start..).take(state.work.portion()) {
+        for kept in page.unwritten.range(start..).take(store.portion()) {
             let (offset, message) = (offset_of(kept.index), &kept.record.message);
             if offset != self.next || offset >= end || bytes >= wanted.bytes {
                 break;
@@ -267,34 +268,34 @@ impl Cursor {
             .get(start)
             .map_or(page.messages, |it| it.index);
         let next = offset_of(next);
-        state.work.spend(self.next - from);
-        self.skip_to(state, id, next, "the journal does not have them", turn);
+        store.spend(self.next - from);
+        self.skip_to(store, id, next, "the journal does not have them", turn);
         found
     }
 
     /// Takes messages before `end` from a chunk of a page's file. `None`: an intact entry has an unknown format.
     fn take_chunk(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         (id, byte): (PageId, u64),
         (bytes, is_cut_short): &(Bytes, bool),
         (end, wanted): (u64, &Wanted<'_>),
         turn: &mut Turn<'_>,
     ) -> Option<Vec<Found>> {
         const DAMAGED: &str = "their entries cannot be verified";
-        let (page, part) = state.pages.of_history(id)?;
+        let (page, part) = store.pages().of_history(id)?;
         let (first, in_file) = (part.first, part.first + u64::from(page.in_file));
         let is_last = *is_cut_short || byte + bytes.len() as u64 >= page.written;
         let mut entries = Entries::new(id, byte, bytes, is_last);
         let (mut found, mut addresses) = (Vec::<Found>::new(), LastAddress::default());
-        let mut left = state.work.portion();
+        let mut left = store.portion();
         self.at_least = 0;
         for entry in entries.by_ref() {
             let offset = first + u64::from(entry.index);
             if offset < self.next {
                 continue;
             }
-            self.skip_to(state, id, offset.min(in_file), DAMAGED, turn);
+            self.skip_to(store, id, offset.min(in_file), DAMAGED, turn);
             let has_body = found
                 .last()
                 .is_some_and(|it| it.message.body.large().is_some());
@@ -302,7 +303,7 @@ impl Cursor {
                 self.resume = Some((id, entry.offset));
                 return Some(found);
             }
-            state.work.spend(1);
+            store.spend(1);
             (self.next, left) = (offset + 1, left - 1);
             let time = entry.time()?;
             let is_taken = match wanted.filter {
@@ -323,7 +324,7 @@ impl Cursor {
         let resume = entries.resume();
         self.resume = Some((id, resume.offset));
         match is_last {
-            true => self.skip_to(state, id, in_file, DAMAGED, turn),
+            true => self.skip_to(store, id, in_file, DAMAGED, turn),
             false => self.at_least = resume.at_least as u64,
         }
         Some(found)
@@ -333,7 +334,7 @@ impl Cursor {
     #[inline]
     fn skip_to(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         page: PageId,
         to: u64,
         why: &str,
@@ -348,12 +349,12 @@ impl Cursor {
             count + to.saturating_sub(counted.max(offsets.start)),
             to.max(counted),
         );
-        let part = state.pages.get_mut(page).and_then(|it| it.history.as_mut());
+        let part = store.page_mut(page).and_then(|it| it.history.as_mut());
         let is_new = part.is_none_or(|part| {
             let index = u32::try_from(offsets.start - part.first);
             index.is_ok_and(|index| part.reported.insert(index))
         });
-        if let Some(history) = state.histories.get(self.history).filter(|_| is_new) {
+        if let Some(history) = store.histories().get(self.history).filter(|_| is_new) {
             let event = HistoryEvent::Damaged {
                 address: Arc::clone(&history.bounds().address),
                 page,
@@ -367,7 +368,7 @@ impl Cursor {
 
 /// An offset shortly before the first message of `time` or later. It is found in memory, by bisection.
 pub(crate) fn offset_before(state: &State, history: &History, time: u64) -> u64 {
-    let part_at = |offset| Some(state.pages.of_history(history.page_at(offset)?)?.1);
+    let part_at = |offset| Some(state.pages().of_history(history.page_at(offset)?)?.1);
     let (mut low, mut high) = (history.bounds().first, history.bounds().next);
     while low < high {
         let middle = low + (high - low) / 2;
@@ -387,7 +388,7 @@ pub(crate) fn offset_after(state: &State, history: &History, time: u64) -> u64 {
     let before = offset_before(state, history, time.saturating_add(1));
     let page = history
         .page_at(before)
-        .and_then(|id| state.pages.of_history(id));
+        .and_then(|id| state.pages().of_history(id));
     let point = page.and_then(|(_, part)| {
         let point = part
             .index

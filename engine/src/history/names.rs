@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Lets programs that were written for RabbitMQ's streams name an address as they name a stream there.
 
+use crate::store::Store;
 use std::sync::Arc;
 
 use hind_model::command::{
@@ -9,25 +10,25 @@ use hind_model::command::{
 use hind_model::history::stream::{self, StreamOptions};
 use hind_model::terminus::TerminusCommand;
 
-use crate::context::Context;
-
 /// The address that `/queues/NAME` or its like stands for. That needs `history-enabled` in an address setting, and no
 /// address of the whole name.
-fn aliased(cx: &Context, name: &str) -> Option<String> {
+fn aliased(store: &Store, name: &str) -> Option<String> {
     let address = stream::rabbitmq_queue(name).filter(|it| stream::split(it).is_none())?;
-    let lookup = cx.settings.lookup_name(&address);
-    let history = cx.settings.address_settings.merged_history(&lookup);
-    let is_stream = history.enabled == Some(true) && cx.state.addresses.id(name).is_none();
+    let lookup = store.settings().lookup_name(&address);
+    let history = store.settings().address_settings.merged_history(&lookup);
+    let is_stream = history.enabled == Some(true) && store.addresses().id(name).is_none();
     is_stream.then_some(address)
 }
 
 /// Replaces such a name in a command. A consumer of it reads the stream, from `next` unless it says otherwise.
 #[inline(never)]
-pub(crate) fn resolve_alias(cx: &Context, command: &mut Command) {
+pub(crate) fn resolve_alias(store: &Store, command: &mut Command) {
     let send = match command {
         Command::Send(_, send) => send,
         Command::Terminus(_, TerminusCommand::Send(_, _, send)) => send,
-        Command::Upload(_, UploadCommand::Begin(begin)) => return resolve(cx, &mut begin.address),
+        Command::Upload(_, UploadCommand::Begin(begin)) => {
+            return resolve(store, &mut begin.address);
+        }
         Command::Session(_, SessionCommand::Room { address, .. })
         | Command::Resource(
             _,
@@ -35,10 +36,10 @@ pub(crate) fn resolve_alias(cx: &Context, command: &mut Command) {
             | ResourceCommand::CreateAddress { address, .. }
             | ResourceCommand::QueryAddress { address },
             _,
-        ) => return resolve(cx, address),
+        ) => return resolve(store, address),
         Command::Resource(_, ResourceCommand::QueryQueue { queue }, _) => {
-            let is_free = |_: &String| cx.state.queues.named(queue).is_none();
-            if let Some(address) = aliased(cx, queue).filter(is_free) {
+            let is_free = |_: &String| store.queues().named(queue).is_none();
+            if let Some(address) = aliased(store, queue).filter(is_free) {
                 *queue = StreamOptions::default().name(&address).into();
             }
             return;
@@ -46,11 +47,11 @@ pub(crate) fn resolve_alias(cx: &Context, command: &mut Command) {
         Command::Consumer(_, ConsumerCommand::Open(open)) => {
             let name = match stream::split(&open.address) {
                 // A client that asks for a stream means its address, however history was turned on.
-                Some((name, options)) if cx.state.addresses.id(name).is_none() => {
+                Some((name, options)) if store.addresses().id(name).is_none() => {
                     stream::rabbitmq_queue(name).map(|it| it + options)
                 }
                 Some(_) => None,
-                None => aliased(cx, &open.address).map(|it| StreamOptions::default().name(&it)),
+                None => aliased(store, &open.address).map(|it| StreamOptions::default().name(&it)),
             };
             open.address = name.map_or_else(|| Arc::clone(&open.address), Arc::from);
             return;
@@ -58,14 +59,14 @@ pub(crate) fn resolve_alias(cx: &Context, command: &mut Command) {
         _ => return,
     };
     if send.message.address.starts_with('/')
-        && let Some(address) = aliased(cx, &send.message.address)
+        && let Some(address) = aliased(store, &send.message.address)
     {
         Arc::make_mut(&mut send.message).address = address.into();
     }
 }
 
-fn resolve(cx: &Context, name: &mut Arc<str>) {
-    if let Some(address) = aliased(cx, name) {
+fn resolve(store: &Store, name: &mut Arc<str>) {
+    if let Some(address) = aliased(store, name) {
         *name = address.into();
     }
 }

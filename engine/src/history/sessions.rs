@@ -13,6 +13,7 @@ use crate::storage::file::is_history;
 use crate::storage::record::{
     Flight, HistoryId, HistoryRecord, PagePlace, Record, StoredOffset, SubscriptionRecord,
 };
+use crate::store::Store;
 
 /// The packets that a session had in flight from one history when its previous connection ended.
 #[derive(Debug)]
@@ -25,14 +26,14 @@ pub(super) struct Interrupted {
 
 impl Interrupted {
     /// Those of a connection's session; `None` unless it has a persistent one.
-    pub fn of(state: &mut State, session: ClientSessionId, history: HistoryId) -> Option<Self> {
-        let of = state.client_sessions.get(session).filter(|it| it.kept)?;
+    pub fn of(store: &mut Store, session: ClientSessionId, history: HistoryId) -> Option<Self> {
+        let of = store.client_sessions().get(session).filter(|it| it.kept)?;
         let sent = Vec::from_iter(of.packets.suspended());
-        state.work.spend(sent.len() as u64 / 16);
-        let source = state.histories.get(history)?;
+        store.spend(sent.len() as u64 / 16);
+        let source = store.histories().get(history)?;
         let packets = sent.into_iter().filter_map(|(packet, flight)| {
             let place = flight.place?;
-            let offset = offset_at(state, place)?;
+            let offset = offset_at(store.state(), place)?;
             (source.page_at(offset) == Some(place.page)).then_some((offset, packet))
         });
         Some(Self {
@@ -46,24 +47,27 @@ impl Interrupted {
     /// that gives its packet id to the new copy.
     pub fn adopt(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         (queue, message): (QueueId, MessageId),
         offset: u64,
     ) -> Option<Record> {
-        let page = state.histories.get(self.history)?.page_at(offset)?;
-        let index = u32::try_from(offset - state.pages.of_history(page)?.1.first).ok()?;
+        let page = store.histories().get(self.history)?.page_at(offset)?;
+        let index = u32::try_from(offset - store.pages().of_history(page)?.1.first).ok()?;
         let place = PagePlace { page, index };
-        let progress = state.queues.get_mut(queue)?.stream_mut()?;
+        let progress = store.queue_mut(queue)?.stream_mut()?;
         progress.places.insert(message, place);
         let (session, packet) = (self.session, self.packets.remove(&offset)?);
-        let before = state.client_sessions.get(session)?.packets.flight(packet)?;
+        let before = store
+            .client_sessions()
+            .get(session)?
+            .packets
+            .flight(packet)?;
         // Another subscription of the session may read the same history, and have taken it.
-        if before.place != Some(place) || state.queues.get(before.queue).is_some() {
+        if before.place != Some(place) || store.queue(before.queue).is_some() {
             return None;
         }
-        let away = &mut state.client_sessions.away;
-        away.remove(&(before.queue, before.message));
-        away.insert((queue, message), (session, packet));
+        store.clear_away((before.queue, before.message));
+        store.set_away((queue, message), (session, packet));
         let flight = Flight {
             queue,
             message,
@@ -84,14 +88,14 @@ pub(crate) fn is_of_stream(flight: &Flight) -> bool {
 
 /// Decides for the packets that a session was sent from streams whether a subscription will read their messages again.
 pub(crate) fn is_read_again(state: &State, session: ClientSessionId) -> impl Fn(&Flight) -> bool {
-    let subscriptions = state.client_sessions.subscriptions_by_filter(session);
+    let subscriptions = state.client_sessions().subscriptions_by_filter(session);
     let stored = Vec::from_iter(subscriptions.filter_map(|it| offset_of(state, it)));
     move |flight| {
         let found = flight
             .place
             .and_then(|it| Some((it.page, offset_at(state, it)?)));
         found.is_some_and(|(page, offset)| {
-            let has_page = |id| state.histories.get(id).and_then(|it| it.page_at(offset));
+            let has_page = |id| state.histories().get(id).and_then(|it| it.page_at(offset));
             (stored.iter()).any(|it| it.offset <= offset && has_page(it.history) == Some(page))
         })
     }
@@ -99,7 +103,7 @@ pub(crate) fn is_read_again(state: &State, session: ClientSessionId) -> impl Fn(
 
 /// The record that deletes the offset of a subscription that ends. Only one under the client id belongs to the session.
 pub(crate) fn offset_removal(state: &State, record: &SubscriptionRecord) -> Option<Record> {
-    let client_id = &state.client_sessions.get(record.session)?.client_id;
+    let client_id = &state.client_sessions().get(record.session)?.client_id;
     let stored = offset_of(state, record).filter(|it| it.name == *client_id)?;
     Some(Record::History(HistoryRecord::Removed(stored.id)))
 }
@@ -107,9 +111,9 @@ pub(crate) fn offset_removal(state: &State, record: &SubscriptionRecord) -> Opti
 fn offset_of<'a>(state: &'a State, record: &SubscriptionRecord) -> Option<&'a StoredOffset> {
     let (address, options) = state.stream_in(&record.queue)?;
     let name = StreamOptions::parse(options).ok()?.consumer?;
-    (state.histories).offset(state.histories.named(address)?, &name)
+    (state.histories()).offset(state.histories().named(address)?, &name)
 }
 
 fn offset_at(state: &State, place: PagePlace) -> Option<u64> {
-    Some(state.pages.of_history(place.page)?.1.first + u64::from(place.index))
+    Some(state.pages().of_history(place.page)?.1.first + u64::from(place.index))
 }

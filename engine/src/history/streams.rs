@@ -19,13 +19,13 @@ use hind_model::selector::Selector;
 
 use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
 use super::sessions::Interrupted;
-use crate::context::Context;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::paging::Depager;
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
 use crate::storage::record::{HistoryId, HistoryRecord, Record};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most reads in progress for all consumers together.
@@ -111,8 +111,8 @@ impl Streams {
     }
 
     /// Whether [`Streams::run`] can go on at once.
-    pub fn is_busy(&self, cx: &Context) -> bool {
-        !self.runnable.is_empty() || !cx.state.histories.grown.is_empty()
+    pub fn is_busy(&self, store: &Store) -> bool {
+        !self.runnable.is_empty() || !store.histories().grown.is_empty()
     }
 
     /// The number of page reads in progress.
@@ -126,19 +126,19 @@ impl Streams {
     }
 
     /// Whether a consumer uses this stored offset.
-    pub fn uses(&self, cx: &Context, offset: HistoryId) -> bool {
+    pub fn uses(&self, store: &Store, offset: HistoryId) -> bool {
         let queue = self.named.get(&offset);
-        let queue = queue.and_then(|id| cx.state.queues.get(*id));
+        let queue = queue.and_then(|id| store.queue(*id));
         queue.is_some_and(|it| !it.has_ended_stream(0))
     }
 
     /// Reacts to a change of a queue: more credit, a settlement, or the end of its consumer.
-    pub fn wake(&mut self, cx: &mut Context, id: QueueId) {
-        let share = self.share(cx);
+    pub fn wake(&mut self, store: &mut Store, id: QueueId) {
+        let share = self.share(store);
         let Some(reader) = self.readers.get_mut(&id) else {
             return;
         };
-        match cx.state.queues.get_mut(id) {
+        match store.queue_mut(id) {
             None => self.forget(id),
             Some(queue) if queue.has_no_consumers() => drop(self.closed.insert(id)),
             Some(queue) if !reader.is_listed && share.has_room(queue) => {
@@ -164,33 +164,32 @@ impl Streams {
     }
 
     /// Fills the queues of the readers that can go on, as far as the work budget goes.
-    pub fn run(&mut self, cx: &mut Context, depager: &mut Depager, turn: &mut Turn<'_>) {
-        while let Some(history) = cx.state.histories.grown.pop() {
+    pub fn run(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {
+        while let Some(history) = store.next_grown_history() {
             let waiting = (history, QueueId(0))..=(history, QueueId(u64::MAX));
             while let Some(&(_, id)) = self.at_end.range(waiting.clone()).next() {
                 self.at_end.remove(&(history, id));
                 self.runnable.push_back(id);
-                if let Some(queue) = cx.state.queues.get_mut(id) {
+                if let Some(queue) = store.queue_mut(id) {
                     set_loading(queue, true);
                 }
             }
         }
         if !self.closed.is_empty() {
-            self.end_closed(cx, turn);
+            self.end_closed(store, turn);
         }
-        while !cx.is_exhausted()
+        while !store.is_exhausted()
             && let Some(id) = self.runnable.pop_front()
         {
-            self.fill(cx, depager, id, turn);
+            self.fill(store, depager, id, turn);
         }
         self.release_held();
     }
 
     /// Takes one step for a reader, and lists it for the next.
-    fn fill(&mut self, cx: &mut Context, depager: &mut Depager, id: QueueId, turn: &mut Turn<'_>) {
-        let share = self.share(cx);
-        let (Some(reader), Some(queue)) = (self.readers.get_mut(&id), cx.state.queues.get_mut(id))
-        else {
+    fn fill(&mut self, store: &mut Store, depager: &mut Depager, id: QueueId, turn: &mut Turn<'_>) {
+        let share = self.share(store);
+        let (Some(reader), Some(queue)) = (self.readers.get_mut(&id), store.queue_mut(id)) else {
             return self.forget(id);
         };
         let Reader {
@@ -203,7 +202,7 @@ impl Streams {
             reader.is_listed = false;
             return set_loading(queue, false);
         }
-        if self.reading.len() >= READS_MAX && cursor.needs_read(&cx.state) {
+        if self.reading.len() >= READS_MAX && cursor.needs_read(store.state()) {
             return self.held.push_back(id);
         }
         let takes = |message: &Message| filter.takes(message);
@@ -212,20 +211,20 @@ impl Streams {
             bytes: share.read,
             filter: (!filter.takes_all()).then_some(&takes),
         };
-        match cursor.advance(&mut cx.state, depager, &wanted, turn) {
+        match cursor.advance(store, depager, &wanted, turn) {
             Step::Found(found) => {
-                Self::enqueue(cx, (id, interrupted), found, cursor.offset(), turn);
+                Self::enqueue(store, (id, interrupted), found, cursor.offset(), turn);
                 self.runnable.push_back(id);
             }
             Step::Deleted(offsets) => {
                 let consumer = filter.options.consumer.as_deref().map(Arc::from);
-                self.report_missed(cx, (id, consumer), offsets, turn);
+                self.report_missed(store, (id, consumer), offsets, turn);
                 self.runnable.push_back(id);
             }
             Step::Waiting => self.reading.push(id),
             Step::End => {
                 self.at_end.insert((cursor.history(), id));
-                if let Some(queue) = cx.state.queues.get_mut(id) {
+                if let Some(queue) = store.queue_mut(id) {
                     set_loading(queue, false);
                 }
             }
@@ -233,7 +232,7 @@ impl Streams {
     }
 
     fn enqueue(
-        cx: &mut Context,
+        store: &mut Store,
         (id, interrupted): (QueueId, &mut Option<Interrupted>),
         found: Vec<Found>,
         read: u64,
@@ -243,28 +242,28 @@ impl Streams {
             offset, message, ..
         } in found
         {
-            let copy = MessageId(cx.new_id(turn));
-            cx.state.put_on(id, &delivered(message, copy, offset), 0, 0);
-            if let Some(progress) = cx.state.queues.get_mut(id).and_then(Queue::stream_mut) {
+            let copy = MessageId(store.new_id(turn));
+            store.put_on(id, &delivered(message, copy, offset), 0, 0);
+            if let Some(progress) = store.queue_mut(id).and_then(Queue::stream_mut) {
                 progress.add(copy, offset);
             }
             if let Some(interrupted) = interrupted
-                && let Some(record) = interrupted.adopt(&mut cx.state, (id, copy), offset)
+                && let Some(record) = interrupted.adopt(store, (id, copy), offset)
             {
-                cx.commit(None, &[record], false, turn);
+                store.commit(None, &[record], false, turn);
             }
-            cx.make_ready(id, copy, turn.now);
+            store.make_ready(id, copy, turn.now);
         }
-        let progress = cx.state.queues.get_mut(id).and_then(Queue::stream_mut);
+        let progress = store.queue_mut(id).and_then(Queue::stream_mut);
         if let Some(stored) = progress.and_then(|it| it.read_up_to(read)) {
             let record = Record::History(HistoryRecord::Offset(stored));
-            cx.commit(None, &[record], false, turn);
+            store.commit(None, &[record], false, turn);
         }
     }
 
     fn report_missed(
         &mut self,
-        cx: &Context,
+        store: &Store,
         (id, consumer): (QueueId, Option<Arc<str>>),
         offsets: Range<u64>,
         turn: &mut Turn<'_>,
@@ -272,7 +271,7 @@ impl Streams {
         let pause = std::time::Duration::from_secs(1);
         let is_logged = self.missed.begins(turn.now.monotonic, pause);
         self.missed.ends();
-        if let Some(queue) = cx.state.queues.get(id).filter(|_| is_logged) {
+        if let Some(queue) = store.queue(id).filter(|_| is_logged) {
             let event = HistoryEvent::Missed {
                 address: Arc::clone(queue.address_name()),
                 consumer,
@@ -283,12 +282,12 @@ impl Streams {
     }
 
     /// Removes the queues of closed consumers whose transactions have ended.
-    fn end_closed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    fn end_closed(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         for id in self.closed.clone() {
-            cx.spend(1);
-            let queue = cx.state.queues.get(id);
+            store.spend(1);
+            let queue = store.queue(id);
             if queue.is_none_or(|it| it.has_ended_stream(0)) {
-                cx.state.remove_queue(id, turn.storage.live());
+                store.remove_queue(id, turn.storage.live());
                 self.forget(id);
             }
         }
@@ -319,8 +318,8 @@ impl Streams {
     }
 
     /// What each reader may take of the memory.
-    fn share(&self, cx: &Context) -> Share {
-        let each = cx.share_of_memory(4, UNSETTLED_MAX) / self.readers.len().max(1) as u64;
+    fn share(&self, store: &Store) -> Share {
+        let each = store.share_of_memory(4, UNSETTLED_MAX) / self.readers.len().max(1) as u64;
         Share {
             read: (each / 8).clamp(SHARE_MIN, CHUNK),
             unsettled: each.max(SHARE_MIN),

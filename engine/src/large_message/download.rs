@@ -11,11 +11,12 @@ use hind_model::message::LargeBody;
 use hind_model::protocol::InflationFailure;
 
 use super::LargeMessages;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::notice::Notice;
 use crate::session::transfer::Download;
 use crate::storage::large_message::{Chunks, Span};
 use crate::storage::request::{LargeRequest, Request};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// A read in progress.
@@ -60,28 +61,32 @@ impl LargeMessages {
     /// Handles a download command.
     pub(crate) fn download(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: DownloadId,
         command: DownloadCommand,
         turn: &mut Turn<'_>,
     ) {
         match command {
-            DownloadCommand::Open(open) => self.open_download(cx, from, id, &open, turn),
-            DownloadCommand::Next => self.read_next(cx, from, id, turn),
-            DownloadCommand::Close => self.close_download(cx, from, id, turn),
+            DownloadCommand::Open(open) => {
+                self.open_download(store, clients, from, id, &open, turn)
+            }
+            DownloadCommand::Next => self.read_next(store, clients, from, id, turn),
+            DownloadCommand::Close => self.close_download(store, clients, from, id, turn),
             DownloadCommand::Resume => turn.events.push((from, Event::Window(id, Bytes::new()))),
             DownloadCommand::NotInflated {
                 consumer,
                 message,
                 why,
-            } => self.note_not_inflated(cx, from, consumer, message, why, turn),
+            } => self.note_not_inflated(store, clients, from, consumer, message, why, turn),
         }
     }
 
     fn note_not_inflated(
         &mut self,
-        cx: &Context,
+        store: &Store,
+        clients: &Clients,
         from: ConnectionId,
         consumer: ConsumerId,
         message: MessageId,
@@ -89,9 +94,9 @@ impl LargeMessages {
         turn: &mut Turn<'_>,
     ) {
         const LOGGED_EVERY: Duration = Duration::from_secs(10);
-        let client = cx.clients.get(from);
+        let client = clients.get(from);
         let queue = client.and_then(|client| client.consumers.get(&consumer));
-        let Some(queue) = queue.and_then(|queue| cx.state.queues.get(*queue)) else {
+        let Some(queue) = queue.and_then(|queue| store.queue(*queue)) else {
             return;
         };
         let condition = &mut self.not_inflated;
@@ -107,15 +112,16 @@ impl LargeMessages {
 
     fn open_download(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: DownloadId,
         open: &DownloadOpen,
         turn: &mut Turn<'_>,
     ) {
         // The message and its body may have been removed since the delivery.
-        let is_there = cx.state.large_count(open.body.id) > 0;
-        let Some(client) = cx.clients.get_mut(from) else {
+        let is_there = store.state().large_count(open.body.id) > 0;
+        let Some(client) = clients.get_mut(from) else {
             return;
         };
         if !is_there || open.body.size == 0 || client.downloads.contains_key(&id) {
@@ -131,7 +137,7 @@ impl LargeMessages {
             held: 0,
         };
         client.downloads.insert(id, download);
-        cx.state.large.acquire(open.body.id);
+        store.acquire_body(open.body.id);
         let last = Chunks(open.body).count() - 1;
         self.read_body_chunk(open.body, last, Reader::Probe(from, id), turn);
     }
@@ -140,13 +146,14 @@ impl LargeMessages {
     /// windows that cannot be sent take memory.
     fn read_next(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: DownloadId,
         turn: &mut Turn<'_>,
     ) {
-        let most = cx.settings.limits.downloads;
-        let Some(client) = cx.clients.get_mut(from) else {
+        let most = store.settings().limits.downloads;
+        let Some(client) = clients.get_mut(from) else {
             return;
         };
         let Some(download) = client.downloads.get_mut(&id) else {
@@ -171,13 +178,13 @@ impl LargeMessages {
     /// fails removes no message.
     pub(crate) fn inspect(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         body: LargeBody,
         offset: u64,
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        cx.state.large.acquire(body.id);
+        store.acquire_body(body.id);
         let (chunk, skipped) = Chunks::locate(offset);
         self.read_body_chunk(body, chunk, Reader::Management(ticket, skipped), turn);
     }
@@ -205,7 +212,8 @@ impl LargeMessages {
     /// Handles the completion of a body's oldest read. Reads of other bodies may overtake one that waits for a repair.
     pub(super) fn chunk_read(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         body: LargeId,
         offset: u64,
         read: Result<Bytes, String>,
@@ -219,18 +227,18 @@ impl LargeMessages {
         let (from, id) = match of.reader {
             Reader::Download(from, id) | Reader::Probe(from, id) => (from, id),
             Reader::Management(ticket, skipped) => {
-                cx.state.large.release(body);
+                store.release_body(body);
                 return Some((ticket, opened().map(|bytes| bytes.slice(skipped..))));
             }
         };
-        cx.clients.get(from)?.downloads.get(&id)?;
+        clients.get(from)?.downloads.get(&id)?;
         match opened() {
-            Err(why) => self.lose_body(cx, body, &why, turn),
+            Err(why) => self.lose_body(store, clients, body, &why, turn),
             Ok(_) if matches!(of.reader, Reader::Probe(..)) => {}
             Ok(window) => {
                 turn.events.push((from, Event::Window(id, window)));
                 if of.chunk + 1 == Chunks(of.body).count() {
-                    self.close_download(cx, from, id, turn);
+                    self.close_download(store, clients, from, id, turn);
                 }
             }
         }
@@ -240,18 +248,19 @@ impl LargeMessages {
     /// Ends a download, and starts one that was waiting.
     pub(super) fn close_download(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: DownloadId,
         turn: &mut Turn<'_>,
     ) {
-        let Some(client) = cx.clients.get_mut(from) else {
+        let Some(client) = clients.get_mut(from) else {
             return;
         };
         let Some(download) = client.downloads.remove(&id) else {
             return;
         };
-        cx.state.large.release(download.body.id);
+        store.release_body(download.body.id);
         if !download.begun {
             return;
         }
@@ -261,18 +270,18 @@ impl LargeMessages {
             .next()
             .map(|(id, it)| (*id, std::mem::take(&mut it.held)))
         {
-            (0..held).for_each(|_| self.read_next(cx, from, next, turn));
+            (0..held).for_each(|_| self.read_next(store, clients, from, next, turn));
         }
     }
 }
 
 /// Ends the downloads of a closed connection.
-pub(crate) fn close_downloads(cx: &mut Context, from: ConnectionId) {
-    let Some(client) = cx.clients.get_mut(from) else {
+pub(crate) fn close_downloads(store: &mut Store, clients: &mut Clients, from: ConnectionId) {
+    let Some(client) = clients.get_mut(from) else {
         return;
     };
     client.downloading = 0;
     for download in std::mem::take(&mut client.downloads).into_values() {
-        cx.state.large.release(download.body.id);
+        store.release_body(download.body.id);
     }
 }

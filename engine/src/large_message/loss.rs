@@ -6,13 +6,14 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, DownloadId, LargeId, MessageId, QueueId};
 
 use super::LargeMessages;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::fate::Fate;
 use crate::notice::Notice;
 use crate::queue::Place;
 use crate::queue_operation::remove::remove_message;
 use crate::session::transfer::Download;
 use crate::storage::request::{LargeRequest, Request};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 impl LargeMessages {
@@ -22,7 +23,8 @@ impl LargeMessages {
     /// Messages that are being delivered without a running download stay with their consumers.
     pub(super) fn lose_body(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         body: LargeId,
         why: &str,
         turn: &mut Turn<'_>,
@@ -30,12 +32,12 @@ impl LargeMessages {
         turn.storage
             .ask(Request::Large(LargeRequest::SetAside(body)));
         let mut lost: Vec<(QueueId, MessageId)> = Vec::new();
-        for (from, id, download) in downloads_of(cx, body) {
-            self.close_download(cx, from, id, turn);
+        for (from, id, download) in downloads_of(clients, body) {
+            self.close_download(store, clients, from, id, turn);
             turn.events.push((from, Event::DownloadFailed(id)));
-            lost.extend(download.take_delivery(cx, from));
+            lost.extend(download.take_delivery(store, clients, from));
         }
-        for queue in cx.state.queues.iter() {
+        for queue in store.queues().iter() {
             let idle = queue.entries().filter(|(_, entry)| {
                 entry.place != Place::Delivering
                     && entry.message.body.large().is_some_and(|it| it.id == body)
@@ -46,7 +48,7 @@ impl LargeMessages {
         }
         let mut unit = Unit::new();
         for (queue_id, message) in lost {
-            let Some(queue) = cx.state.queues.get_mut(queue_id) else {
+            let Some(queue) = store.queue_mut(queue_id) else {
                 continue;
             };
             if queue.entry(message).is_none() {
@@ -58,16 +60,16 @@ impl LargeMessages {
                 body,
                 why: why.to_owned(),
             });
-            remove_message(cx, queue_id, message, Fate::Damaged, &mut unit, turn);
-            cx.mark_dirty(queue_id);
+            remove_message(store, queue_id, message, Fate::Damaged, &mut unit, turn);
+            store.mark_dirty(queue_id);
         }
-        cx.commit(None, &unit, true, turn);
+        store.commit(None, &unit, true, turn);
     }
 }
 
-fn downloads_of(cx: &Context, body: LargeId) -> Vec<(ConnectionId, DownloadId, Download)> {
+fn downloads_of(clients: &Clients, body: LargeId) -> Vec<(ConnectionId, DownloadId, Download)> {
     let mut of_body = Vec::new();
-    for (from, client) in cx.clients.iter() {
+    for (from, client) in clients.iter() {
         let downloads = client.downloads.iter();
         let reading = downloads.filter(|(_, download)| download.body.id == body);
         of_body.extend(reading.map(|(id, download)| (from, *id, *download)));
@@ -77,10 +79,15 @@ fn downloads_of(cx: &Context, body: LargeId) -> Vec<(ConnectionId, DownloadId, D
 
 impl Download {
     /// Takes the message of a failed download from its consumer.
-    fn take_delivery(self, cx: &mut Context, from: ConnectionId) -> Option<(QueueId, MessageId)> {
-        let client = cx.clients.get(from)?;
+    fn take_delivery(
+        self,
+        store: &mut Store,
+        clients: &Clients,
+        from: ConnectionId,
+    ) -> Option<(QueueId, MessageId)> {
+        let client = clients.get(from)?;
         let queue_id = *client.consumers.get(&self.consumer)?;
-        let queue = cx.state.queues.get_mut(queue_id)?;
+        let queue = store.queue_mut(queue_id)?;
         let key = (from, self.consumer);
         let consumer = queue.consumers().get(&key)?;
         let given = consumer.unsettled.message(self.delivery)?;

@@ -17,11 +17,12 @@ use std::collections::VecDeque;
 use hind_model::id::{ConnectionId, LargeId, UploadId};
 use hind_model::ordered::OrderedMap;
 
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::gate::Held;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::state::State;
 use crate::storage::request::{LargeCompletion, LargeRequest, Request};
+use crate::store::Store;
 use crate::turn::Turn;
 use download::Read;
 
@@ -52,21 +53,24 @@ impl LargeMessages {
     /// Handles a disk completion for a large body. Returns the result of a read that management has asked for.
     pub(crate) fn handle_completion(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         completion: LargeCompletion,
         turn: &mut Turn<'_>,
     ) -> Option<Inspected> {
         match completion {
-            LargeCompletion::Files(files) => self.large_files_found(&cx.state, &files, turn),
-            LargeCompletion::Appended(body, length) => self.appended(cx, body, length, turn),
-            LargeCompletion::Sealed(body) => self.sealed(cx, body, turn),
+            LargeCompletion::Files(files) => self.large_files_found(store.state(), &files, turn),
+            LargeCompletion::Appended(body, length) => {
+                self.appended(store, clients, body, length, turn)
+            }
+            LargeCompletion::Sealed(body) => self.sealed(store, clients, body, turn),
             LargeCompletion::Read {
                 body,
                 offset,
                 bytes,
-            } => return self.chunk_read(cx, body, offset, Ok(bytes), turn),
+            } => return self.chunk_read(store, clients, body, offset, Ok(bytes), turn),
             LargeCompletion::Unreadable { body, offset, why } => {
-                return self.chunk_read(cx, body, offset, Err(why), turn);
+                return self.chunk_read(store, clients, body, offset, Err(why), turn);
             }
             LargeCompletion::SetAside(_, file) => {
                 if !file.is_empty() {
@@ -91,14 +95,14 @@ impl LargeMessages {
 }
 
 /// Requests the list of body files after replay, in order to delete the unreferenced ones.
-pub(crate) fn find_large_files(state: &mut State, turn: &mut Turn<'_>) {
-    state.take_unneeded_bodies();
+pub(crate) fn find_large_files(store: &mut Store, turn: &mut Turn<'_>) {
+    store.take_unneeded_bodies();
     turn.storage.ask(Request::Large(LargeRequest::List));
 }
 
 /// Deletes each unreferenced body as soon as that state is durable. Runs at the end of a turn.
-pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
-    let unneeded = cx.state.take_unneeded_bodies();
+pub(crate) fn delete_unreferenced(store: &mut Store, turn: &mut Turn<'_>) {
+    let unneeded = store.take_unneeded_bodies();
     if unneeded.is_empty() {
         return;
     }
@@ -106,10 +110,10 @@ pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
     turn.storage.sync_collected();
     let position = turn.storage.appended();
     for body in unneeded {
-        if cx.gate.is_open(position) {
-            delete_large(&cx.state, body, turn);
+        if store.gate().is_open(position) {
+            delete_large(store.state(), body, turn);
         } else {
-            cx.gate.hold(position, Held::LargeMessage(body));
+            store.hold(position, Held::LargeMessage(body));
         }
     }
 }

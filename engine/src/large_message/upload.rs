@@ -13,14 +13,16 @@ use hind_model::security::permissions::Permission;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::LargeMessages;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
-use crate::flow_control::address_full::{is_cluster_link, note_dropped};
+use crate::flow_control::address_full::note_dropped;
 use crate::paging::PageStore;
 use crate::routing::Router;
+use crate::session::role::Role;
 use crate::session::transfer::{Stage, Upload};
 use crate::storage::large_message::{Piece, Writer};
 use crate::storage::request::{LargeRequest, Request};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most bytes that all uploads together may buffer. Above it, even small pieces are written at once.
@@ -51,20 +53,36 @@ impl LargeMessages {
                 };
                 let end = self.begin_upload(router, flow, (from, id), begin.session, &probe, turn);
                 if let Err(refusal) = end {
-                    router.cx.answer(from, ticket, Err(refusal), turn);
+                    router
+                        .clients
+                        .answer(router.store, from, ticket, Err(refusal), turn);
                 }
             }
             UploadCommand::Append(bytes) => {
-                flow.check_disk_budget(router.cx, router.pages, turn);
+                flow.check_disk_budget(router.store, router.clients, router.pages, turn);
                 if flow.is_disk_full() {
-                    self.append_on_full_disk(router.cx, router.pages, flow, from, id, turn);
+                    self.append_on_full_disk(
+                        router.store,
+                        router.clients,
+                        router.pages,
+                        flow,
+                        from,
+                        id,
+                        turn,
+                    );
                 }
-                self.append(router.cx, from, id, &bytes, turn);
+                self.append(router.store, router.clients, from, id, &bytes, turn);
             }
-            UploadCommand::End { durable, ticket } => {
-                self.end_upload(router.cx, from, id, durable, ticket, turn)
-            }
-            UploadCommand::Abort => self.abort_upload(router.cx, from, id, turn),
+            UploadCommand::End { durable, ticket } => self.end_upload(
+                router.store,
+                router.clients,
+                from,
+                id,
+                durable,
+                ticket,
+                turn,
+            ),
+            UploadCommand::Abort => self.abort_upload(router.store, router.clients, from, id, turn),
         }
     }
 
@@ -78,28 +96,29 @@ impl LargeMessages {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         // Checked first, so that a client does not send gigabytes only to be refused.
-        let address = match router.cx.is_member(from, session) {
-            _ if is_cluster_link(router.cx, from) => AddressId::default(),
+        let address = match router.clients.is_member(from, session) {
+            _ if router.clients.role(from) == Role::Node => AddressId::default(),
             // The event names its address when it is complete.
             _ if is_mirror_queue(&probe.message.address) => {
                 let address = &probe.message.address;
-                (router.cx).authorize(from, session, Permission::Send, address)?;
+                router
+                    .clients
+                    .authorize(router.store, from, session, Permission::Send, address)?;
                 AddressId::default()
             }
             // Its message may name queues, and then needs neither an address nor an auto-created queue.
             true => router
-                .cx
-                .state
-                .addresses
+                .store
+                .addresses()
                 .id(split_fqqn(&probe.message.address).0)
                 .unwrap_or_default(),
             false => router.target(from, session, probe, turn)?.address,
         };
-        if let Some(refusal) = flow.refuses_at_once(router.cx, router.pages, address) {
+        if let Some(refusal) = flow.refuses_at_once(router.store, router.pages, address) {
             return Err(refusal);
         }
-        let limit = router.cx.settings.limits.uploads;
-        let client = router.cx.clients.get(from);
+        let limit = router.store.settings().limits.uploads;
+        let client = router.clients.get(from);
         let client = client.ok_or(Refusal::Unknown("client"))?;
         if client.uploads.contains_key(&id) {
             return Err(Refusal::Unknown("free upload id"));
@@ -107,7 +126,7 @@ impl LargeMessages {
         if client.uploads.len() >= limit {
             return Err(Refusal::LimitReached("uploads of one connection"));
         }
-        let body = LargeId(router.cx.new_id(turn));
+        let body = LargeId(router.store.new_id(turn));
         let upload = Upload {
             session,
             writer: Writer::new(body),
@@ -116,7 +135,7 @@ impl LargeMessages {
             dropped: false,
             stage: Stage::Growing,
         };
-        if let Some(client) = router.cx.clients.get_mut(from) {
+        if let Some(client) = router.clients.get_mut(from) {
             client.uploads.insert(id, upload);
             self.uploading.insert(body, (from, id));
         }
@@ -125,15 +144,16 @@ impl LargeMessages {
 
     fn append(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: UploadId,
         bytes: &[u8],
         turn: &mut Turn<'_>,
     ) {
         // Uploads have no time limit, so their buffers share a bound. Beyond it, pieces are written as they arrive.
-        let scarce = cx.upload_buffers >= cx.share_of_memory(16, BUFFERED_MAX);
-        let upload = upload_mut(cx, from, id);
+        let scarce = store.upload_buffers() >= store.share_of_memory(16, BUFFERED_MAX);
+        let upload = upload_mut(clients, from, id);
         let Some(upload) = upload.filter(|upload| upload.stage == Stage::Growing) else {
             // The upload was refused or aborted. Bytes that were already in transit are discarded.
             let forgotten = Event::Uploaded(id, bytes.len() as u64);
@@ -148,9 +168,9 @@ impl LargeMessages {
         let before = upload.writer.held();
         let pieces = upload.writer.push(bytes, scarce);
         let held = upload.writer.held();
-        cx.upload_buffers = cx.upload_buffers + held - before;
+        store.resize_upload_buffers(before, held);
         for piece in pieces {
-            self.append_piece(cx, from, id, piece, turn);
+            self.append_piece(clients, from, id, piece, turn);
         }
     }
 
@@ -158,30 +178,31 @@ impl LargeMessages {
     /// blocked already. `FAIL` and `DROP` take effect in the middle of the body.
     fn append_on_full_disk(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &PageStore,
         flow: &FlowControl,
         from: ConnectionId,
         id: UploadId,
         turn: &mut Turn<'_>,
     ) {
-        let Some(upload) = upload_mut(cx, from, id) else {
+        let Some(upload) = upload_mut(clients, from, id) else {
             return;
         };
         let (address, body) = (upload.address, upload.writer.body().id);
-        match flow.policy_for_send_in_flight(&cx.state, address) {
+        match flow.policy_for_send_in_flight(store.state(), address) {
             DiskFullPolicy::Block => {}
             DiskFullPolicy::Fail => {
-                self.abort_upload(cx, from, id, turn);
-                let refusal = flow.refuses_at_once(cx, pages, address);
+                self.abort_upload(store, clients, from, id, turn);
+                let refusal = flow.refuses_at_once(store, pages, address);
                 let refusal = refusal.unwrap_or(Refusal::Unknown("address"));
-                cx.answer(from, None, Err(refusal), turn);
+                clients.answer(store, from, None, Err(refusal), turn);
             }
             DiskFullPolicy::Drop => {
-                let upload = upload_mut(cx, from, id);
+                let upload = upload_mut(clients, from, id);
                 if upload.is_some_and(|upload| !std::mem::replace(&mut upload.dropped, true)) {
                     turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
-                    note_dropped(cx, address, None, turn);
+                    note_dropped(store, address, None, turn);
                 }
             }
         }
@@ -189,13 +210,13 @@ impl LargeMessages {
 
     fn append_piece(
         &mut self,
-        cx: &mut Context,
+        clients: &mut Clients,
         from: ConnectionId,
         id: UploadId,
         piece: Piece,
         turn: &mut Turn<'_>,
     ) {
-        let Some(upload) = upload_mut(cx, from, id) else {
+        let Some(upload) = upload_mut(clients, from, id) else {
             return;
         };
         upload.unwritten.push_back(piece.held);
@@ -210,43 +231,51 @@ impl LargeMessages {
 
     fn end_upload(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: UploadId,
         durable: bool,
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let sync = durable && cx.settings.sync_large_messages;
-        let upload = upload_mut(cx, from, id);
+        let sync = durable && store.settings().sync_large_messages;
+        let upload = upload_mut(clients, from, id);
         let Some(upload) = upload.filter(|upload| upload.stage == Stage::Growing) else {
-            cx.answer(from, Some(ticket), Err(Refusal::Unknown("upload")), turn);
+            clients.answer(
+                store,
+                from,
+                Some(ticket),
+                Err(Refusal::Unknown("upload")),
+                turn,
+            );
             return;
         };
         upload.stage = Stage::Ending { sync, ticket };
         if upload.dropped {
-            end_if_written(cx, from, id, turn);
+            end_if_written(store, clients, from, id, turn);
             return;
         }
         let held = upload.writer.held();
         let rest = upload.writer.finish();
         let body = upload.writer.body();
-        cx.upload_buffers -= held;
+        store.resize_upload_buffers(held, 0);
         if let Some(piece) = rest {
-            self.append_piece(cx, from, id, piece, turn);
+            self.append_piece(clients, from, id, piece, turn);
         }
         if sync && body.size > 0 {
             let seal = LargeRequest::Seal(body.id);
             turn.storage.ask(Request::Large(seal));
         } else {
-            end_if_written(cx, from, id, turn);
+            end_if_written(store, clients, from, id, turn);
         }
     }
 
     /// Handles a completed write: the client may send more, or the upload is complete.
     pub(super) fn appended(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         body: LargeId,
         length: u64,
         turn: &mut Turn<'_>,
@@ -255,37 +284,44 @@ impl LargeMessages {
         let Some((from, id)) = self.uploading.get(&body).copied() else {
             return;
         };
-        let Some(upload) = upload_mut(cx, from, id) else {
+        let Some(upload) = upload_mut(clients, from, id) else {
             return;
         };
         let held = upload.unwritten.pop_front().unwrap_or(0);
         let written = Event::Uploaded(id, held);
         turn.events.push((from, written));
         if !matches!(upload.stage, Stage::Ending { sync: true, .. }) {
-            end_if_written(cx, from, id, turn);
+            end_if_written(store, clients, from, id, turn);
         }
     }
 
     /// Handles the completed sync of a body.
-    pub(super) fn sealed(&mut self, cx: &mut Context, body: LargeId, turn: &mut Turn<'_>) {
+    pub(super) fn sealed(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        body: LargeId,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some((from, id)) = self.uploading.get(&body).copied() {
-            end_if_written(cx, from, id, turn);
+            end_if_written(store, clients, from, id, turn);
         }
     }
 
     /// Ends a complete upload, and returns its body for the message being sent. `None`: the body was dropped.
     pub(crate) fn take_upload(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: UploadId,
     ) -> Result<Option<Body>, Refusal> {
-        let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
+        let client = clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
         let ended = client.uploads.get(&id).map(|upload| upload.stage) == Some(Stage::Ended);
         let upload = ended.then(|| client.uploads.remove(&id)).flatten();
         let upload = upload.ok_or(Refusal::Unknown("upload"))?;
         let body = upload.writer.body();
-        cx.upload_buffers -= upload.writer.held();
+        store.resize_upload_buffers(upload.writer.held(), 0);
         self.uploading.remove(&body.id);
         if upload.dropped {
             return Ok(None);
@@ -294,35 +330,37 @@ impl LargeMessages {
             return Ok(Some(Body::default()));
         }
         // The file is deleted if no queue takes the message.
-        cx.state.large.offered(body.id);
+        store.body_offered(body.id);
         Ok(Some(Body::Large(body)))
     }
 
     /// Aborts the upload of a send that is not carried out.
     pub(crate) fn abort_upload_of(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         send: &Send,
         turn: &mut Turn<'_>,
     ) {
         if let Some(id) = send.upload {
-            self.abort_upload(cx, from, id, turn);
+            self.abort_upload(store, clients, from, id, turn);
         }
     }
 
     /// Aborts an upload, and deletes its file.
     fn abort_upload(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: UploadId,
         turn: &mut Turn<'_>,
     ) {
-        let client = cx.clients.get_mut(from);
+        let client = clients.get_mut(from);
         if let Some(upload) = client.and_then(|client| client.uploads.remove(&id)) {
             let body = upload.writer.body().id;
-            cx.upload_buffers -= upload.writer.held();
+            store.resize_upload_buffers(upload.writer.held(), 0);
             self.uploading.remove(&body);
             turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
         }
@@ -331,12 +369,13 @@ impl LargeMessages {
     /// Aborts all uploads of a client, or those of one of its sessions.
     pub(crate) fn abort_uploads(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         session: Option<SessionId>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(client) = cx.clients.get(from) else {
+        let Some(client) = clients.get(from) else {
             return;
         };
         let of_session = |upload: &Upload| session.is_none_or(|session| upload.session == session);
@@ -347,23 +386,29 @@ impl LargeMessages {
             .map(|(id, _)| *id)
             .collect();
         for id in uploads {
-            self.abort_upload(cx, from, id, turn);
+            self.abort_upload(store, clients, from, id, turn);
         }
     }
 }
 
-fn upload_mut(cx: &mut Context, from: ConnectionId, id: UploadId) -> Option<&mut Upload> {
-    cx.clients.get_mut(from)?.uploads.get_mut(&id)
+fn upload_mut(clients: &mut Clients, from: ConnectionId, id: UploadId) -> Option<&mut Upload> {
+    clients.get_mut(from)?.uploads.get_mut(&id)
 }
 
-fn end_if_written(cx: &mut Context, from: ConnectionId, id: UploadId, turn: &mut Turn<'_>) {
-    let Some(upload) = upload_mut(cx, from, id) else {
+fn end_if_written(
+    store: &mut Store,
+    clients: &mut Clients,
+    from: ConnectionId,
+    id: UploadId,
+    turn: &mut Turn<'_>,
+) {
+    let Some(upload) = upload_mut(clients, from, id) else {
         return;
     };
     if let Stage::Ending { ticket, .. } = upload.stage
         && upload.unwritten.is_empty()
     {
         upload.stage = Stage::Ended;
-        cx.answer(from, Some(ticket), Ok(()), turn);
+        clients.answer(store, from, Some(ticket), Ok(()), turn);
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn parameters(acceptor: &AcceptorFacts) -> Json {
 impl Call<'_, '_> {
     fn start_acceptor(&mut self, place: usize) -> Outcome {
         let name = self.acceptor(place)?;
-        let acceptors = &self.router.cx.settings.management.acceptors;
+        let acceptors = &self.router.store.settings().management.acceptors;
         let lock = acceptors[place].lock.as_ref();
         if let Some(lock) = lock.filter(|it| self.management.lock_state(it) != LockState::Locked) {
             let why = format!(
@@ -87,7 +87,7 @@ impl Call<'_, '_> {
     }
 
     fn acceptor(&self, place: usize) -> Result<Arc<str>, Failure> {
-        let acceptors = &self.router.cx.settings.management.acceptors;
+        let acceptors = &self.router.store.settings().management.acceptors;
         let missing = || Failure::new("The acceptor is no longer configured");
         let acceptor = acceptors.get(place).ok_or_else(missing)?;
         Ok(Arc::clone(&acceptor.name))

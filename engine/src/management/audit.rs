@@ -7,7 +7,9 @@ use hind_model::management::declaration::notes_on;
 
 use super::request::{Ask, Request};
 use crate::audit::AuditLogger::{Base, Resource};
-use crate::context::Context;
+use crate::audit_log::audit;
+use crate::clients::Clients;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The attributes whose reading by name, not only by getter, has an audit line; and their getters.
@@ -27,7 +29,8 @@ pub(crate) enum End {
 
 /// Logs that a management message calls an operation or reads an attribute.
 pub(super) fn audit_request(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     request: &Request,
     turn: &mut Turn<'_>,
@@ -36,18 +39,24 @@ pub(super) fn audit_request(
         let (on, method, with) = (&request.resource, method(request), parameters(request));
         format!("is handling a management message on target resource {on} {method}{with}")
     };
-    cx.audit(Base, 601_263, from, what, turn);
-    audit_call(cx, from, request, turn);
+    audit(store, clients, Base, 601_263, from, what, turn);
+    audit_call(store, clients, from, request, turn);
 }
 
 /// Logs a call under the id that Artemis has for its method, if there is one.
-pub(super) fn audit_call(cx: &Context, from: ConnectionId, request: &Request, turn: &mut Turn<'_>) {
-    if cx.settings.audit.base
+pub(super) fn audit_call(
+    store: &Store,
+    clients: &Clients,
+    from: ConnectionId,
+    request: &Request,
+    turn: &mut Turn<'_>,
+) {
+    if store.settings().audit.base
         && let Some((number, words)) = audit_entry(method(request))
     {
         let on = &request.resource;
         let what = || format!("{words} on target resource: {on}{}", parameters(request));
-        cx.audit(Base, number, from, what, turn);
+        audit(store, clients, Base, number, from, what, turn);
     }
 }
 
@@ -92,7 +101,8 @@ fn without_secrets(url: &str) -> String {
 
 /// Logs the result of an operation.
 pub(super) fn audit_end(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     request: &Request,
     end: End,
@@ -138,7 +148,7 @@ pub(super) fn audit_end(
         ),
         (_, false) => return,
     };
-    cx.audit(Resource, number, from, || what, turn);
+    audit(store, clients, Resource, number, from, || what, turn);
 }
 
 fn created_address<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {

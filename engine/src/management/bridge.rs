@@ -11,7 +11,7 @@ use hind_model::settings::{ADD_HEADERS, BridgeDeployment};
 use super::handler::{Handler, operation};
 use super::operation::{Attribute, Call, Look, Outcome};
 use crate::bridge::{Bridge, BridgeId, Control, Target, Trouble, group_name, static_connectors};
-use crate::context::outgoing::Forwarded;
+use crate::clients::outgoing::Forwarded;
 use crate::failure::Failure;
 
 /// The attributes of a Core bridge.
@@ -61,12 +61,14 @@ pub(super) const ATTRIBUTES: &[Attribute<Bridge>] = &[
     get("isHA", |of| setting(of, |it| it.ha.into())),
     // As in Artemis, it counts every message that was sent, and never falls.
     get("getMessagesPendingAcknowledgement", |of| {
-        of.at.forwarded(of.cx).sent.into()
+        of.at.forwarded(of.store, of.clients).sent.into()
     }),
     get("getMessagesAcknowledged", |of| {
-        of.at.forwarded(of.cx).acknowledged.into()
+        of.at.forwarded(of.store, of.clients).acknowledged.into()
     }),
-    get("getMetrics", |of| metrics(of.at.forwarded(of.cx))),
+    get("getMetrics", |of| {
+        metrics(of.at.forwarded(of.store, of.clients))
+    }),
     get("isConnected", |of| of.at.connected_to().is_some().into()),
     get("isStarted", |of| (of.at.control == Control::Started).into()),
 ];
@@ -131,9 +133,9 @@ pub(super) fn metrics(of: Forwarded) -> Json {
 
 /// The state of a Core bridge or cluster bridge, for `/metrics` and the console.
 pub(super) fn state(of: Look<'_, Bridge>) -> Json {
-    let (bridge, forwarded) = (of.at, of.at.forwarded(of.cx));
-    let queue = of.cx.state.queues.named(&bridge.queue);
-    let waiting = queue.map_or(0, |it| of.cx.state.message_count(it.id()));
+    let (bridge, forwarded) = (of.at, of.at.forwarded(of.store, of.clients));
+    let queue = of.store.queues().named(&bridge.queue);
+    let waiting = queue.map_or(0, |it| of.store.message_count(it.id()));
     let word = match (bridge.control, bridge.connected_to()) {
         (Control::Started, Some(_)) => "connected",
         (Control::Started, None) => "connecting",
@@ -145,7 +147,7 @@ pub(super) fn state(of: Look<'_, Bridge>) -> Json {
         Target::Member(target) => Some(&target.member.node_id),
         Target::Configured(_) | Target::Site(_) => None,
     };
-    let trouble = bridge.trouble(of.cx, of.now.wall);
+    let trouble = bridge.trouble(of.store, of.clients, of.now.wall);
     let refusal = match trouble {
         Some(Trouble::Refused(reason)) => Some(reason),
         _ => None,

@@ -50,7 +50,13 @@ fn connectors(of: Look<'_, BroadcastGroup>) -> Json {
 
 impl Call<'_, '_> {
     fn switch_broadcast(&mut self, index: usize, is_started: bool) -> Outcome {
-        let group = self.router.cx.settings.cluster.broadcast_groups.get(index);
+        let group = self
+            .router
+            .store
+            .settings()
+            .cluster
+            .broadcast_groups
+            .get(index);
         let name = Arc::<str>::from(group.map_or("", |it| &it.name));
         self.ask_host(HostRequest::Broadcast(Arc::clone(&name), is_started))?;
         let stopped = &mut self.management.stopped_broadcasts;

@@ -63,7 +63,7 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
     operation("listBrokerConnectionLinks", |call, (), with| {
         let name = with.text(0).filter(|it| !it.is_empty());
         let (links, examined) = state::links(call.look(&()), name).ok_or_else(|| unknown(name))?;
-        call.router.cx.spend(links.len() as u64 + examined / 16);
+        call.router.store.spend(links.len() as u64 + examined / 16);
         call.is_truncated |= examined > links.len() as u64;
         Ok(Json::List(links).to_string().into())
     }),

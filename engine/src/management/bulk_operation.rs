@@ -108,7 +108,7 @@ impl BulkOperation {
             && !self.is_done()
             && let Step::Memory(seen) = self.step
         {
-            let Some(queue) = router.cx.state.queues.get(self.queue) else {
+            let Some(queue) = router.store.queue(self.queue) else {
                 self.step = Step::Done;
                 return;
             };
@@ -117,7 +117,7 @@ impl BulkOperation {
             examined += found.len().max(1);
             for id in found {
                 self.visit(router, flow, id, turn);
-                let queue = router.cx.state.queues.get(self.queue);
+                let queue = router.store.queue(self.queue);
                 let entry = queue.and_then(|queue| queue.entry(id));
                 if entry.is_some_and(|entry| entry.paged.is_some()) {
                     self.visited.insert(id);
@@ -134,7 +134,7 @@ impl BulkOperation {
         id: MessageId,
         turn: &mut Turn<'_>,
     ) {
-        let queue = router.cx.state.queues.get(self.queue);
+        let queue = router.store.queue(self.queue);
         let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
             return;
         };
@@ -187,10 +187,10 @@ impl Call<'_, '_> {
             queue,
             task,
             step: Step::Memory(start),
-            last: self.router.cx.last_id(),
+            last: self.router.store.last_id(),
             visited: OrderedSet::new(),
         };
-        let of = self.router.cx.state.queues.get(queue);
+        let of = self.router.store.queue(queue);
         match id {
             Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
                 bulk.visit(&mut self.router, self.flow, id, self.turn);
@@ -200,11 +200,11 @@ impl Call<'_, '_> {
             None => bulk.scan_memory(&mut self.router, self.flow, self.turn),
         }
         let has_seen_memory = !matches!(bulk.step, Step::Memory(_));
-        let has_ended =
-            bulk.is_done() || has_seen_memory && !has_paged_backlog(&self.router.cx.state, queue);
+        let has_ended = bulk.is_done()
+            || has_seen_memory && !has_paged_backlog(self.router.store.state(), queue);
         if has_ended && bulk.wanted_read().is_none() {
             let (outcome, is_truncated) =
-                finish_bulk_operation(&self.router.cx.state, bulk, self.turn);
+                finish_bulk_operation(self.router.store.state(), bulk, self.turn);
             self.is_truncated = is_truncated;
             return outcome;
         }
@@ -247,13 +247,14 @@ impl Management {
             self.bulk_operations.push_back(pending);
             return;
         }
-        let Some(pending) = self.body_reads.start(router.cx, large, pending, turn) else {
+        let Some(pending) = self.body_reads.start(router.store, large, pending, turn) else {
             return;
         };
         let from = pending.bulk.from;
-        let (outcome, is_truncated) = finish_bulk_operation(&router.cx.state, pending.bulk, turn);
-        if reply_waits(&router.cx.gate, pending.is_change) {
-            router.cx.wait_for_everything(from, turn);
+        let (outcome, is_truncated) =
+            finish_bulk_operation(router.store.state(), pending.bulk, turn);
+        if reply_waits(router.store.gate(), pending.is_change) {
+            router.store.wait_for_everything(from, turn);
         }
         let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
         // There is no reply if the client has disconnected or may not send to the reply address.

@@ -9,7 +9,7 @@ use super::bridge::{connector_names, limit, metrics, millis, state};
 use super::handler::{Handler, operation};
 use super::operation::{Attribute, Call, Look, Outcome};
 use crate::bridge::{Bridge, group_name};
-use crate::context::outgoing::Forwarded;
+use crate::clients::outgoing::Forwarded;
 
 type View<'a> = Look<'a, ClusterConnection>;
 
@@ -17,7 +17,7 @@ type View<'a> = Look<'a, ClusterConnection>;
 pub(super) const ATTRIBUTES: &[Attribute<ClusterConnection>] = &[
     get("getName", |of| of.at.name.as_str().into()),
     get("getAddress", |of| of.at.address.as_str().into()),
-    get("getNodeID", |of| (&of.cx.node_id).into()),
+    get("getNodeID", |of| (of.store.node_id()).into()),
     get("isDuplicateDetection", |of| {
         of.at.use_duplicate_detection.into()
     }),
@@ -66,7 +66,8 @@ pub(super) const OPERATIONS: &[&[Handler<usize>]] = &[&[
         let node = with.name(0)?;
         let mut all = call.bridges.to_members();
         let found = all.find(|(_, _, it)| it.index == index && it.member.node_id == node);
-        let found = found.map(|(_, bridge, _)| bridge.forwarded(call.router.cx));
+        let found =
+            found.map(|(_, bridge, _)| bridge.forwarded(call.router.store, call.router.clients));
         Ok(found.map_or(Json::Null, metrics))
     }),
 ]];
@@ -97,10 +98,7 @@ pub(super) fn states(of: View<'_>) -> Json {
             ("queue", (&it.queue_name).into()),
             ("nodeID", (&it.node_id).into()),
             ("state", "node unknown".into()),
-            (
-                "messagesWaiting",
-                of.cx.state.message_count(it.queue).into(),
-            ),
+            ("messagesWaiting", of.store.message_count(it.queue).into()),
         ])
     });
     let known = bridged.values().map(|it| state(of.on(*it)));
@@ -108,12 +106,12 @@ pub(super) fn states(of: View<'_>) -> Json {
 }
 
 fn index(of: View<'_>) -> Option<usize> {
-    let mut all = of.cx.settings.cluster.connections.iter();
+    let mut all = of.store.settings().cluster.connections.iter();
     all.position(|it| it.name == of.at.name)
 }
 
 fn forwarded(of: View<'_>) -> Forwarded {
-    let all = bridges(of).map(|(_, it)| it.forwarded(of.cx));
+    let all = bridges(of).map(|(_, it)| it.forwarded(of.store, of.clients));
     all.fold(Forwarded::default(), Forwarded::plus)
 }
 
@@ -138,7 +136,7 @@ fn topology(of: View<'_>) -> Json {
 
 impl Call<'_, '_> {
     fn switch_cluster_connection(&mut self, index: usize, is_started: bool) -> Outcome {
-        let connection = self.router.cx.settings.cluster.connections.get(index);
+        let connection = self.router.store.settings().cluster.connections.get(index);
         let name = connection.map(|it| it.name.clone()).unwrap_or_default();
         let kind = match is_started {
             true => "CLUSTER_CONNECTION_STARTED",

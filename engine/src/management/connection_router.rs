@@ -11,9 +11,9 @@ use super::facts::NodeRequest;
 use super::handler::{Handler, operation};
 use super::host::HostRequest;
 use super::operation::{Attribute, Call, Outcome};
-use crate::context::Context;
 use crate::storage::Level;
 use crate::storage::record::{ClusterEntry, Record, Row, RowKey, Table};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// What attributes show of a connection router.
@@ -101,17 +101,17 @@ impl Management {
     /// Takes a report of the host's connection routers, which bound the sizes of their caches.
     pub(crate) fn router_reported(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         report: RouterReport,
         turn: &mut Turn<'_>,
     ) {
-        let entries = cx.state.cluster_entries();
+        let entries = store.cluster_entries();
         match report {
             RouterReport::Deployed(routers) => {
                 let is_removed = |entry: &&ClusterEntry| matches!(&*entry.row, Row::RouterTarget { router, .. } if routers.iter().all(|it| it.name != *router));
                 let removed = entries.of(Table::RouterTargets).after(0).filter(is_removed);
                 let unit = Vec::from_iter(removed.map(|it| Record::SettingRemoved(it.id)));
-                cx.commit(None, &unit, false, turn);
+                store.commit(None, &unit, false, turn);
                 self.connection_routers = routers;
             }
             RouterReport::Started(name) => {
@@ -136,14 +136,14 @@ impl Management {
                 // Level 2 has no such table.
                 let record = match node_id.filter(|_| turn.storage.allows(Level::THIRD)) {
                     Some(node) => {
-                        Some(cx.row_record(Row::RouterTarget { router, key, node }, 0, turn))
+                        Some(store.row_record(Row::RouterTarget { router, key, node }, 0, turn))
                     }
                     None => {
                         let (router, key) = (&*router, &*key);
                         entries.removal(RowKey::RouterTarget { router, key })
                     }
                 };
-                cx.commit(None, record.as_slice(), true, turn);
+                store.commit(None, record.as_slice(), true, turn);
             }
         }
     }

@@ -17,9 +17,10 @@ use super::connection_router::RouterRequest;
 use super::facts::NodeRequest;
 use super::operation::{Call, Outcome};
 use super::pending_reply::Content;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::failure::Failure;
 use crate::routing::deploy::Deployment;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most requests that the host may have at a time.
@@ -123,7 +124,7 @@ impl Call<'_, '_> {
         host.callers.insert(ticket, self.from);
         self.management
             .request_of_node(NodeRequest::Host(ticket, request));
-        self.router.cx.begin_job(Some(self.from));
+        self.router.clients.begin_job(Some(self.from));
         Ok(Json::Null)
     }
 }
@@ -132,7 +133,8 @@ impl Management {
     /// Takes the host's answer. The reply still waits for the deployment of a reloaded configuration.
     pub(crate) fn host_answered(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         deployment: &mut Deployment,
         ticket: Ticket,
         answer: HostAnswer,
@@ -144,8 +146,8 @@ impl Management {
         if let Some(pending) = self.pending_replies.iter_mut().rfind(|it| it.from == from) {
             pending.content = Content::Known(answer.map_err(Failure::new));
         }
-        deployment.await_deployment(cx, from);
-        cx.end_job(Some(from), turn);
+        deployment.await_deployment(clients, from);
+        clients.end_job(store, Some(from), turn);
     }
 
     pub(crate) fn set_host_state(&mut self, state: HostState) {

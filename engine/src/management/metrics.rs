@@ -17,7 +17,7 @@ use crate::queue::{Entry, Place, Queue};
 pub(super) const BROKER: &[Attribute<()>] = &[
     get("getSiteStates", broker_connection::states),
     get("getAllHistoryBytes", |of| {
-        let histories = &of.cx.state.histories;
+        let histories = of.store.histories();
         (!histories.is_empty()).then(|| histories.bytes()).into()
     }),
 ];
@@ -27,7 +27,7 @@ pub(super) const ADDRESS: &[Attribute<Address>] = &[
         of.at.settings.enable_metrics.into()
     }),
     get("getHistoryBytes", |of| {
-        let history = of.cx.state.histories.named(&of.at.record.name);
+        let history = of.store.histories().named(&of.at.record.name);
         history.map(History::bytes).into()
     }),
     get("getDroppedWhenFull", |of| if_any(of.at.dropped)),
@@ -46,7 +46,7 @@ pub(super) const ADDRESS: &[Attribute<Address>] = &[
 
 pub(super) const QUEUE: &[Attribute<Queue>] = &[
     get("isMetricsEnabled", |of| {
-        let address = of.cx.state.addresses.get(of.at.address_id());
+        let address = of.store.address(of.at.address_id());
         address.is_some_and(|it| it.settings.enable_metrics).into()
     }),
     get("getMessagesReplaced", |of| {

@@ -60,8 +60,8 @@ use hind_model::topology::Topology;
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::bridge::Bridges;
+use crate::clients::callers::Concluded;
 use crate::consumer_key::ConsumerKey;
-use crate::context::callers::Concluded;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::gate::Gate;
@@ -278,17 +278,34 @@ impl Management {
         send: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<Option<Executed>, Refusal> {
-        let cx = &mut *managed.router.cx;
-        cx.authorize(from, session, Permission::Manage, &send.message.address)?;
+        managed.router.clients.authorize(
+            managed.router.store,
+            from,
+            session,
+            Permission::Manage,
+            &send.message.address,
+        )?;
         if let Some(packet) = send.packet {
-            if is_duplicate_packet(cx, from, packet, turn)? {
+            if is_duplicate_packet(
+                managed.router.store,
+                managed.router.clients,
+                from,
+                packet,
+                turn,
+            )? {
                 return Ok(None);
             }
             let mut unit = Unit::new();
-            record_packet(cx, from, packet, &mut unit);
-            cx.commit(Some(from), &unit, true, turn);
+            record_packet(
+                managed.router.store,
+                managed.router.clients,
+                from,
+                packet,
+                &mut unit,
+            );
+            managed.router.store.commit(Some(from), &unit, true, turn);
         }
-        let reply = Reply::to(&send.message, &cx.settings.wildcard);
+        let reply = Reply::to(&send.message, &managed.router.store.settings().wildcard);
         let request = Request::read(&send.message).unwrap_or_else(|| Err(NO_REQUEST.to_owned()));
         let request = match request {
             Ok(request) => request,
@@ -306,8 +323,16 @@ impl Management {
                 }));
             }
         };
-        if cx.settings.audit.base || cx.settings.audit.resource {
-            audit_request(cx, from, &request, turn);
+        if managed.router.store.settings().audit.base
+            || managed.router.store.settings().audit.resource
+        {
+            audit_request(
+                managed.router.store,
+                managed.router.clients,
+                from,
+                &request,
+                turn,
+            );
         }
         let mut call = self.call(managed, from, session, turn);
         let outcome = call.answer(&request);
@@ -367,17 +392,18 @@ impl Management {
         } = executed;
         let is_change = request.as_ref().is_some_and(query::may_change);
         if let Some(request) = &request {
-            if router.cx.settings.audit.base || router.cx.settings.audit.resource {
+            if router.store.settings().audit.base || router.store.settings().audit.resource {
                 let end = if outcome.is_ok() {
                     End::Done
                 } else {
                     End::Failed
                 };
-                audit_end(router.cx, from, request, end, turn);
+                audit_end(router.store, router.clients, from, request, end, turn);
             }
-            if matches!(request.ask, Ask::Operation(..)) && reply_waits(&router.cx.gate, is_change)
+            if matches!(request.ask, Ask::Operation(..))
+                && reply_waits(router.store.gate(), is_change)
             {
-                router.cx.wait_for_everything(from, turn);
+                router.store.wait_for_everything(from, turn);
             }
         }
         if let Some(bulk) = deferred {
@@ -398,10 +424,10 @@ impl Management {
             self.history_jobs.add(task, Some(waiter));
             return Ok(());
         }
-        if later.is_none() && router.cx.jobs_of(from) == 0 {
+        if later.is_none() && router.clients.jobs_of(from) == 0 {
             return send_reply(router, from, session, reply, outcome, turn);
         }
-        router.cx.begin_job(Some(from));
+        router.clients.begin_job(Some(from));
         self.pending_replies.push_back(PendingReply {
             from,
             session,
@@ -442,8 +468,8 @@ fn send_reply(
     end: Outcome,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    if router.cx.callers.get(from).is_some() {
-        router.cx.callers.outcomes.push(Concluded {
+    if router.clients.caller(from).is_some() {
+        router.clients.conclude(Concluded {
             from,
             session,
             outcome: end,

@@ -13,7 +13,7 @@ use super::{Close, Management};
 use crate::address::registry::Address;
 use crate::bindings::delete_address::AddressDeletions;
 use crate::bridge::Bridges;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::history::streams::Streams;
 use crate::queue::Queue;
@@ -21,6 +21,7 @@ use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
 use crate::site::Sites;
+use crate::store::Store;
 use crate::transaction::Transactions;
 use crate::turn::Turn;
 
@@ -165,13 +166,13 @@ pub struct Call<'a, 't> {
 impl Call<'_, '_> {
     /// The queue that an operation is called on.
     pub(super) fn queue(&self, id: QueueId) -> Result<&Queue, Failure> {
-        let queue = self.router.cx.state.queues.get(id);
+        let queue = self.router.store.queue(id);
         queue.ok_or_else(|| Failure::new(format!("The queue with id {} no longer exists", id.0)))
     }
 
     /// The address that an operation is called on.
     pub(super) fn address(&self, id: AddressId) -> Result<&Address, Failure> {
-        let address = self.router.cx.state.addresses.get(id);
+        let address = self.router.store.address(id);
         address
             .ok_or_else(|| Failure::new(format!("The address with id {} no longer exists", id.0)))
     }
@@ -185,7 +186,8 @@ impl Call<'_, '_> {
             sites: self.sites,
             flow: self.flow,
             transactions: self.transactions,
-            cx: self.router.cx,
+            store: self.router.store,
+            clients: self.router.clients,
             now: self.turn.now,
             at,
         }
@@ -201,7 +203,8 @@ pub struct Look<'a, T: ?Sized> {
     pub(super) sites: &'a Sites,
     pub(super) flow: &'a FlowControl,
     pub(super) transactions: &'a Transactions,
-    pub(super) cx: &'a Context,
+    pub(super) store: &'a Store,
+    pub(super) clients: &'a Clients,
     pub(crate) now: Now,
     pub(crate) at: &'a T,
 }
@@ -216,7 +219,8 @@ impl<'a, T: ?Sized> Look<'a, T> {
             sites: self.sites,
             flow: self.flow,
             transactions: self.transactions,
-            cx: self.cx,
+            store: self.store,
+            clients: self.clients,
             now: self.now,
             at,
         }

@@ -10,7 +10,7 @@ use super::operation::{Look, Outcome};
 use super::request::Reply;
 use super::view::ListJob;
 use super::{Managed, Management, reply_waits, send_reply};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::turn::Turn;
 
 /// A reply that its client waits for. It counts as one of the client's jobs, so its later requests stay behind it.
@@ -33,8 +33,8 @@ pub(super) enum Content {
 
 impl PendingReply {
     /// When it can make progress; `None` while another job of its client runs.
-    fn due(&self, cx: &Context, now: Instant) -> Option<Instant> {
-        (cx.jobs_of(self.from) == 1).then(|| match &self.content {
+    fn due(&self, clients: &Clients, now: Instant) -> Option<Instant> {
+        (clients.jobs_of(self.from) == 1).then(|| match &self.content {
             Content::Inquiry(inquiry) => inquiry.waits_until().unwrap_or(now),
             Content::List(_) | Content::Known(_) => now,
         })
@@ -49,8 +49,11 @@ impl Management {
     }
 
     /// When [`Management::continue_replies`] can make progress.
-    pub(crate) fn reply_deadline(&self, cx: &Context, now: Instant) -> Option<Instant> {
-        let replies = self.pending_replies.iter().filter_map(|it| it.due(cx, now));
+    pub(crate) fn reply_deadline(&self, clients: &Clients, now: Instant) -> Option<Instant> {
+        let replies = self
+            .pending_replies
+            .iter()
+            .filter_map(|it| it.due(clients, now));
         replies
             .chain((!self.questions.is_empty()).then_some(now))
             .min()
@@ -65,7 +68,8 @@ impl Management {
             sites: managed.sites,
             flow: managed.flow,
             transactions: managed.transactions,
-            cx: managed.router.cx,
+            store: managed.router.store,
+            clients: managed.router.clients,
             now,
             at: &(),
         }
@@ -74,12 +78,15 @@ impl Management {
     /// Continues one answer to another node and one pending reply, and sends those that are complete.
     pub(crate) fn continue_replies(&mut self, mut managed: Managed<'_>, turn: &mut Turn<'_>) {
         self.answer_question(&mut managed, turn.now);
-        if !self.rates.continue_sampling(&mut managed.router.cx.state) {
+        if !self.rates.continue_sampling(managed.router.store) {
             return;
         }
-        let (cx, now) = (&*managed.router.cx, turn.now.monotonic);
+        let now = turn.now.monotonic;
         let mut all = self.pending_replies.iter();
-        let ready = all.position(|it| it.due(cx, now).is_some_and(|at| at <= now));
+        let ready = all.position(|it| {
+            it.due(managed.router.clients, now)
+                .is_some_and(|at| at <= now)
+        });
         let Some(mut pending) = ready.and_then(|at| self.pending_replies.remove(at)) else {
             return;
         };
@@ -90,17 +97,17 @@ impl Management {
             Content::Inquiry(inquiry) => with_outcome(inquiry.step(look)),
         };
         let router = &mut managed.router;
-        router.cx.spend(units);
+        router.store.spend(units);
         let Some(outcome) = outcome else {
             return self.pending_replies.push_back(pending);
         };
         let from = pending.from;
-        if reply_waits(&router.cx.gate, pending.is_change) {
-            router.cx.wait_for_everything(from, turn);
+        if reply_waits(router.store.gate(), pending.is_change) {
+            router.store.wait_for_everything(from, turn);
         }
         // There is no reply if the client has disconnected or may not send to the reply address.
         let _ = send_reply(router, from, pending.session, pending.reply, outcome, turn);
-        router.cx.end_job(Some(from), turn);
+        router.clients.end_job(router.store, Some(from), turn);
     }
 }
 

@@ -5,7 +5,7 @@ use hind_model::id::QueueId;
 
 use crate::id_map::IdMap;
 use crate::queue::Queue;
-use crate::state::State;
+use crate::store::Store;
 
 /// The least time between two samples, in ms.
 const INTERVAL_MIN: u64 = 1_000;
@@ -43,13 +43,13 @@ impl Rates {
     }
 
     /// Samples queues until the work budget ends. Returns whether all have their sample.
-    pub fn continue_sampling(&mut self, state: &mut State) -> bool {
+    pub fn continue_sampling(&mut self, store: &mut Store) -> bool {
         while let Some((last, before)) = &mut self.pass {
-            if state.work.is_exhausted() {
+            if store.is_exhausted() {
                 return false;
             }
-            state.work.spend(1);
-            let Some(queue) = state.queues.next_after(*last) else {
+            store.spend(1);
+            let Some(queue) = store.queues().next_after(*last) else {
                 self.pass = None;
                 break;
             };

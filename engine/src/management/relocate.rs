@@ -12,7 +12,7 @@ use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
 use crate::paging::PageStore;
@@ -27,6 +27,7 @@ use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
 use crate::routing::{Router, Target};
 use crate::state::State;
 use crate::storage::record::Record;
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// A message on a queue, and the client whose reply waits until a change to it is stored.
@@ -53,7 +54,14 @@ impl Subject {
         let copy = copy_with_origin(router, self, turn.now.wall);
         let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
         let fate = Some(Fate::Moved);
-        Ok(self.put_copy(router.cx, router.pages, routed, fate, turn))
+        Ok(self.put_copy(
+            router.store,
+            router.clients,
+            router.pages,
+            routed,
+            fate,
+            turn,
+        ))
     }
 
     /// As `move_message`, but the original stays and the copy does not name it.
@@ -68,7 +76,7 @@ impl Subject {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let dropped = [properties::ROUTING_TYPE, properties::SCHEDULED_DELIVERY];
-        let copy = entry_of(&router.cx.state, self).and_then(|(_, entry)| {
+        let copy = entry_of(router.store.state(), self).and_then(|(_, entry)| {
             let message = &*entry.message;
             if message.original.is_some() && message.expiration != 0 {
                 // AMQP removes the sender's expiry time only from a message that names its origin.
@@ -81,7 +89,14 @@ impl Subject {
             })
         });
         let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
-        Ok(self.put_copy(router.cx, router.pages, routed, None, turn))
+        Ok(self.put_copy(
+            router.store,
+            router.clients,
+            router.pages,
+            routed,
+            None,
+            turn,
+        ))
     }
 
     /// Sends a dead, expired or moved message back to the queue that it came from. Returns false if that queue is gone: the
@@ -95,10 +110,17 @@ impl Subject {
         flow: &FlowControl,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
-        let Some((address, origin, routing)) = origin_queue(router.cx, self) else {
+        let Some((address, origin, routing)) = origin_queue(router.store, self) else {
             let routed = self.route_to_remote_origin(router, turn);
             let fate = Some(Fate::Moved);
-            return Ok(self.put_copy(router.cx, router.pages, routed, fate, turn));
+            return Ok(self.put_copy(
+                router.store,
+                router.clients,
+                router.pages,
+                routed,
+                fate,
+                turn,
+            ));
         };
         let (queue, address_id) = (origin.id(), origin.address_id());
         let is_named_as_address = *origin.name() == address && *origin.address_name() == address;
@@ -116,7 +138,14 @@ impl Subject {
             copy => self.route_to_queue(router, flow, copy, (queue, Some(address)), turn)?,
         };
         let fate = Some(Fate::Moved);
-        Ok(self.put_copy(router.cx, router.pages, routed, fate, turn))
+        Ok(self.put_copy(
+            router.store,
+            router.clients,
+            router.pages,
+            routed,
+            fate,
+            turn,
+        ))
     }
 
     /// Routes a copy to the queue that the message came from, if another node has it.
@@ -125,7 +154,7 @@ impl Subject {
         router: &mut Router<'_>,
         turn: &mut Turn<'_>,
     ) -> Option<Routed> {
-        let named = &entry_of(&router.cx.state, self)?.1.message.properties;
+        let named = &entry_of(router.store.state(), self)?.1.message.properties;
         let address = split_fqqn(named.text(properties::ORIGINAL_ADDRESS)?)
             .0
             .into();
@@ -139,25 +168,26 @@ impl Subject {
     /// replaced by a copy with a new id.
     pub(super) fn change_priority(
         self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         priority: u8,
         turn: &mut Turn<'_>,
     ) {
-        let Some((queue, entry)) = entry_of(&cx.state, self) else {
+        let Some((queue, entry)) = entry_of(store.state(), self) else {
             return;
         };
         let (attempts, was_paged) = (entry.attempts, entry.paged.is_some());
         // Pages are read in order, so a priority counts only in memory.
-        let window = cx.settings_for(queue.address_name()).max_read_page_bytes;
-        let fits = window.is_none_or(|bytes| queue.bytes() < bytes) && !cx.is_globally_full();
+        let window = store.settings_for(queue.address_name()).max_read_page_bytes;
+        let fits = window.is_none_or(|bytes| queue.bytes() < bytes) && !store.is_globally_full();
         let (durable, mut copy) = (queue.is_durable(), Message::clone(&entry.message));
         copy.priority = priority;
-        cx.keep_identity(&entry.message, &mut copy);
+        store.keep_identity(&entry.message, &mut copy);
         let routed = if was_paged && !fits {
-            route_onto(cx, copy, &[self.queue], 0, turn)
+            route_onto(store, copy, &[self.queue], 0, turn)
         } else {
-            copy.id = MessageId(cx.new_id(turn));
+            copy.id = MessageId(store.new_id(turn));
             let logs = durable && copy.durable;
             Routed::in_memory(copy, self.queue, logs)
         };
@@ -172,10 +202,10 @@ impl Subject {
             });
         }
         let fate = Fate::Reprioritised;
-        remove_message(cx, queue, self.message, fate, &mut unit, turn);
-        cx.commit(Some(self.from), &unit, true, turn);
-        routed.enqueue(cx, pages, Some(self.from), turn);
-        if let Some(queue) = cx.state.queues.get_mut(queue) {
+        remove_message(store, queue, self.message, fate, &mut unit, turn);
+        store.commit(Some(self.from), &unit, true, turn);
+        routed.enqueue(store, clients, pages, Some(self.from), turn);
+        if let Some(queue) = store.queue_mut(queue) {
             // Artemis counts it as added again, unless it was paged.
             if was_paged {
                 queue.uncount_replacement();
@@ -195,18 +225,18 @@ impl Subject {
         cause: Cause,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
-        let Some((queue, entry)) = entry_of(&router.cx.state, self) else {
+        let Some((queue, entry)) = entry_of(router.store.state(), self) else {
             return Ok(false);
         };
         let (message, address) = (entry.message.clone(), queue.address_name().clone());
-        let settings = undelivered_settings(router.cx, queue, &message, cause);
+        let settings = undelivered_settings(router.store, queue, &message, cause);
         let target = router.undelivered_target(&settings, &message, &address, cause, turn);
         let Some((target, name)) = target else {
             return Ok(false);
         };
-        let has_queue = !router.cx.state.addresses.reach(target.address).is_empty();
-        let (cx, pages) = (&*router.cx, &*router.pages);
-        match flow.refuses_at_once(cx, pages, target.address) {
+        let has_queue = !router.store.reach(target.address).is_empty();
+        let pages = &*router.pages;
+        match flow.refuses_at_once(router.store, pages, target.address) {
             Some(refusal) if has_queue => Err(refusal),
             _ => Ok(has_queue
                 || !router.own.diverts.of(&name).is_empty()
@@ -223,7 +253,7 @@ impl Subject {
         (to, retried): (QueueId, Option<Arc<str>>),
         turn: &mut Turn<'_>,
     ) -> Result<Option<Routed>, Refusal> {
-        let queues = &router.cx.state.queues;
+        let queues = router.store.queues();
         let (Some(mut copy), Some(queue)) = (copy, queues.get(to).filter(|it| it.is_open())) else {
             return Ok(None);
         };
@@ -246,7 +276,8 @@ impl Subject {
     /// Stores the copy, if there is one, and with a `fate` removes the original.
     fn put_copy(
         self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         routed: Option<Routed>,
         fate: Option<Fate>,
@@ -258,22 +289,22 @@ impl Subject {
         let mut unit = Unit::new();
         routed.records(&mut unit);
         if let Some(fate) = fate {
-            remove_message(cx, self.queue, self.message, fate, &mut unit, turn);
+            remove_message(store, self.queue, self.message, fate, &mut unit, turn);
         }
-        cx.commit(Some(self.from), &unit, true, turn);
-        routed.enqueue(cx, pages, Some(self.from), turn);
+        store.commit(Some(self.from), &unit, true, turn);
+        routed.enqueue(store, clients, pages, Some(self.from), turn);
         true
     }
 }
 
 /// Lets a scheduled message be delivered at once.
 pub(super) fn deliver_now(
-    cx: &mut Context,
+    store: &mut Store,
     queue: QueueId,
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(of) = cx.state.queues.get_mut(queue) else {
+    let Some(of) = store.queue_mut(queue) else {
         return;
     };
     let entry = of.entry(message);
@@ -285,44 +316,47 @@ pub(super) fn deliver_now(
     if logs {
         let at = 0;
         let record = Record::Scheduled { queue, message, at };
-        cx.commit(None, &[record], true, turn);
+        store.commit(None, &[record], true, turn);
     } else {
         of.set_delivery_time(message, 0);
     }
-    cx.make_ready(queue, message, turn.now);
-    cx.set_alarm(queue);
+    store.make_ready(queue, message, turn.now);
+    store.set_alarm(queue);
 }
 
 /// Whether the address of the queue `to` has seen the message's duplicate id.
 pub(super) fn is_duplicate_on(state: &State, subject: Subject, to: QueueId) -> bool {
     let entry = entry_of(state, subject);
     let id = entry.and_then(|(_, entry)| duplicate_id(&entry.message));
-    let found = id.zip(state.queues.get(to));
+    let found = id.zip(state.queues().get(to));
     found.is_some_and(|(id, to)| state.duplicates().contains(to.address_name(), &id))
 }
 
 fn entry_of(state: &State, subject: Subject) -> Option<(&Queue, &Entry)> {
-    let queue = state.queues.get(subject.queue)?;
+    let queue = state.queues().get(subject.queue)?;
     let entry = queue.entry(subject.message)?;
     (entry.place != Place::Delivering).then_some((queue, entry))
 }
 
 /// The address, queue and routing type that a message names as its origin, if the queue is still bound to that address.
-fn origin_queue(cx: &Context, subject: Subject) -> Option<(Arc<str>, &Queue, Option<RoutingType>)> {
-    let named = &entry_of(&cx.state, subject)?.1.message.properties;
+fn origin_queue(
+    store: &Store,
+    subject: Subject,
+) -> Option<(Arc<str>, &Queue, Option<RoutingType>)> {
+    let named = &entry_of(store.state(), subject)?.1.message.properties;
     let address = named.text(properties::ORIGINAL_ADDRESS)?;
     let queue = named.text(properties::ORIGINAL_QUEUE)?;
-    let queue = cx.state.queues.named(queue)?;
+    let queue = store.queues().named(queue)?;
     let routing = named.get(properties::ORIGINAL_ROUTING_TYPE);
     let routing = routing.map(|_| queue.routing());
-    let (bare, syntax) = (split_fqqn(address).0, &cx.settings.wildcard);
+    let (bare, syntax) = (split_fqqn(address).0, &store.settings().wildcard);
     let is_bound = **queue.address_name() == *bare || syntax.matches(queue.address_name(), bare);
     is_bound.then(|| (address.into(), queue, routing))
 }
 
 /// A copy that names the message as its origin. It keeps the duplicate id, and a schedule that has not ended.
 fn copy_with_origin(router: &Router<'_>, subject: Subject, wall: u64) -> Option<Message> {
-    let (queue, entry) = entry_of(&router.cx.state, subject)?;
+    let (queue, entry) = entry_of(router.store.state(), subject)?;
     let origins = router.cluster.origins(queue, &entry.message);
     let mut copy = copy_of(&entry.message, origins.first()?.as_deref(), None);
     let names = [properties::DUPLICATE_ID, properties::SCHEDULED_DELIVERY];
@@ -345,11 +379,12 @@ fn route_if_admitted(
     arrival: Arrival,
     turn: &mut Turn<'_>,
 ) -> Result<Option<Routed>, Refusal> {
-    let (cx, pages, address) = (&*router.cx, &*router.pages, arrival.target.address);
-    if let Some(refusal) = flow.refuses_at_once(cx, pages, address) {
+    let (pages, address) = (&*router.pages, arrival.target.address);
+    if let Some(refusal) = flow.refuses_at_once(router.store, pages, address) {
         return Err(refusal);
     }
-    let plan = (!drops(cx, pages, address)).then(|| router.plan(copy.into(), arrival, turn));
+    let plan =
+        (!drops(router.store, pages, address)).then(|| router.plan(copy.into(), arrival, turn));
     Ok(plan
         .filter(|it| it.first.has_destination())
         .map(|it| router.place(it, turn)))

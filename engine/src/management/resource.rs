@@ -47,10 +47,10 @@ impl Resource {
         }
         let (kind, name) = name.split_once('.')?;
         Some(match kind {
-            "address" => Self::Address(router.cx.state.addresses.id(name)?),
-            "queue" => Self::Queue(router.cx.state.queues.named(name)?.id()),
+            "address" => Self::Address(router.store.addresses().id(name)?),
+            "queue" => Self::Queue(router.store.queues().named(name)?.id()),
             "acceptor" => {
-                let mut acceptors = router.cx.settings.management.acceptors.iter();
+                let mut acceptors = router.store.settings().management.acceptors.iter();
                 Self::Acceptor(acceptors.position(|acceptor| *acceptor.name == *name)?)
             }
             "divert" => {
@@ -62,11 +62,11 @@ impl Resource {
                 Self::Bridge(bridges.find(|(_, it, _)| *it.name == *name)?.0)
             }
             "clusterconnection" => {
-                let mut all = router.cx.settings.cluster.connections.iter();
+                let mut all = router.store.settings().cluster.connections.iter();
                 Self::ClusterConnection(all.position(|it| it.name == name)?)
             }
             "broadcastgroup" => {
-                let mut all = router.cx.settings.cluster.broadcast_groups.iter();
+                let mut all = router.store.settings().cluster.broadcast_groups.iter();
                 Self::BroadcastGroup(all.position(|it| it.name == name)?)
             }
             "brokerconnection" => {
@@ -113,7 +113,7 @@ impl Call<'_, '_> {
 
     /// Checks that the user may call a method of a resource, if `management-message-rbac` is on.
     fn may_call(&mut self, resource: &str, method: &str) -> Result<(), Failure> {
-        let Some(rbac) = &self.router.cx.settings.management.message_rbac else {
+        let Some(rbac) = &self.router.store.settings().management.message_rbac else {
             return Ok(());
         };
         let permission = if is_view(rbac, method) {
@@ -123,7 +123,10 @@ impl Call<'_, '_> {
         };
         let name = format!("{}.{resource}.{method}", rbac.prefix).into();
         let (from, session) = (self.from, self.session);
-        Ok(self.router.cx.authorize(from, session, permission, &name)?)
+        Ok(self
+            .router
+            .clients
+            .authorize(self.router.store, from, session, permission, &name)?)
     }
 
     pub(super) fn invoke(
@@ -189,22 +192,28 @@ impl Call<'_, '_> {
 
     /// The getter and the value of an attribute, if there is one of that name.
     pub(super) fn read(&self, resource: Resource, asked: Lookup<'_>) -> Option<(String, Json)> {
-        let state = &self.router.cx.state;
+        let state = self.router.store.state();
         match resource {
             Resource::Broker => self
                 .value(broker::ATTRIBUTES, &(), asked)
                 .or_else(|| self.value(metrics::BROKER, &(), asked))
                 .or_else(|| self.configured(asked)),
             Resource::Address(id) => {
-                let address: &Address = state.addresses.get(id)?;
+                let address: &Address = state.addresses().get(id)?;
                 self.value(address::ATTRIBUTES, address, asked)
             }
             Resource::Queue(id) => {
-                let queue: &Queue = state.queues.get(id)?;
+                let queue: &Queue = state.queues().get(id)?;
                 self.value(queue::ATTRIBUTES, queue, asked)
             }
             Resource::Acceptor(place) => {
-                let acceptor = self.router.cx.settings.management.acceptors.get(place)?;
+                let acceptor = self
+                    .router
+                    .store
+                    .settings()
+                    .management
+                    .acceptors
+                    .get(place)?;
                 self.value(acceptor::ATTRIBUTES, acceptor, asked)
             }
             Resource::Divert(place) => {
@@ -217,7 +226,13 @@ impl Call<'_, '_> {
                     .or_else(|| self.value(metrics::BRIDGE, bridge, asked))
             }
             Resource::ClusterConnection(place) => {
-                let connection = self.router.cx.settings.cluster.connections.get(place)?;
+                let connection = self
+                    .router
+                    .store
+                    .settings()
+                    .cluster
+                    .connections
+                    .get(place)?;
                 self.value(cluster_connection::ATTRIBUTES, connection, asked)
                     .or_else(|| self.value(metrics::CLUSTER_CONNECTION, connection, asked))
             }
@@ -226,7 +241,7 @@ impl Call<'_, '_> {
                 self.value(connection_router::ATTRIBUTES, facts, asked)
             }
             Resource::BroadcastGroup(place) => {
-                let groups = &self.router.cx.settings.cluster.broadcast_groups;
+                let groups = &self.router.store.settings().cluster.broadcast_groups;
                 self.value(broadcast_group::ATTRIBUTES, groups.get(place)?, asked)
             }
             Resource::BrokerConnection(id) => {
@@ -248,7 +263,7 @@ impl Call<'_, '_> {
 
     /// An attribute that only repeats the configuration.
     fn configured(&self, asked: Lookup<'_>) -> Option<(String, Json)> {
-        let mut configuration = self.router.cx.settings.management.configuration.iter();
+        let mut configuration = self.router.store.settings().management.configuration.iter();
         let found = configuration.find(|(getter, _)| asked.is(getter));
         found.map(|(getter, value)| (getter.clone(), value.clone()))
     }

@@ -5,13 +5,13 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SettingId};
 
 use crate::additions::Additions;
-use crate::context::Context;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
 use crate::storage::Level;
 use crate::storage::record::{
     ClusterEntry, Record, Row, RowKey, SettingKind, SettingRecord, Table,
 };
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The maximum number of run-time settings, connectors and bridges: each change of a setting copies all settings.
@@ -53,13 +53,13 @@ pub(super) fn store_with_additions(
         ));
     }
     let known = router
-        .cx
-        .state
+        .store
+        .state()
         .made()
         .named(kind, name)
         .map(|record| record.id);
     let record = SettingRecord {
-        id: known.map_or_else(|| new_id(router.cx, turn), Ok)?,
+        id: known.map_or_else(|| new_id(router.store, turn), Ok)?,
         kind,
         name: name.into(),
         text: text.into(),
@@ -71,11 +71,11 @@ pub(super) fn store_with_additions(
                 pattern: name.into(),
                 additions,
             };
-            Some(router.cx.row_record(row, 0, turn))
+            Some(router.store.row_record(row, 0, turn))
         }
-        false => additions_removal(router.cx, (kind, name)),
+        false => additions_removal(router.store, (kind, name)),
     });
-    router.cx.commit(Some(from), &unit, true, turn);
+    router.store.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, kind, turn);
     Ok(())
 }
@@ -88,19 +88,19 @@ pub(super) fn remove_setting(
     (kind, name): (SettingKind, &str),
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(record) = router.cx.state.made().named(kind, name) else {
+    let Some(record) = router.store.state().made().named(kind, name) else {
         return false;
     };
     let mut unit = vec![Record::SettingRemoved(record.id)];
-    unit.extend(additions_removal(router.cx, (kind, name)));
-    router.cx.commit(Some(from), &unit, true, turn);
+    unit.extend(additions_removal(router.store, (kind, name)));
+    router.store.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, kind, turn);
     true
 }
 
 /// The record that removes the additions of a setting, if it has any.
-fn additions_removal(cx: &Context, (kind, name): (SettingKind, &str)) -> Option<Record> {
-    let removal = cx.state.cluster_entries().removal(RowKey::Stamps(name));
+fn additions_removal(store: &Store, (kind, name): (SettingKind, &str)) -> Option<Record> {
+    let removal = store.cluster_entries().removal(RowKey::Stamps(name));
     removal.filter(|_| kind == SettingKind::Address)
 }
 
@@ -109,38 +109,38 @@ fn additions_removal(cx: &Context, (kind, name): (SettingKind, &str)) -> Option<
 /// # Errors
 /// As for [`store_setting`].
 pub(super) fn store_row(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     row: Row,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let known = cx.state.cluster_entries().entry(row.key()).map(|it| it.id);
-    let entry = ClusterEntry::new(known.map_or_else(|| new_id(cx, turn), Ok)?, 0, row);
-    cx.commit(Some(from), &[Record::ClusterEntry(entry)], true, turn);
+    let known = store.cluster_entries().entry(row.key()).map(|it| it.id);
+    let entry = ClusterEntry::new(known.map_or_else(|| new_id(store, turn), Ok)?, 0, row);
+    store.commit(Some(from), &[Record::ClusterEntry(entry)], true, turn);
     Ok(())
 }
 
 /// Removes a connector or a bridge. Returns whether it existed.
 pub(super) fn remove_row(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     key: RowKey<'_>,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let removal = cx.state.cluster_entries().removal(key);
-    cx.commit(Some(from), removal.as_slice(), true, turn);
+    let removal = store.cluster_entries().removal(key);
+    store.commit(Some(from), removal.as_slice(), true, turn);
     removal.is_some()
 }
 
 /// The id of a new setting, connector or bridge, unless there are [`SETTINGS_MAX`] already.
-fn new_id(cx: &mut Context, turn: &mut Turn<'_>) -> Result<SettingId, Refusal> {
-    let entries = |table| cx.state.cluster_entries().of(table).len();
-    if cx.state.made().0.len() + entries(Table::Connectors) + entries(Table::Bridges)
+fn new_id(store: &mut Store, turn: &mut Turn<'_>) -> Result<SettingId, Refusal> {
+    let entries = |table| store.cluster_entries().of(table).len();
+    if store.state().made().0.len() + entries(Table::Connectors) + entries(Table::Bridges)
         >= SETTINGS_MAX
     {
         return Err(Refusal::LimitReached("settings created through management"));
     }
-    Ok(SettingId(cx.new_id(turn)))
+    Ok(SettingId(store.new_id(turn)))
 }
 
 /// Makes a changed setting take effect.
@@ -151,10 +151,9 @@ fn apply_setting_change(
     kind: SettingKind,
     turn: &mut Turn<'_>,
 ) {
-    router.cx.settings = router.cx.state.settings();
     match kind {
         SettingKind::Address => deployment.apply_to_addresses(router, Some(from), turn),
-        SettingKind::Security => router.cx.review_permissions(),
+        SettingKind::Security => router.clients.review_permissions(router.store),
         SettingKind::Divert => {}
     }
 }

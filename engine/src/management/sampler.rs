@@ -8,7 +8,7 @@ use hind_model::json::Json;
 use hind_model::settings::BrokerFacts;
 use hind_model::time::{Instant, Now};
 
-use crate::state::State;
+use crate::store::Store;
 
 /// The most days that a history keeps, whatever the setting.
 const DAYS_MAX: u64 = 366;
@@ -72,17 +72,17 @@ impl Sampler {
     }
 
     /// Samples queues if that is due, until all are done or the work budget ends.
-    pub fn run(&mut self, state: &mut State, now: Now) {
+    pub fn run(&mut self, store: &mut Store, now: Now) {
         if self.due.is_none_or(|at| at > now.monotonic) {
             return;
         }
-        while let Some(id) = state.queues.next_after(self.after).map(|it| it.id()) {
-            if state.work.is_exhausted() {
+        while let Some(id) = store.queues().next_after(self.after).map(|it| it.id()) {
+            if store.is_exhausted() {
                 return;
             }
-            state.work.spend(SAMPLING);
+            store.spend(SAMPLING);
             self.after = id;
-            if let Some(queue) = state.queues.get_mut(id) {
+            if let Some(queue) = store.queue_mut(id) {
                 queue.sample_counters(now.wall, self.days());
             }
         }

@@ -11,7 +11,6 @@ use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use super::operation::{Arguments, Call, Outcome};
 use crate::address::full_policy::Admission;
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::paging::PageStore;
@@ -19,6 +18,7 @@ use crate::paging::admission::admission_of;
 use crate::routing::address_stamps::stamp_sent;
 use crate::routing::send::Sender;
 use crate::session::{Client, Session};
+use crate::store::Store;
 use crate::turn::Unit;
 
 impl Call<'_, '_> {
@@ -27,22 +27,24 @@ impl Call<'_, '_> {
     /// The message is sent as the caller. Artemis logs in with the given user and password; only the host can authenticate, so
     /// another user's name is refused.
     pub(super) fn send_message(&mut self, address: &str, with: Arguments<'_>) -> Outcome {
-        let Some(caller) = self.router.cx.callers.get(self.from) else {
+        let Some(caller) = self.router.clients.caller(self.from) else {
             return self.send_as_session(address, with);
         };
         // Routing needs a session. No list or count runs while this one exists.
         let session = Box::new(Session::new(caller.identity.clone(), None));
         let mut client = Box::<Client>::default();
         client.sessions.insert(self.session, session);
-        self.router.cx.clients.insert(self.from, client);
+        self.router
+            .clients
+            .insert(self.router.store, self.from, client);
         let outcome = self.send_as_session(address, with);
-        self.router.cx.clients.remove(self.from);
-        self.router.cx.blocks.forget(self.from);
+        self.router.clients.remove(self.router.store, self.from);
+
         outcome
     }
 
     fn send_as_session(&mut self, address: &str, with: Arguments<'_>) -> Outcome {
-        let own = self.router.cx.user_of(self.from, self.session);
+        let own = self.router.clients.user_of(self.from, self.session);
         let user = with.text(4).filter(|user| !user.is_empty());
         if let Some(user) = user.filter(|user| **user != *own) {
             let user = Some(user.to_owned());
@@ -67,7 +69,7 @@ impl Call<'_, '_> {
         message.priority = 0;
         message.timestamp = self.turn.now.wall;
         message.user_id = (with.flag(6) == Some(true)).then(|| {
-            let id = self.router.cx.random.uuid();
+            let id = self.router.store.random().uuid();
             format!("ID:{id}").into()
         });
         message.properties = properties(with.get(0));
@@ -83,14 +85,20 @@ impl Call<'_, '_> {
         // Auto-create the address and queue first, so that the next id is the message's.
         let (router, from, session) = (&mut self.router, self.from, self.session);
         let wall = self.turn.now.wall;
-        stamp_sent(router.cx, (from, session), &mut send.message, wall);
+        stamp_sent(
+            router.store,
+            router.clients,
+            (from, session),
+            &mut send.message,
+            wall,
+        );
         let target = router.target(from, session, &send, self.turn)?;
-        if router.cx.callers.get(from).is_some()
-            && would_block(router.cx, router.pages, self.flow, target.address)
+        if router.clients.caller(from).is_some()
+            && would_block(router.store, router.pages, self.flow, target.address)
         {
             return Err(Refusal::AddressFull(address.into()).into());
         }
-        let id = router.cx.last_id().0 + 1;
+        let id = router.store.last_id().0 + 1;
         router.send_with(
             self.flow,
             Sender::client(from, session),
@@ -103,9 +111,9 @@ impl Call<'_, '_> {
 }
 
 /// Whether a producer would be blocked. A query has no connection to block, so its message is refused instead.
-fn would_block(cx: &Context, pages: &PageStore, flow: &FlowControl, address: AddressId) -> bool {
-    let address = cx.state.addresses.get(address);
-    let is_full = |it| matches!(admission_of(cx, pages, it), Admission::Block);
+fn would_block(store: &Store, pages: &PageStore, flow: &FlowControl, address: AddressId) -> bool {
+    let address = store.address(address);
+    let is_full = |it| matches!(admission_of(store, pages, it), Admission::Block);
     flow.is_disk_full() || address.is_some_and(|it| it.shut || is_full(it))
 }
 

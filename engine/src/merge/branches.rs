@@ -19,6 +19,7 @@ use crate::state::State;
 use crate::state::commit_part::{Decision, StoredParts};
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
+use crate::store::Store;
 use crate::transaction::end::undo_operations;
 use crate::turn::{Turn, Unit};
 
@@ -76,7 +77,7 @@ impl MergeTarget {
         waiting: &[PreparedId],
         turn: &mut Turn<'_>,
     ) {
-        let state = &router.cx.state;
+        let state = router.store.state();
         let commits = state.prepared().commit_parts();
         let branches = state.prepared().iter().map(|(record, _)| record);
         let ended = branches.filter(|record| {
@@ -94,11 +95,11 @@ impl MergeTarget {
         } in ended
         {
             let unit = [Record::PreparedEnded(id)];
-            router.cx.commit(None, &unit, true, turn);
+            router.store.commit(None, &unit, true, turn);
             for (queue, message) in acknowledged {
                 if self.branches.gone.contains(&(queue, message)) {
                     let fate = Fate::Merged;
-                    remove_messages(router.cx, None, queue, &[message], fate, true, turn);
+                    remove_messages(router.store, None, queue, &[message], fate, true, turn);
                 } else {
                     let operation = Operation::acknowledgement(queue, message);
                     undo_operations(router, None, vec![operation], turn);
@@ -110,11 +111,11 @@ impl MergeTarget {
     /// Merges a branch or a part that only the source has prepared, or a branch that was ended heuristically there.
     pub(super) fn adopt_branch(
         &mut self,
-        router: &mut Router<'_>,
+        store: &mut Store,
         mut record: Record,
         turn: &mut Turn<'_>,
     ) {
-        let prepared = router.cx.state.prepared();
+        let prepared = store.prepared();
         let (is_known, its_id, its_acknowledged) = match &mut record {
             Record::Prepared(it) => (
                 prepared.named(&it.xid).is_some(),
@@ -132,17 +133,17 @@ impl MergeTarget {
         let Progress { message, .. } = &mut self.progress;
         *message = (*message).max(MessageId(its_id.0));
         let bodies = pieces.iter().map(|(_, body)| *body);
-        bodies.for_each(|body| release_body(&mut router.cx.state, body));
+        bodies.for_each(|body| release_body(store, body));
         if is_known {
             return;
         }
-        let id = PreparedId(router.cx.new_id(turn));
+        let id = PreparedId(store.new_id(turn));
         let mut adoption = Adoption::default();
         for (piece, body) in pieces {
             match piece {
                 Record::PreparedSend(send) => {
                     let mut message = (*send.message.message).clone();
-                    message.id = MessageId(router.cx.new_id(turn));
+                    message.id = MessageId(store.new_id(turn));
                     replace_body(&mut message.body, body);
                     let message = MessageRecord {
                         message: message.into(),
@@ -155,7 +156,7 @@ impl MergeTarget {
                     }));
                 }
                 Record::Message(message) => {
-                    self.adopt_acknowledgement(router, &message, body, &mut adoption, turn);
+                    self.adopt_acknowledgement(store, &message, body, &mut adoption, turn);
                 }
                 _ => {}
             }
@@ -167,9 +168,9 @@ impl MergeTarget {
         (*its_id, *its_acknowledged) = (id, acknowledged.clone());
         unit.push(record);
         unit.push(self.progress());
-        router.cx.commit(None, &unit, true, turn);
+        store.commit(None, &unit, true, turn);
         for (queue, message) in acknowledged {
-            if let Some(queue) = router.cx.state.queues.get_mut(queue) {
+            if let Some(queue) = store.queue_mut(queue) {
                 queue.reserve(message);
             }
         }
@@ -180,7 +181,7 @@ impl MergeTarget {
     /// delivered here, it stays with its consumer.
     fn adopt_acknowledgement(
         &self,
-        router: &mut Router<'_>,
+        store: &mut Store,
         record: &MessageRecord,
         body: Option<LargeId>,
         adoption: &mut Adoption,
@@ -191,7 +192,7 @@ impl MergeTarget {
         };
         let id = record.message.id;
         if !self.is_new(id.0) {
-            let queue = router.cx.state.queues.get(route.queue);
+            let queue = store.queue(route.queue);
             let entry =
                 queue.and_then(|queue| Some((queue.logs(&record.message), queue.entry(id)?)));
             match entry.map(|(logs, entry)| (entry.place, logs && entry.paged.is_none())) {
@@ -202,11 +203,11 @@ impl MergeTarget {
                 _ => {}
             }
         }
-        let Some(queue) = self.queue_to_merge(router, route.queue, turn) else {
+        let Some(queue) = self.queue_to_merge(store, route.queue, turn) else {
             return;
         };
         let mut message = (*record.message).clone();
-        message.id = MessageId(router.cx.new_id(turn));
+        message.id = MessageId(store.new_id(turn));
         replace_body(&mut message.body, body);
         adoption.acknowledged.push((queue, message.id));
         adoption.unit.push(Record::Message(MessageRecord {

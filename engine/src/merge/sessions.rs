@@ -8,35 +8,34 @@ use hind_model::id::{ClientSessionId, SubscriptionId};
 
 use super::Item;
 use super::target::MergeTarget;
-use crate::context::Context;
 use crate::mqtt_session::attach::{exclude_publishers, set_session_timers};
-use crate::routing::Router;
 use crate::state::State;
 use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl MergeTarget {
     /// Merges a session. A local session of the same client wins, and a session that has ended here stays ended.
     pub(super) fn merge_client_session(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         record: ClientSessionRecord,
         turn: &mut Turn<'_>,
     ) {
         let there = record.id;
-        let here = cx.state.client_sessions.of_client(&record.client_id);
+        let here = store.client_sessions().of_client(&record.client_id);
         let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
         let here = match here {
             Some(session) => session.kept.then_some(session.id),
             None if self.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
-                let id = ClientSessionId(cx.new_id(turn));
+                let id = ClientSessionId(store.new_id(turn));
                 let left = match record.left {
                     0 => turn.now.wall.max(1),
                     left => left,
                 };
                 let record = ClientSessionRecord { id, left, ..record };
-                cx.commit(None, &[Record::ClientSession(record)], true, turn);
-                set_session_timers(&mut cx.state, id);
+                store.commit(None, &[Record::ClientSession(record)], true, turn);
+                set_session_timers(store, id);
                 // Otherwise it ends as soon as its will is published, and needs no subscriptions.
                 outlives_connection.then_some(id)
             }
@@ -50,7 +49,7 @@ impl MergeTarget {
     /// Merges a subscription, unless the local session has one with that filter. Creates its queue if necessary.
     pub(super) fn merge_subscription(
         &self,
-        router: &mut Router<'_>,
+        store: &mut Store,
         record: SubscriptionRecord,
         turn: &mut Turn<'_>,
     ) {
@@ -58,31 +57,30 @@ impl MergeTarget {
             return;
         };
         let filter = &record.subscription.filter;
-        let sessions = &router.cx.state.client_sessions;
+        let sessions = store.client_sessions();
         let is_here = sessions.subscription(session, filter).is_some();
         let queue = self.queue_named(&record.queue);
-        if is_here || queue.is_some_and(|queue| self.queue_to_merge(router, queue, turn).is_none())
-        {
+        if is_here || queue.is_some_and(|queue| self.queue_to_merge(store, queue, turn).is_none()) {
             return;
         }
         let is_no_local = record.subscription.no_local;
         let record = SubscriptionRecord {
-            id: SubscriptionId(router.cx.new_id(turn)),
+            id: SubscriptionId(store.new_id(turn)),
             session,
             owed: None,
             ..record
         };
         let unit = [Record::Subscription(record)];
-        router.cx.commit(None, &unit, true, turn);
+        store.commit(None, &unit, true, turn);
         if is_no_local {
-            exclude_publishers(&mut router.cx.state);
+            exclude_publishers(store);
         }
     }
 }
 
 /// The items for sessions and subscriptions that are not in the common part.
 pub(super) fn diverged_items(state: &State, highest_id: u64) -> Vec<Item> {
-    let sessions = &state.client_sessions;
+    let sessions = state.client_sessions();
     let mut items = Vec::new();
     for session in sessions.iter().filter(|session| session.logged) {
         let subscriptions = sessions.subscriptions_of(session.id);

@@ -119,7 +119,7 @@ pub enum Step {
 impl MergeSource {
     /// A merge to a target that has the ids up to `highest_id` and has already merged as far as `known`.
     pub fn new(state: &State, highest_id: u64, known: Progress) -> Self {
-        let durable = state.queues.iter().filter(|queue| queue.is_durable());
+        let durable = state.queues().iter().filter(|queue| queue.is_durable());
         let logged = state.logged_ids().filter(|id| id.0 > highest_id);
         let branches = branches::diverged_ids(state, highest_id);
         let messages = logged.chain(branches).filter(|id| *id > known.message);
@@ -127,7 +127,7 @@ impl MergeSource {
         messages.sort_unstable();
         let from = known.place.map_or(PageId(0), |place| place.page);
         let histories = diverged_history_pages(state, highest_id);
-        let pages = state.pages.iter().map(|(id, _)| id);
+        let pages = state.pages().iter().map(|(id, _)| id);
         // Pages that the target has merged still tell which messages it has put in its histories.
         let pages = pages.filter(|id| *id >= from || !histories.is_empty());
         let pages = pages
@@ -200,10 +200,10 @@ impl MergeSource {
 
     /// Queues the items for a queue: its records, and which of the common messages remain on it.
     fn add_queue(&mut self, id: QueueId, state: &State) {
-        let Some(queue) = state.queues.get(id) else {
+        let Some(queue) = state.queues().get(id) else {
             return;
         };
-        let address = state.addresses.get(queue.address_id());
+        let address = state.addresses().get(queue.address_id());
         let address = address.map(|address| Record::Address(address.record.clone()));
         self.ready.extend(address.map(Item::Record));
         let record = Record::Queue(queue.record().clone());
@@ -234,7 +234,7 @@ impl MergeSource {
             }
             from = MessageId(to.0 + 1);
         }
-        let pages = state.pages.after(queue.address_id(), PageId(0));
+        let pages = state.pages().after(queue.address_id(), PageId(0));
         let pages = pages.take_while(|(page, _)| page.0 <= self.highest_id);
         let pages = pages.filter_map(|(page, it)| Some((page, it.share(id)?.pending.clone())));
         self.ready.push_back(Item::LeftInPages {
@@ -259,7 +259,7 @@ impl MergeSource {
     }
 
     fn open(&mut self, id: PageId, state: &State) {
-        let Some(page) = state.pages.get(id) else {
+        let Some(page) = state.pages().get(id) else {
             return;
         };
         if page.stage == Stage::Sealed {
@@ -277,7 +277,7 @@ impl MergeSource {
         let Some((id, offset, length)) = self.reading.take() else {
             return;
         };
-        let (Some(bytes), Some(page)) = (bytes, state.pages.get(id)) else {
+        let (Some(bytes), Some(page)) = (bytes, state.pages().get(id)) else {
             self.left_out += 1;
             return;
         };
@@ -318,13 +318,13 @@ impl MergeSource {
     fn add_paged(&mut self, id: PageId, index: u32, record: MessageRecord, state: &State) {
         let place = PagePlace { page: id, index };
         let is_known = self.known.place.is_some_and(|known| place <= known);
-        let Some(page) = state.pages.get(id) else {
+        let Some(page) = state.pages().get(id) else {
             return;
         };
         if record.message.id.0 <= self.highest_id {
             return;
         }
-        if let Some((_, part)) = state.pages.of_history(id) {
+        if let Some((_, part)) = state.pages().of_history(id) {
             let at = HistoryPlace {
                 history: part.history,
                 place,
@@ -347,7 +347,7 @@ impl MergeSource {
         let left = page
             .shares()
             .filter(|(queue, share)| {
-                share.pending.contains(index) && state.queues.get(*queue).is_some()
+                share.pending.contains(index) && state.queues().get(*queue).is_some()
             })
             .map(|(queue, share)| {
                 let mark = share.marks.get(&index).copied().unwrap_or_default();
@@ -401,7 +401,7 @@ impl MergeSource {
 /// The pages of histories that may have messages beyond the common part, ascending: the last common one of each, and all later.
 fn diverged_history_pages(state: &State, highest_id: u64) -> Vec<PageId> {
     let (mut last_common, mut pages) = (OrderedMap::new(), Vec::new());
-    for (id, page) in state.pages.of_histories() {
+    for (id, page) in state.pages().of_histories() {
         match page
             .history
             .as_ref()

@@ -15,7 +15,6 @@ use crate::bindings::NewQueue;
 use crate::bindings::create_queue;
 use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::fate::Fate;
 use crate::queue::Place;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
@@ -33,6 +32,7 @@ use crate::storage::record::{
     AddressRecord, DuplicateIdRecord, EntryContent, HistoryEntry, HistoryRecord, MergedRecord,
     MessageRecord, PagePlace, QueueRecord, Record, Route,
 };
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// The name prefix of queues whose merged messages wait for an operator. The name of the original queue follows.
@@ -115,15 +115,16 @@ impl MergeTarget {
                 of,
                 messages,
             } => {
-                self.note_gone(&router.cx.state, queue, of, &messages);
-                self.counts.consumed += remove_all_consumed(router.cx, queue, of, &messages, turn);
+                self.note_gone(router.store.state(), queue, of, &messages);
+                self.counts.consumed +=
+                    remove_all_consumed(router.store, queue, of, &messages, turn);
             }
             Item::Branches(waiting) => self.end_finished_branches(router, &waiting, turn),
             Item::OfBranch(piece) => self.add_piece(piece, body),
             Item::LeftInPages { queue, pages } => {
                 let highest = PageId(self.tail.highest_id);
                 self.counts.consumed +=
-                    remove_consumed_pages(router.cx, queue, highest, &pages, turn);
+                    remove_consumed_pages(router.store, queue, highest, &pages, turn);
             }
             Item::Record(Record::Address(record)) => {
                 self.addresses.insert(record.id, record);
@@ -134,7 +135,7 @@ impl MergeTarget {
                 self.queues.insert(id, record);
                 // Its subscribers rely on it, even if it has no messages yet.
                 if is_made && !self.parks {
-                    self.queue_to_merge(router, id, turn);
+                    self.queue_to_merge(router.store, id, turn);
                 }
             }
             Item::Record(Record::Message(record)) => {
@@ -153,23 +154,23 @@ impl MergeTarget {
                 self.merge_entry(router, &record, body, turn);
             }
             Item::Record(record @ (Record::Prepared(_) | Record::CommitPart(_))) => {
-                self.adopt_branch(router, record, turn)
+                self.adopt_branch(router.store, record, turn)
             }
             Item::Record(Record::Retained(record)) => {
-                merge_retained(router.cx, router.cluster, &record, body, turn)
+                merge_retained(router.store, router.cluster, &record, body, turn)
             }
             Item::Record(Record::DuplicateId(record)) => {
-                merge_duplicate_id(router.cx, record, turn)
+                merge_duplicate_id(router.store, record, turn)
             }
             Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if self.parks => {}
             Item::Record(Record::ClientSession(record)) => {
-                self.merge_client_session(router.cx, record, turn);
+                self.merge_client_session(router.store, record, turn);
             }
             Item::Record(Record::Subscription(record)) => {
-                self.merge_subscription(router, record, turn);
+                self.merge_subscription(router.store, record, turn);
             }
             Item::Record(Record::Acknowledge { queue, message }) => {
-                self.counts.consumed += remove_consumed(router.cx, queue, message, None, turn);
+                self.counts.consumed += remove_consumed(router.store, queue, message, None, turn);
             }
             Item::Record(Record::PageAcknowledge {
                 queue,
@@ -177,7 +178,7 @@ impl MergeTarget {
                 message,
             }) => {
                 self.counts.consumed +=
-                    remove_consumed(router.cx, queue, message, Some(place), turn);
+                    remove_consumed(router.store, queue, message, Some(place), turn);
             }
             Item::Record(_) => {}
         }
@@ -192,20 +193,20 @@ impl MergeTarget {
         turn: &mut Turn<'_>,
     ) {
         let (name, mut unit) = (Arc::from(address_of(&record.message)), Unit::new());
-        let known = router.cx.state.addresses.named(&name);
+        let known = router.store.addresses().named(&name);
         let (known, is_stream) = (
             known.map(|it| it.record.id),
             known.is_none_or(|it| it.queues.is_empty()),
         );
-        let is_duplicate = is_duplicate(&router.cx.state, &record.message);
+        let is_duplicate = is_duplicate(router.store.state(), &record.message);
         let routed = (!is_duplicate && (is_stream || !self.parks)).then(|| {
             let mut message = (*record.message).clone();
-            router.cx.keep_identity(&record.message, &mut message);
+            router.store.keep_identity(&record.message, &mut message);
             replace_body(&mut message.body, body);
-            let parked = self.parks.then(|| parking_queue(router, &name, turn));
+            let parked = self.parks.then(|| parking_queue(router.store, &name, turn));
             let address = known.unwrap_or_else(|| {
                 ensure_address(
-                    router.cx,
+                    router.store,
                     None,
                     &name,
                     &[RoutingType::Multicast],
@@ -224,12 +225,12 @@ impl MergeTarget {
         });
         routed.iter().for_each(|it| it.records(&mut unit));
         unit.push(self.progress());
-        release_body(&mut router.cx.state, body);
-        router.cx.commit(None, &unit, true, turn);
+        release_body(router.store, body);
+        router.store.commit(None, &unit, true, turn);
         self.counts.duplicates += u64::from(is_duplicate);
         if let Some(routed) = routed {
             self.counts.messages += u64::from(is_stream);
-            routed.enqueue(router.cx, router.pages, None, turn);
+            routed.enqueue(router.store, router.clients, router.pages, None, turn);
         }
     }
 
@@ -246,27 +247,27 @@ impl MergeTarget {
             .routes
             .iter()
             .filter_map(|route| {
-                let queue = self.queue_to_merge(router, route.queue, turn)?;
+                let queue = self.queue_to_merge(router.store, route.queue, turn)?;
                 Some(Route { queue, ..*route })
             })
             .collect();
         let progress = self.progress();
-        let is_duplicate = is_duplicate(&router.cx.state, &record.message);
+        let is_duplicate = is_duplicate(router.store.state(), &record.message);
         if is_duplicate || routes.is_empty() {
             self.counts.duplicates += u64::from(is_duplicate);
-            release_body(&mut router.cx.state, body);
+            release_body(router.store, body);
             unit.push(progress);
-            return router.cx.commit(None, &unit, true, turn);
+            return router.store.commit(None, &unit, true, turn);
         }
         let mut message = (*record.message).clone();
-        router.cx.keep_identity(&record.message, &mut message);
+        router.store.keep_identity(&record.message, &mut message);
         replace_body(&mut message.body, body);
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
-        let state = &router.cx.state;
+        let state = router.store.state();
         let recorded =
             history_address(state, &message, (&queues, is_paged)).filter(|_| !self.parks);
-        let address = recorded.or_else(|| Some(state.queues.get(queues[0])?.address_id()));
+        let address = recorded.or_else(|| Some(state.queues().get(queues[0])?.address_id()));
         let arrival = Arrival::of(Target::address(address.unwrap_or_default()), Origin::Merge);
         let mut plan = router.plan_onto(message.into(), arrival, Some(&queues), turn);
         plan.first.scheduled = scheduled.unwrap_or(0);
@@ -282,9 +283,9 @@ impl MergeTarget {
             count: route.count,
         }));
         unit.push(progress);
-        release_body(&mut router.cx.state, body);
-        router.cx.commit(None, &unit, true, turn);
-        routed.enqueue(router.cx, router.pages, None, turn);
+        release_body(router.store, body);
+        router.store.commit(None, &unit, true, turn);
+        routed.enqueue(router.store, router.clients, router.pages, None, turn);
         self.counts.messages += 1;
     }
 
@@ -292,18 +293,18 @@ impl MergeTarget {
     /// multicast queue that was deleted here is a cancelled subscription and stays deleted.
     pub(super) fn queue_to_merge(
         &self,
-        router: &mut Router<'_>,
+        store: &mut Store,
         id: QueueId,
         turn: &mut Turn<'_>,
     ) -> Option<QueueId> {
         let record = self.queues.get(&id)?;
         if self.parks {
-            return Some(parking_queue(router, &record.name, turn));
+            return Some(parking_queue(store, &record.name, turn));
         }
         let is_new = self.is_new(id.0);
         // By id first: a salvaged state may only have a stand-in for the queue's record.
-        let common = router.cx.state.queues.get(id).filter(|_| !is_new);
-        if let Some(queue) = common.or_else(|| router.cx.state.queues.named(&record.name)) {
+        let common = store.queue(id).filter(|_| !is_new);
+        if let Some(queue) = common.or_else(|| store.queues().named(&record.name)) {
             return Some(queue.id());
         }
         if !is_new && record.routing == RoutingType::Multicast {
@@ -311,7 +312,7 @@ impl MergeTarget {
         }
         let of = self.addresses.get(&record.address)?;
         let address = ensure_address(
-            router.cx,
+            store,
             None,
             &of.name,
             &[record.routing],
@@ -328,7 +329,7 @@ impl MergeTarget {
             durable: true,
             auto_created: record.auto_created,
         };
-        Some(create_queue(router.cx, None, queue, turn))
+        Some(create_queue(store, None, queue, turn))
     }
 }
 
@@ -349,61 +350,61 @@ pub(crate) fn begin_merging(state: &State, tail: Tail, parks: bool) -> (MergeTar
 }
 
 /// Allocates a local id for the body of a merged large message.
-pub(crate) fn body_to_merge(cx: &mut Context, turn: &mut Turn<'_>) -> LargeId {
-    LargeId(cx.new_id(turn))
+pub(crate) fn body_to_merge(store: &mut Store, turn: &mut Turn<'_>) -> LargeId {
+    LargeId(store.new_id(turn))
 }
 
 /// Removes a common message that the source has delivered. Returns 1 if it was still waiting here.
 fn remove_consumed(
-    cx: &mut Context,
+    store: &mut Store,
     queue: QueueId,
     message: MessageId,
     place: Option<PagePlace>,
     turn: &mut Turn<'_>,
 ) -> u64 {
-    let entry = cx.state.queues.get(queue).and_then(|on| on.entry(message));
+    let entry = store.queue(queue).and_then(|on| on.entry(message));
     let in_memory = entry.map(|entry| entry.place);
     let Some(place) = place.filter(|_| in_memory.is_none()) else {
         if in_memory.is_none_or(|place| place == Place::Delivering) {
             return 0;
         }
         let fate = Fate::Merged;
-        remove_messages(cx, None, queue, &[message], fate, true, turn);
+        remove_messages(store, None, queue, &[message], fate, true, turn);
         return 1;
     };
-    let page = cx.state.pages.get(place.page);
+    let page = store.page(place.page);
     let share = page.and_then(|page| page.share(queue));
     if !share.is_some_and(|share| share.pending.contains(place.index)) {
         return 0;
     }
     let mut unit = Unit::new();
     remove_paged(
-        cx,
+        store,
         (queue, message, place),
         None,
         Fate::Merged,
         &mut unit,
         turn,
     );
-    cx.commit(None, &unit, true, turn);
+    store.commit(None, &unit, true, turn);
     1
 }
 
 /// Lets the body be deleted unless a message refers to it by the end of the turn.
-pub(super) fn release_body(state: &mut State, body: Option<LargeId>) {
+pub(super) fn release_body(store: &mut Store, body: Option<LargeId>) {
     if let Some(body) = body {
-        state.large.offered(body);
+        store.body_offered(body);
     }
 }
 
 /// The [`PARKED`] queue for a queue's messages; created if necessary.
-fn parking_queue(router: &mut Router<'_>, queue: &str, turn: &mut Turn<'_>) -> QueueId {
+fn parking_queue(store: &mut Store, queue: &str, turn: &mut Turn<'_>) -> QueueId {
     let name: Arc<str> = format!("{PARKED}{queue}").into();
-    if let Some(queue) = router.cx.state.queues.named(&name) {
+    if let Some(queue) = store.queues().named(&name) {
         return queue.id();
     }
     let routing = RoutingType::Anycast;
-    let address = ensure_address(router.cx, None, &name, &[routing], false, turn);
+    let address = ensure_address(store, None, &name, &[routing], false, turn);
     let queue = NewQueue {
         name,
         address,
@@ -414,19 +415,19 @@ fn parking_queue(router: &mut Router<'_>, queue: &str, turn: &mut Turn<'_>) -> Q
         durable: true,
         auto_created: false,
     };
-    create_queue(router.cx, None, queue, turn)
+    create_queue(store, None, queue, turn)
 }
 
 /// Removes the common messages of an id range that are not in `left`, unless they are being delivered here. Returns their
 /// number.
 fn remove_all_consumed(
-    cx: &mut Context,
+    store: &mut Store,
     queue: QueueId,
     (from, to): (MessageId, MessageId),
     left: &[MessageId],
     turn: &mut Turn<'_>,
 ) -> u64 {
-    let Some(on) = cx.state.queues.get(queue) else {
+    let Some(on) = store.queue(queue) else {
         return 0;
     };
     let mut gone: Vec<MessageId> = on
@@ -441,19 +442,19 @@ fn remove_all_consumed(
         .map(|(id, _)| id)
         .collect();
     gone.sort_unstable();
-    remove_messages(cx, None, queue, &gone, Fate::Merged, true, turn);
+    remove_messages(store, None, queue, &gone, Fate::Merged, true, turn);
     gone.len() as u64
 }
 
 /// As [`remove_all_consumed`], for paged messages. The last common page may have diverged, so it is left unchanged.
 fn remove_consumed_pages(
-    cx: &mut Context,
+    store: &mut Store,
     queue: QueueId,
     highest: PageId,
     left: &[(PageId, IndexSet)],
     turn: &mut Turn<'_>,
 ) -> u64 {
-    let Some(on) = cx.state.queues.get(queue) else {
+    let Some(on) = store.queue(queue) else {
         return 0;
     };
     let in_memory = on.entries().filter_map(|(id, entry)| {
@@ -461,7 +462,7 @@ fn remove_consumed_pages(
         Some((entry.paged?, (id, is_delivering)))
     });
     let in_memory: OrderedMap<PagePlace, _> = in_memory.collect();
-    let pages = cx.state.pages.after(on.address_id(), PageId(0));
+    let pages = store.pages().after(on.address_id(), PageId(0));
     let mut common: Vec<PageId> = pages.map(|(id, _)| id).collect();
     common.retain(|id| *id <= highest);
     common.pop();
@@ -469,7 +470,7 @@ fn remove_consumed_pages(
     for id in common {
         let at = left.binary_search_by_key(&id, |(page, _)| *page);
         let left = at.ok().map(|at| &left[at].1);
-        let share = cx.state.pages.get(id).and_then(|page| page.share(queue));
+        let share = store.page(id).and_then(|page| page.share(queue));
         let pending = share.into_iter().flat_map(|share| share.pending.iter());
         let consumed = pending.filter(|index| left.is_none_or(|left| !left.contains(*index)));
         gone.extend(consumed.map(|index| PagePlace { page: id, index }));
@@ -480,7 +481,7 @@ fn remove_consumed_pages(
         let (message, is_delivering) = in_memory.get(&place).copied().unwrap_or_default();
         if !is_delivering {
             remove_paged(
-                cx,
+                store,
                 (queue, message, place),
                 None,
                 Fate::Merged,
@@ -490,13 +491,13 @@ fn remove_consumed_pages(
             removed += 1;
         }
     }
-    cx.commit(None, &unit, true, turn);
+    store.commit(None, &unit, true, turn);
     removed
 }
 
 /// Merges a retained message; the newer one wins.
 fn merge_retained(
-    cx: &mut Context,
+    store: &mut Store,
     cluster: &Cluster,
     record: &MessageRecord,
     body: Option<LargeId>,
@@ -504,32 +505,34 @@ fn merge_retained(
 ) {
     let mut message = (*record.message).clone();
     replace_body(&mut message.body, body);
-    release_body(&mut cx.state, body);
-    let here = cx.state.retained().of(&message.address);
+    release_body(store, body);
+    let here = store.retained().of(&message.address);
     let is_older = here.is_some_and(|here| here.timestamp >= message.timestamp);
     if is_older
-        || cx
-            .state
+        || store
             .retained()
-            .admit(&message, cx.settings.limits.retained_bytes)
+            .admit(&message, store.settings().limits.retained_bytes)
             .is_err()
     {
         return;
     }
-    message.id = MessageId(cx.new_id(turn));
+    message.id = MessageId(store.new_id(turn));
     let mut unit = Unit::new();
-    retain(cx, cluster, Arc::new(message), &mut unit);
-    cx.commit(None, &unit, true, turn);
+    retain(store, cluster, Arc::new(message), &mut unit);
+    store.commit(None, &unit, true, turn);
 }
 
-fn merge_duplicate_id(cx: &mut Context, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
-    let is_known = cx.state.duplicates().contains(&record.address, &record.id);
+fn merge_duplicate_id(store: &mut Store, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
+    let is_known = store
+        .state()
+        .duplicates()
+        .contains(&record.address, &record.id);
     let has_cache =
-        is_bridge_cache(&record.address) || cx.state.addresses.named(&record.address).is_some();
+        is_bridge_cache(&record.address) || store.addresses().named(&record.address).is_some();
     if !is_known && has_cache {
-        let sequence = cx.new_id(turn);
+        let sequence = store.new_id(turn);
         let record = DuplicateIdRecord { sequence, ..record };
-        cx.commit(None, &[Record::DuplicateId(record)], true, turn);
+        store.commit(None, &[Record::DuplicateId(record)], true, turn);
     }
 }
 
@@ -549,11 +552,11 @@ fn history_address(
     message: &Message,
     (queues, is_paged): (&[QueueId], bool),
 ) -> Option<AddressId> {
-    let address = state.addresses.named(address_of(message))?;
+    let address = state.addresses().named(address_of(message))?;
     let id = address.record.id;
     let is_own = |queue: &QueueId| {
         state
-            .queues
+            .queues()
             .get(*queue)
             .is_some_and(|it| it.address_id() == id)
     };

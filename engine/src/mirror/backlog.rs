@@ -14,13 +14,13 @@ use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
 use crate::address::pages::Page;
-use crate::context::Context;
-use crate::context::mirrors::Source;
 use crate::mirror::source::progress_record;
 use crate::paging::Depager;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::mirror::send_event;
+use crate::store::Store;
+use crate::store::mirrors::Source;
 use crate::turn::{Turn, Unit};
 
 /// The pass pauses while this many events wait for the target.
@@ -47,10 +47,10 @@ impl Backlog {
     }
 
     /// Whether [`Backlog::advance`] would make progress.
-    pub fn is_ready(&self, cx: &Context, source: &Source) -> bool {
+    pub fn is_ready(&self, store: &Store, source: &Source) -> bool {
         source.backlog.is_some()
             && !self.reader.as_ref().is_some_and(PageReader::is_waiting)
-            && cx.state.message_count(source.queue) < WINDOW
+            && store.message_count(source.queue) < WINDOW
     }
 
     /// Makes the next events, atomically with the progress of the pass.
@@ -61,72 +61,77 @@ impl Backlog {
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) {
-        let cx = &mut *router.cx;
-        let source = &cx.mirrors.sources[index];
+        let source = &router.store.mirrors().sources[index];
         let (before, queue) = (source.backlog, source.queue);
-        let room = WINDOW.saturating_sub(cx.state.message_count(queue));
+        let room = WINDOW.saturating_sub(router.store.message_count(queue));
         let (mut events, mut sent) = (Vec::new(), before);
         while let Some((address, after)) =
-            sent.filter(|_| !cx.is_exhausted() && (events.len() as u64) < room)
+            sent.filter(|_| !router.store.is_exhausted() && (events.len() as u64) < room)
         {
-            match self.next(cx, index, (address, after), depager, turn) {
+            match self.next(router.store, index, (address, after), depager, turn) {
                 Next::Later => break,
                 Next::End => {
                     *self = Self::default();
-                    let next = cx.state.addresses.next_after(address);
+                    let next = router.store.addresses().next_after(address);
                     sent = next.map(|it| (it.record.id, MessageId(0)));
                 }
                 Next::Message(message, queues) => {
                     sent = Some((address, after.max(message.id)));
-                    let event = event_of(cx, index, &message, &queues, turn.now.wall);
-                    events.extend(event.and_then(|it| Routed::moved(cx, it, (queue, 0), turn)));
-                    cx.spend(4);
+                    let event = event_of(router.store, index, &message, &queues, turn.now.wall);
+                    events.extend(
+                        event.and_then(|it| Routed::moved(router.store, it, (queue, 0), turn)),
+                    );
+                    router.store.spend(4);
                 }
             }
         }
-        cx.mirrors.sources[index].backlog = sent;
+        router.store.mirrors_mut().sources[index].backlog = sent;
         if sent != before || !events.is_empty() {
             let mut unit = Unit::new();
             events.iter().for_each(|it| it.records(&mut unit));
-            unit.push(progress_record(cx, index, turn));
-            cx.commit(None, &unit, true, turn);
+            unit.push(progress_record(router.store, index, turn));
+            router.store.commit(None, &unit, true, turn);
             events
                 .into_iter()
-                .for_each(|it| it.enqueue(cx, router.pages, None, turn));
+                .for_each(|it| it.enqueue(router.store, router.clients, router.pages, None, turn));
         }
     }
 
     /// The oldest message of the address that is newer than `after`, in memory or in a page, with its queues.
     fn next(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         index: usize,
         (address, after): (AddressId, MessageId),
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> Next {
-        cx.spend(1);
-        if !cx.is_mirrored_address(address) {
+        store.spend(1);
+        if !store.is_mirrored_address(address) {
             return Next::End;
         }
-        let of = cx.state.addresses.get(address);
+        let of = store.address(address);
         let ids = of.map(|it| it.queues.clone()).unwrap_or_default();
         // The messages on a wildcard address have addresses of their own.
-        let is_wildcard = of.is_some_and(|it| cx.settings.wildcard.is_wildcard(&it.record.name));
+        let is_wildcard =
+            of.is_some_and(|it| store.settings().wildcard.is_wildcard(&it.record.name));
         if !is_wildcard
-            && !of.is_some_and(|it| cx.mirrors.sources[index].settings.selects(&it.record.name))
+            && !of.is_some_and(|it| {
+                store.mirrors().sources[index]
+                    .settings
+                    .selects(&it.record.name)
+            })
         {
             return Next::End;
         }
-        if !self.fill(cx, (address, after), depager, turn) {
+        if !self.fill(store, (address, after), depager, turn) {
             return Next::Later;
         }
-        cx.state.work.spend_each(ids.len() / 4);
-        let cx = &*cx;
+        store.spend_each(ids.len() / 4);
         let queues = || {
             ids.iter()
-                .filter_map(|id| cx.state.queues.get(*id))
-                .filter(|it| cx.is_mirrored(it))
+                .filter_map(|id| store.queue(*id))
+                .filter(|it| store.is_mirrored(it))
         };
         // A depaged message may be found here as well as in its page, and is then passed over in the page.
         let in_memory = queues().filter_map(|it| it.entries_after(after).next());
@@ -138,7 +143,7 @@ impl Backlog {
             (None, Some(entry)) => (Arc::clone(&entry.message), entry.paged),
             (None, None) => return Next::End,
         };
-        let page = place.and_then(|it| Some((cx.state.pages.get(it.page)?, it.index)));
+        let page = place.and_then(|it| Some((store.page(it.page)?, it.index)));
         let holders = queues().filter(|it| {
             it.entry(message.id).is_some()
                 || page.is_some_and(|(page, index)| is_pending(page, it.id(), index))
@@ -150,19 +155,18 @@ impl Backlog {
     /// Reads until a paged message newer than `after` is at hand. Returns false if it is not known yet whether there is one.
     fn fill(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         (address, after): (AddressId, MessageId),
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> bool {
         while self.read.is_empty() {
-            if cx.is_exhausted() {
+            if store.is_exhausted() {
                 return false;
             }
             let wanted =
                 |page: &Page, index| page.shares().any(|(_, it)| it.pending.contains(index));
-            let step =
-                (self.reader.as_mut()).map(|it| it.next(&mut cx.state, depager, wanted, turn));
+            let step = (self.reader.as_mut()).map(|it| it.next(store, depager, wanted, turn));
             let next = match step {
                 Some(Step::Waiting) => return false,
                 Some(Step::Messages(found)) => {
@@ -172,11 +176,11 @@ impl Backlog {
                 }
                 Some(Step::End) => {
                     let from = self.reader.as_ref().map_or(0, |it| it.page().0 + 1);
-                    cx.state.pages.after(address, PageId(from)).next()
+                    store.pages().after(address, PageId(from)).next()
                 }
                 // After a restart, the pages before that of the last message are done.
                 None => {
-                    let pages = || cx.state.pages.after(address, PageId(0));
+                    let pages = || store.pages().after(address, PageId(0));
                     pages()
                         .take_while(|(_, it)| it.first <= after)
                         .last()
@@ -194,13 +198,13 @@ impl Backlog {
 
 /// The event for a message on these queues, unless the mirror does not want it.
 fn event_of(
-    cx: &Context,
+    store: &Store,
     index: usize,
     message: &Message,
     queues: &[QueueId],
     wall: u64,
 ) -> Option<Message> {
-    let source = &cx.mirrors.sources[index];
+    let source = &store.mirrors().sources[index];
     let is_from_there =
         MirrorId::of(message).is_some_and(|it| Some(it.origin) == source.target.as_deref());
     if queues.is_empty()
@@ -211,6 +215,6 @@ fn event_of(
     }
     let names = queues
         .iter()
-        .filter_map(|id| Some(&**cx.state.queues.get(*id)?.name()));
-    Some(send_event(cx, message, names.collect(), wall))
+        .filter_map(|id| Some(&**store.queue(*id)?.name()));
+    Some(send_event(store, message, names.collect(), wall))
 }

@@ -7,9 +7,9 @@ use crc32c::crc32c_append;
 use hind_model::site::mirror::{MirrorEvent, MirrorId};
 use smallvec::SmallVec;
 
-use crate::context::Context;
 use crate::session::bridge_id_cache::CACHES_MAX;
 use crate::storage::record::{DuplicateIdRecord, Record};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// The start of the names of the caches. No user's name is written like this.
@@ -20,15 +20,16 @@ fn cache_of(origin: &str) -> String {
 }
 
 /// Whether this message has lately been routed to all queues of its address.
-pub(super) fn has_seen(cx: &Context, message: MirrorId<'_>) -> bool {
-    cx.state
+pub(super) fn has_seen(store: &Store, message: MirrorId<'_>) -> bool {
+    store
+        .state()
         .duplicates()
         .contains(&cache_of(message.origin), &message.id.to_be_bytes())
 }
 
 /// The records that remember an event, to be committed with its effect. `None`: it is a repetition.
 pub(super) fn remember_event(
-    cx: &mut Context,
+    store: &mut Store,
     event: &MirrorEvent<'_>,
     turn: &mut Turn<'_>,
 ) -> Option<Unit> {
@@ -39,7 +40,11 @@ pub(super) fn remember_event(
             |digest, queue: &&str| crc32c_append(crc32c_append(digest, queue.as_bytes()), &[0]);
         id.extend(event.queues.iter().fold(0, add).to_be_bytes());
     }
-    let (cache, caches, mut unit) = (cache_of(event.origin), cx.state.duplicates(), Unit::new());
+    let (cache, caches, mut unit) = (
+        cache_of(event.origin),
+        store.state().duplicates(),
+        Unit::new(),
+    );
     if caches.contains(&cache, &id) {
         return None;
     }
@@ -47,12 +52,12 @@ pub(super) fn remember_event(
         let (count, oldest) = caches.least_recent(PREFIX);
         let evicted = oldest.filter(|_| count >= CACHES_MAX).cloned();
         unit.extend(evicted.map(Record::DuplicateIdsCleared));
-        cx.spend(count as u64 / 16);
+        store.spend(count as u64 / 16);
     }
     unit.push(Record::DuplicateId(DuplicateIdRecord {
         address: cache.into(),
         id: Bytes::copy_from_slice(&id),
-        sequence: cx.new_id(turn),
+        sequence: store.new_id(turn),
     }));
     Some(unit)
 }

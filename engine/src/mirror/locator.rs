@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Finds a paged message by its identity.
 //!
-//! The [spans](crate::context::mirror_spans) name the page. That is read only as far as the message, and the messages that were
+//! The [spans](crate::store::mirror_spans) name the page. That is read only as far as the message, and the messages that were
 //! passed are indexed. So acknowledgements in any order read each page once, and those in order need memory for one chunk.
 
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
-use crate::context::Context;
 use crate::paging::Depager;
 use crate::storage::record::PagePlace;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most messages in all indices, which is about 30 MB, and the most indices. An evicted page is read again.
@@ -104,16 +104,16 @@ impl Locator {
     /// Searches the pages of a queue. A message that is found leaves the index. With `loads`, the result has the message.
     pub fn locate(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         depager: &mut Depager,
         (queue, wanted): (QueueId, MirrorId<'_>),
         loads: bool,
         turn: &mut Turn<'_>,
     ) -> Located {
         let mut from = PageId(0);
-        while let Some(page) = Self::next_candidate(cx, queue, wanted, from) {
-            self.make_room(cx, (page, queue));
-            match self.search(cx, depager, (page, queue), (wanted, loads), turn) {
+        while let Some(page) = Self::next_candidate(store, queue, wanted, from) {
+            self.make_room(store, (page, queue));
+            match self.search(store, depager, (page, queue), (wanted, loads), turn) {
                 Located::Nowhere => from = PageId(page.0 + 1),
                 located => return located,
             }
@@ -123,14 +123,14 @@ impl Locator {
 
     /// The first page from `from` on that may have the message for the queue.
     fn next_candidate(
-        cx: &mut Context,
+        store: &mut Store,
         queue: QueueId,
         wanted: MirrorId<'_>,
         from: PageId,
     ) -> Option<PageId> {
-        let address = cx.state.queues.get(queue)?.address_id();
-        let (is_own, own) = (*cx.node_id == *wanted.origin, MessageId(wanted.id));
-        let mut pages = cx.state.pages.after(address, from).peekable();
+        let address = store.queue(queue)?.address_id();
+        let (is_own, own) = (**store.node_id() == *wanted.origin, MessageId(wanted.id));
+        let mut pages = store.pages().after(address, from).peekable();
         let (mut found, mut examined) = (None, 0);
         while found.is_none()
             && let Some((id, page)) = pages.next()
@@ -140,17 +140,17 @@ impl Locator {
             let is_in_range =
                 is_own && page.first <= own && pages.peek().is_none_or(|(_, it)| it.first > own);
             let may_have =
-                page.left(queue) > 0 && (is_in_range || cx.mirrors.spans.covers(id, wanted));
+                page.left(queue) > 0 && (is_in_range || store.mirrors().spans.covers(id, wanted));
             found = may_have.then_some(id);
         }
         drop(pages);
-        cx.spend(examined / 8);
+        store.spend(examined / 8);
         found
     }
 
     fn search(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         depager: &mut Depager,
         (page, queue): (PageId, QueueId),
         (wanted, loads): (MirrorId<'_>, bool),
@@ -166,22 +166,20 @@ impl Locator {
             let mut known = index.messages.range((wanted.id, 0)..=(wanted.id, u32::MAX));
             let known = known.find(|(_, it)| *it.origin == *wanted.origin);
             let Some((key, id, offset)) = known.map(|(key, it)| (*key, it.id, it.offset)) else {
-                match index.reader.next(&mut cx.state, depager, is_wanted, turn) {
+                match index.reader.next(store, depager, is_wanted, turn) {
                     Step::Waiting => return Located::Reading,
                     Step::End => return Located::Nowhere,
                     Step::Messages(found) => {
                         self.messages += found.len();
-                        index.add(&found, &cx.node_id);
+                        index.add(&found, store.node_id());
                         self.loaded = if loads { found } else { Vec::new() };
                     }
                 }
                 continue;
             };
             let place = PagePlace { page, index: key.1 };
-            let is_there = cx
-                .state
-                .pages
-                .get(page)
+            let is_there = store
+                .page(page)
                 .is_some_and(|it| is_wanted(it, place.index));
             let loaded = self.loaded.binary_search_by_key(&place, |it| it.place).ok();
             let message = loaded.map(|at| Arc::clone(&self.loaded[at].message));
@@ -189,7 +187,7 @@ impl Locator {
                 let loader = index
                     .loader
                     .get_or_insert_with(|| PageReader::at(page, place.index, offset));
-                match loader.next(&mut cx.state, depager, is_wanted, turn) {
+                match loader.next(store, depager, is_wanted, turn) {
                     Step::Waiting => return Located::Reading,
                     Step::Messages(found) => {
                         // Without any, the message is longer than the chunk.
@@ -210,18 +208,14 @@ impl Locator {
     }
 
     /// Before an index is added or grows: drops those of deleted pages, and others at the limits.
-    fn make_room(&mut self, cx: &mut Context, kept: (PageId, QueueId)) {
+    fn make_room(&mut self, store: &mut Store, kept: (PageId, QueueId)) {
         if self.messages < MESSAGES_MAX && self.indices.contains_key(&kept) {
             return;
         }
-        cx.state.work.spend_each(self.indices.len() / 16);
+        store.spend_each(self.indices.len() / 16);
         let (mut count, messages) = (self.indices.len(), &mut self.messages);
         self.indices.retain(|key, index| {
-            let is_needed = cx
-                .state
-                .pages
-                .get(key.0)
-                .is_some_and(|it| it.left(key.1) > 0);
+            let is_needed = store.page(key.0).is_some_and(|it| it.left(key.1) > 0);
             let is_surplus = *messages >= MESSAGES_MAX || count >= INDICES_MAX;
             let stays = *key == kept || index.is_waiting() && is_needed || is_needed && !is_surplus;
             if !stays {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Mirrors: the background work of a source, and all that a target does; see [`hind_model::site::mirror`].
 //!
-//! At the source, [routing](crate::routing::mirror) and [the context](crate::context::mirrors) write each event in the same
+//! At the source, [routing](crate::routing::mirror) and [the store](crate::store::mirrors) write each event in the same
 //! unit of the journal as its cause. Nothing here depends on a connection.
 
 mod backlog;
@@ -27,9 +27,7 @@ use hind_model::site::{Mirror, SiteSettings};
 use hind_model::time::{Instant, Now};
 
 use crate::bindings::delete_address::AddressDeletions;
-use crate::context::Context;
-use crate::context::mirror_spans::restore_spans;
-use crate::context::mirror_sync::release_holds;
+use crate::clients::Clients;
 use crate::mirror::source::forget_others;
 use crate::mirror::source::review_sync;
 use crate::notice::Notice;
@@ -39,6 +37,8 @@ use crate::routing::Router;
 use crate::routing::mirror::release_events;
 use crate::storage::Level;
 use crate::storage::record::{Row, RowKey};
+use crate::store::Store;
+use crate::store::mirror_spans::restore_spans;
 use crate::turn::Turn;
 use permissions::Grant;
 use purge::Purge;
@@ -49,9 +49,9 @@ use source::Jobs;
 /// How often held messages are looked at if nothing else happens.
 const HELD_POLL: Duration = Duration::from_secs(1);
 
-/// What the engine keeps for mirrors beside the [context](crate::context::mirrors).
+/// What the engine keeps for mirrors beside the [store](crate::store::mirrors).
 ///
-/// *Invariant*: `jobs` and the context's sources correspond by index.
+/// *Invariant*: `jobs` and the store's sources correspond by index.
 #[derive(Debug, Default)]
 pub(crate) struct Mirrors {
     jobs: Vec<Jobs>,
@@ -82,9 +82,9 @@ fn log(name: &Arc<str>, notice: MirrorNotice, turn: &mut Turn<'_>) {
 
 impl Mirrors {
     /// After recovery.
-    pub(crate) fn restore(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        restore_spans(cx, turn);
-        self.removals.restore(cx);
+    pub(crate) fn restore(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        restore_spans(store, turn);
+        self.removals.restore(store);
     }
 
     /// Makes these the mirrors. One whose settings are unchanged keeps its state.
@@ -94,43 +94,43 @@ impl Mirrors {
         sites: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        release_events(router.cx, router.pages, turn);
+        release_events(router.store, router.clients, router.pages, turn);
         let all = sites.connections.iter();
         self.postponed =
             Vec::from_iter(all.filter_map(|it| Some((Arc::clone(&it.name), it.mirror.clone()?))));
         forget_others(
-            router.cx,
+            router.store,
             |name| self.postponed.iter().any(|it| *it.0 == *name),
             turn,
         );
         for index in (0..self.jobs.len()).rev() {
-            let source = &router.cx.mirrors.sources[index];
+            let source = &router.store.mirrors().sources[index];
             match self
                 .postponed
                 .iter()
                 .position(|it| it.0 == source.name && it.1 == source.settings)
             {
                 Some(unchanged) => drop(self.postponed.remove(unchanged)),
-                None => drop(self.remove(router.cx, index)),
+                None => drop(self.remove(router.store, index)),
             }
         }
-        self.add_postponed(router, turn);
+        self.add_postponed(router.store, router.clients, turn);
         for (name, _) in &self.postponed {
             log(name, MirrorNotice::Postponed, turn);
         }
     }
 
-    fn remove(&mut self, cx: &mut Context, index: usize) -> (Arc<str>, Mirror) {
+    fn remove(&mut self, store: &mut Store, index: usize) -> (Arc<str>, Mirror) {
         self.jobs.remove(index);
-        let source = cx.mirrors.sources.remove(index);
+        let source = store.mirrors_mut().sources.remove(index);
         (source.name, source.settings)
     }
 
-    fn add_postponed(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+    fn add_postponed(&mut self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
         if turn.storage.allows(Level::THIRD) {
             for (name, settings) in std::mem::take(&mut self.postponed) {
-                let mut jobs = Jobs::begin(router, &name, &settings, turn);
-                jobs.announce(router.cx, self.jobs.len(), turn);
+                let mut jobs = Jobs::begin(store, clients, &name, &settings, turn);
+                jobs.announce(store, self.jobs.len(), turn);
                 self.jobs.push(jobs);
             }
         }
@@ -138,38 +138,43 @@ impl Mirrors {
 
     /// Notes the node id of the target of a connection's mirror.
     pub(crate) fn attached(
-        cx: &mut Context,
+        store: &mut Store,
         (name, connection): (&str, ConnectionId),
         target: Arc<str>,
     ) {
-        if let Some(source) = cx.mirrors.sources.iter_mut().find(|it| *it.name == *name) {
+        if let Some(source) = store
+            .mirrors_mut()
+            .sources
+            .iter_mut()
+            .find(|it| *it.name == *name)
+        {
             (source.target, source.connection) = (Some(target), Some(connection));
         }
     }
 
     /// Whether [`Mirrors::advance`] may have work.
-    pub(crate) fn is_in_use(&self, cx: &Context) -> bool {
-        let is_source = cx.mirrors.is_on() || !self.postponed.is_empty();
+    pub(crate) fn is_in_use(&self, store: &Store, clients: &Clients) -> bool {
+        let is_source = store.mirrors().is_on() || !self.postponed.is_empty();
         is_source
             || self.removals.has_held()
-            || !cx.mirrors.purges.is_empty()
-            || !cx.mirrors.holds.is_empty()
+            || !store.mirrors().purges.is_empty()
+            || clients.oldest_mirror_wait().is_some()
     }
 
     /// When [`Mirrors::advance`] needs a turn.
-    pub(crate) fn deadline(&self, cx: &Context, now: Now) -> Option<Instant> {
-        if !self.is_in_use(cx) {
+    pub(crate) fn deadline(&self, store: &Store, clients: &Clients, now: Now) -> Option<Instant> {
+        if !self.is_in_use(store, clients) {
             return None;
         }
-        let watch = &cx.mirrors;
+        let watch = store.mirrors();
         let mut jobs = self.jobs.iter().zip(&watch.sources);
         if !watch.staged.is_empty()
             || !watch.created.is_empty()
-            || self.purge.is_ready(cx)
+            || self.purge.is_ready(store)
             || jobs.any(|(it, source)| {
                 it.announced.is_some()
-                    || it.backlog.is_ready(cx, source)
-                    || cx.state.queues.get(source.queue).is_none()
+                    || it.backlog.is_ready(store, source)
+                    || store.queue(source.queue).is_none()
             })
         {
             return Some(now.monotonic);
@@ -178,7 +183,9 @@ impl Mirrors {
             .removals
             .has_held()
             .then(|| now.monotonic.after(HELD_POLL));
-        poll.into_iter().chain(source::sync_deadline(cx)).min()
+        poll.into_iter()
+            .chain(source::sync_deadline(store, clients))
+            .min()
     }
 
     /// Does a portion of the background work, before dispatch.
@@ -191,54 +198,57 @@ impl Mirrors {
         for index in (0..self.jobs.len()).rev() {
             // An operator has deleted its queue.
             if router
-                .cx
-                .state
-                .queues
-                .get(router.cx.mirrors.sources[index].queue)
+                .store
+                .queue(router.store.mirrors().sources[index].queue)
                 .is_none()
             {
-                let mirror = self.remove(router.cx, index);
+                let mirror = self.remove(router.store, index);
                 self.postponed.push(mirror);
             }
         }
-        self.add_postponed(router, turn);
+        self.add_postponed(router.store, router.clients, turn);
         if self.removals.has_held() {
             self.removals.retry_held(router, turn);
         }
-        self.purge.advance(router.cx, depager, turn);
+        self.purge.advance(router.store, depager, turn);
         for (index, jobs) in self.jobs.iter_mut().enumerate() {
-            jobs.announce(router.cx, index, turn);
-            release_events(router.cx, router.pages, turn);
-            let source = &router.cx.mirrors.sources[index];
+            jobs.announce(router.store, index, turn);
+            release_events(router.store, router.clients, router.pages, turn);
+            let source = &router.store.mirrors().sources[index];
             // A message that is on its way to thousands of queues would be seen on only some.
             if jobs.announced.is_none()
-                && jobs.backlog.is_ready(router.cx, source)
+                && jobs.backlog.is_ready(router.store, source)
                 && !router.own.fan_outs.is_enqueuing()
             {
                 jobs.backlog.advance(router, index, depager, turn);
-                let source = &router.cx.mirrors.sources[index];
+                let source = &router.store.mirrors().sources[index];
                 if source.backlog.is_none() {
                     log(&source.name, MirrorNotice::BacklogQueued, turn);
                 }
             }
         }
-        let cx = &mut *router.cx;
         // Every unit is committed by now, so these have been removed already.
-        cx.mirrors.staged.pop_front();
-        cx.mirrors.holds.unclaimed = None;
-        review_sync(cx, turn);
-        release_holds(cx, turn);
+        router.store.mirrors_mut().staged.pop_front();
+        router.store.mirrors_mut().unclaimed = None;
+        review_sync(router.store, router.clients, turn);
+        router.clients.release_mirrored(router.store, turn);
     }
 
     /// Passes on a read of a page.
-    pub(crate) fn page_read(&mut self, cx: &mut Context, read: Read<'_>, turn: &mut Turn<'_>) {
+    pub(crate) fn page_read(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        read: Read<'_>,
+        turn: &mut Turn<'_>,
+    ) {
         self.jobs
             .iter_mut()
             .for_each(|it| it.backlog.complete(read));
         self.purge.complete(read);
         self.removals.locator.complete(read);
         for connection in self.reading.drain(..) {
-            cx.end_job(Some(connection), turn);
+            clients.end_job(store, Some(connection), turn);
         }
     }
 
@@ -248,26 +258,22 @@ impl Mirrors {
     /// The user may not send to its address, or the store must stay readable for an older backup.
     pub(crate) fn attach(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         (from, session): (ConnectionId, SessionId),
         address: &Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let grant = Grant::check(cx, (from, session), address)?;
+        let grant = Grant::check(store, clients, (from, session), address)?;
         if !turn.storage.allows(Level::THIRD) {
             return Err(Refusal::LimitReached(
                 "format level: a mirror's target needs a backup of this release that is in sync",
             ));
         }
         // The entry raises the store to the level of its marks.
-        if cx
-            .state
-            .cluster_entries()
-            .row(RowKey::MirrorTarget)
-            .is_none()
-        {
-            let record = cx.row_record(Row::MirrorTarget, turn.now.wall, turn);
-            cx.commit(Some(from), &[record], true, turn);
+        if store.cluster_entries().row(RowKey::MirrorTarget).is_none() {
+            let record = store.row_record(Row::MirrorTarget, turn.now.wall, turn);
+            store.commit(Some(from), &[record], true, turn);
         }
         self.links.insert(from, (grant, None));
         Ok(())
@@ -284,14 +290,15 @@ impl Mirrors {
     /// It has no link, has lost the permission, or an earlier event was refused.
     pub(crate) fn admit(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         (from, session): (ConnectionId, SessionId),
         send: &Send,
     ) -> Result<(), Refusal> {
         match self.links.get_mut(&from) {
             None => Err(Refusal::Unknown("mirror link")),
             Some((_, Some(refusal))) => Err(refusal.clone()),
-            Some((grant, None)) => grant.authorize(cx, (from, session), &send.message),
+            Some((grant, None)) => grant.authorize(store, clients, (from, session), &send.message),
         }
     }
 
@@ -315,8 +322,8 @@ impl Mirrors {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let event = MirrorEvent::of(&send.message).ok_or(Refusal::Unknown("mirror event"))?;
-        if to.router.cx.mirrors.is_on() {
-            to.router.cx.mirrors.via = Some(event.via.into());
+        if to.router.store.mirrors().is_on() {
+            to.router.store.mirrors_mut().via = Some(event.via.into());
         }
         let result = match event.action {
             Action::Send => {
@@ -337,7 +344,7 @@ impl Mirrors {
                     .map(|()| true)
             }
         };
-        to.router.cx.mirrors.via = None;
+        to.router.store.mirrors_mut().via = None;
         result
     }
 
@@ -350,7 +357,7 @@ impl Mirrors {
         turn: &mut Turn<'_>,
     ) -> bool {
         let name = event.queues.first().copied().unwrap_or_default();
-        let Some(queue) = router.cx.state.queues.named(name) else {
+        let Some(queue) = router.store.queues().named(name) else {
             if !std::mem::replace(&mut self.has_unknown_queue, true) {
                 log(
                     &event.via.into(),
@@ -360,12 +367,12 @@ impl Mirrors {
             }
             return true;
         };
-        let is_done = !router.cx.is_mirrored(queue)
+        let is_done = !router.store.is_mirrored(queue)
             || self
                 .removals
                 .apply(router, depager, (from, queue.id()), event, turn);
         if !is_done {
-            router.cx.begin_job(Some(from));
+            router.clients.begin_job(Some(from));
             self.reading.push(from);
         }
         is_done

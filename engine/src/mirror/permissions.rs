@@ -14,16 +14,17 @@ use hind_model::message::Message;
 use hind_model::security::permissions::Permission;
 use hind_model::site::mirror::{Action, MirrorEvent, is_mirror_queue};
 
-use crate::context::Context;
-use crate::context::own_address::is_announced;
+use crate::clients::Clients;
 use crate::management::QueueConfiguration;
 use crate::queue::Queue;
 use crate::session::rule_on;
+use crate::store::Store;
+use crate::store::own_address::is_announced;
 
 /// The result of checking a link's address.
 #[derive(Debug)]
 pub(super) struct Grant {
-    /// It holds while [`Context::permission_changes`] has this value.
+    /// It holds while [`Clients::permission_changes`] has this value.
     checked_at: u64,
     covers_events: bool,
     /// The address of the last message, which the next one usually has too.
@@ -32,24 +33,22 @@ pub(super) struct Grant {
 
 impl Grant {
     pub fn check(
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         (from, session): (ConnectionId, SessionId),
         address: &Arc<str>,
     ) -> Result<Self, Refusal> {
-        cx.authorize(from, session, Permission::Send, address)?;
-        let session = cx
-            .clients
-            .get(from)
-            .and_then(|it| it.sessions.get(&session));
+        clients.authorize(store, from, session, Permission::Send, address)?;
+        let session = clients.get(from).and_then(|it| it.sessions.get(&session));
         let is_named = session.is_some_and(|it| {
             it.is_trusted()
-                || rule_on(&cx.settings, address, it.principal())
+                || rule_on(store.settings(), address, it.principal())
                     .is_some_and(|it| is_mirror_queue(it.0))
         });
         let is_checked =
-            cx.settings.security_enabled && cx.settings.security.access().checks_mirrors;
+            store.settings().security_enabled && store.settings().security.access().checks_mirrors;
         Ok(Self {
-            checked_at: cx.permission_changes,
+            checked_at: clients.permission_changes(),
             covers_events: is_named || !is_checked,
             address: Arc::clone(address),
         })
@@ -58,12 +57,13 @@ impl Grant {
     /// Checks one event.
     pub fn authorize(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         (from, session): (ConnectionId, SessionId),
         message: &Message,
     ) -> Result<(), Refusal> {
-        if self.checked_at != cx.permission_changes {
-            *self = Self::check(cx, (from, session), &message.address)?;
+        if self.checked_at != clients.permission_changes() {
+            *self = Self::check(store, clients, (from, session), &message.address)?;
         }
         let Some(event) = MirrorEvent::of(message).filter(|_| !self.covers_events) else {
             return Ok(());
@@ -72,16 +72,18 @@ impl Grant {
             if *self.address != *event.address {
                 self.address = event.address.into();
             }
-            return match is_announced(&cx.settings, split_fqqn(event.address).0) {
-                true => cx.authorize(from, session, Permission::Send, &self.address),
+            return match is_announced(store.settings(), split_fqqn(event.address).0) {
+                true => clients.authorize(store, from, session, Permission::Send, &self.address),
                 false => Ok(()),
             };
         }
-        for (permission, address, queue) in needs(cx, &event, message) {
+        for (permission, address, queue) in needs(store, &event, message) {
             match queue {
-                _ if !is_announced(&cx.settings, &address) => {}
-                Some(queue) => cx.authorize_queue(from, session, permission, &address, &queue)?,
-                None => cx.authorize(from, session, permission, &address)?,
+                _ if !is_announced(store.settings(), &address) => {}
+                Some(queue) => {
+                    clients.authorize_queue(store, from, session, permission, &address, &queue)?
+                }
+                None => clients.authorize(store, from, session, permission, &address)?,
             }
         }
         Ok(())
@@ -92,8 +94,8 @@ impl Grant {
 type Need = (Permission, Arc<str>, Option<Arc<str>>);
 
 /// The permissions for a command. One that is malformed, or would change nothing, needs none.
-fn needs(cx: &Context, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need> {
-    let (addresses, queues) = (&cx.state.addresses, &cx.state.queues);
+fn needs(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need> {
+    let (addresses, queues) = (store.addresses(), store.queues());
     let body = message
         .body
         .inline()

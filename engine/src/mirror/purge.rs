@@ -5,13 +5,13 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
-use crate::context::Context;
 use crate::paging::Depager;
 use crate::queue::{Place, Queue};
 use crate::queue_operation::remove::{remove_message, remove_paged};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
-/// The purge that is under way, of those in [`MirrorWatch::purges`](crate::context::mirrors::MirrorWatch::purges): its
+/// The purge that is under way, of those in [`MirrorWatch::purges`](crate::store::mirrors::MirrorWatch::purges): its
 /// queue, its last message and its position.
 #[derive(Debug, Default)]
 pub(super) struct Purge(Option<(QueueId, MessageId, PageReader)>);
@@ -21,29 +21,26 @@ impl Purge {
         self.0.iter_mut().for_each(|(_, _, it)| it.complete(read));
     }
 
-    pub fn is_ready(&self, cx: &Context) -> bool {
-        !cx.mirrors.purges.is_empty() && !self.0.as_ref().is_some_and(|(_, _, it)| it.is_waiting())
+    pub fn is_ready(&self, store: &Store) -> bool {
+        !store.mirrors().purges.is_empty()
+            && !self.0.as_ref().is_some_and(|(_, _, it)| it.is_waiting())
     }
 
     fn remove<'a>(
-        cx: &mut Context,
+        store: &mut Store,
         queue: QueueId,
         found: impl Iterator<Item = &'a Found>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(fate) = cx.state.queues.get(queue).map(Queue::fate_in_purge) else {
+        let Some(fate) = store.queue(queue).map(Queue::fate_in_purge) else {
             return;
         };
         let mut unit = Unit::new();
         for Found { place, message, .. } in found {
-            let entry = cx
-                .state
-                .queues
-                .get(queue)
-                .and_then(|it| it.entry(message.id));
+            let entry = store.queue(queue).and_then(|it| it.entry(message.id));
             match entry.map(|it| it.place) {
                 Some(Place::Delivering) => {}
-                Some(_) => remove_message(cx, queue, message.id, fate, &mut unit, turn),
+                Some(_) => remove_message(store, queue, message.id, fate, &mut unit, turn),
                 None => {
                     let own = MirrorId {
                         origin: "",
@@ -51,7 +48,7 @@ impl Purge {
                     };
                     let identity = Some((MirrorId::of(message).unwrap_or(own), message.durable));
                     remove_paged(
-                        cx,
+                        store,
                         (queue, message.id, *place),
                         identity,
                         fate,
@@ -61,12 +58,12 @@ impl Purge {
                 }
             }
         }
-        cx.commit(None, &unit, false, turn);
+        store.commit(None, &unit, false, turn);
     }
 
-    pub fn advance(&mut self, cx: &mut Context, depager: &mut Depager, turn: &mut Turn<'_>) {
-        while !cx.is_exhausted() {
-            let Some((&queue, &last)) = cx.mirrors.purges.first_key_value() else {
+    pub fn advance(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {
+        while !store.is_exhausted() {
+            let Some((&queue, &last)) = store.mirrors().purges.first_key_value() else {
                 return;
             };
             let (queue, last, reader) = self
@@ -74,26 +71,26 @@ impl Purge {
                 .get_or_insert_with(|| (queue, last, PageReader::at(PageId(0), 0, 0)));
             let (queue, last) = (*queue, *last);
             match reader.next(
-                &mut cx.state,
+                store,
                 depager,
                 |page, index| is_pending(page, queue, index),
                 turn,
             ) {
                 Step::Waiting => return,
                 Step::Messages(found) => Self::remove(
-                    cx,
+                    store,
                     queue,
                     found.iter().filter(|it| it.message.id <= last),
                     turn,
                 ),
-                Step::End => match next_page(cx, queue, last, reader.page()) {
+                Step::End => match next_page(store, queue, last, reader.page()) {
                     Some(page) => *reader = PageReader::at(page, 0, 0),
                     None => {
                         self.0 = None;
                         // Unless it was purged again meanwhile.
-                        if cx.mirrors.purges.get(&queue) == Some(&last) {
-                            cx.mirrors.purges.remove(&queue);
-                            cx.resume_queues(vec![queue]);
+                        if store.mirrors().purges.get(&queue) == Some(&last) {
+                            store.mirrors_mut().purges.remove(&queue);
+                            store.resume_queues(vec![queue]);
                         }
                     }
                 },
@@ -102,9 +99,9 @@ impl Purge {
     }
 }
 
-fn next_page(cx: &Context, queue: QueueId, last: MessageId, after: PageId) -> Option<PageId> {
-    let address = cx.state.queues.get(queue)?.address_id();
-    let mut pages = cx.state.pages.after(address, PageId(after.0 + 1));
+fn next_page(store: &Store, queue: QueueId, last: MessageId, after: PageId) -> Option<PageId> {
+    let address = store.queue(queue)?.address_id();
+    let mut pages = store.pages().after(address, PageId(after.0 + 1));
     let (id, page) = pages.find(|(_, it)| it.left(queue) > 0)?;
     (page.first <= last).then_some(id)
 }

@@ -10,9 +10,9 @@ use hind_model::message::Message;
 use crate::address::pages::Page;
 use crate::paging::Depager;
 use crate::queue::page_cursor::Place;
-use crate::state::State;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Bytes read at once, unless a message is larger.
@@ -97,12 +97,12 @@ impl PageReader {
     /// The next messages whose indices are `wanted`.
     pub fn next(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         depager: &mut Depager,
         wanted: impl Fn(&Page, u32) -> bool,
         turn: &mut Turn<'_>,
     ) -> Step {
-        let Some(page) = state.pages.get(self.next.page) else {
+        let Some(page) = store.page(self.next.page) else {
             return Step::End;
         };
         let before = self.next.index;
@@ -114,7 +114,8 @@ impl PageReader {
             }
             Stage::Idle if before < page.in_file => {
                 self.next.offset = self.next.offset.max(page.offset_of(before));
-                let read = depager.request_read(state, self.next, self.at_least.max(CHUNK), turn);
+                let read =
+                    depager.request_read(store.state(), self.next, self.at_least.max(CHUNK), turn);
                 self.stage = Stage::Reading(read.until);
                 return Step::Waiting;
             }
@@ -138,7 +139,7 @@ impl PageReader {
                 found
             }
         };
-        state.work.spend(1 + u64::from(self.next.index - before));
+        store.spend(1 + u64::from(self.next.index - before));
         Step::Messages(found)
     }
 

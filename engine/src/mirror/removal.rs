@@ -11,7 +11,6 @@ use super::duplicates::has_seen;
 use super::locator::{Located, Locator};
 use super::log;
 use super::reader::is_pending;
-use crate::context::Context;
 use crate::delivery::redelivery::expire_message;
 use crate::fate::{Counter, Fate};
 use crate::notice::site::MirrorNotice;
@@ -22,6 +21,7 @@ use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routed::Chosen;
 use crate::routing::Router;
 use crate::storage::record::{PagePlace, PendingAcknowledgement, Record, Row, RowKey, Table};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// The most acknowledgements that are stored. A further one replaces the oldest.
@@ -48,8 +48,8 @@ fn fate_of(action: Action) -> Fate {
 
 impl Removals {
     /// After recovery: notes the acknowledgements whose messages were held.
-    pub fn restore(&mut self, cx: &Context) {
-        let entries = cx.state.cluster_entries();
+    pub fn restore(&mut self, store: &Store) {
+        let entries = store.cluster_entries();
         for row in entries.rows(Table::MirrorAcknowledgements) {
             if let Row::MirrorAcknowledgement(pending) = row {
                 self.note_held(pending);
@@ -77,35 +77,38 @@ impl Removals {
         event: &MirrorEvent<'_>,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let (cx, action) = (&mut *router.cx, event.action);
+        let action = event.action;
         let wanted = MirrorId {
             origin: event.origin,
             id: event.id,
         };
-        let of = cx.state.queues.get(queue);
-        let located = match of.and_then(|it| it.entry(it.find_mirrored(wanted, &cx.node_id)?)) {
-            Some(entry) => Some((entry.message.id, entry.paged)),
-            None => match self.locator.locate(
-                cx,
-                depager,
-                (queue, wanted),
-                action == Action::Expire,
-                turn,
-            ) {
-                Located::Reading => return false,
-                Located::Nowhere => None,
-                Located::At(id, place, message) => {
-                    message
-                        .iter()
-                        .for_each(|it| _ = load_paged(&mut cx.state, queue, place, it));
-                    Some((id, Some(place)))
-                }
-            },
-        };
+        let of = router.store.queue(queue);
+        let located =
+            match of.and_then(|it| it.entry(it.find_mirrored(wanted, router.store.node_id())?)) {
+                Some(entry) => Some((entry.message.id, entry.paged)),
+                None => match self.locator.locate(
+                    router.store,
+                    depager,
+                    (queue, wanted),
+                    action == Action::Expire,
+                    turn,
+                ) {
+                    Located::Reading => return false,
+                    Located::Nowhere => None,
+                    Located::At(id, place, message) => {
+                        message
+                            .iter()
+                            .for_each(|it| _ = load_paged(router.store, queue, place, it));
+                        Some((id, Some(place)))
+                    }
+                },
+            };
         let (message, place) = located.unwrap_or_default();
-        if located.is_none() && (*cx.node_id == *wanted.origin || has_seen(cx, wanted)) {
+        if located.is_none()
+            && (**router.store.node_id() == *wanted.origin || has_seen(router.store, wanted))
+        {
             // It has been here, and has left.
-        } else if located.is_some() && !is_held(cx, queue, message) {
+        } else if located.is_some() && !is_held(router.store, queue, message) {
             Self::remove(
                 router,
                 (queue, message, place),
@@ -122,15 +125,15 @@ impl Removals {
                 place,
                 via: event.via.into(),
             };
-            self.keep(cx, pending, turn);
+            self.keep(router.store, pending, turn);
         }
-        router.cx.wait_for_everything(from, turn);
+        router.store.wait_for_everything(from, turn);
         true
     }
 
-    fn keep(&mut self, cx: &mut Context, pending: PendingAcknowledgement, turn: &mut Turn<'_>) {
+    fn keep(&mut self, store: &mut Store, pending: PendingAcknowledgement, turn: &mut Turn<'_>) {
         let mut unit = Unit::new();
-        let all = cx.state.cluster_entries().of(Table::MirrorAcknowledgements);
+        let all = store.cluster_entries().of(Table::MirrorAcknowledgements);
         if let Some(oldest) = all.after(0).next().filter(|_| all.len() >= STORED_MAX) {
             unit.push(Record::SettingRemoved(oldest.id));
             if !std::mem::replace(&mut self.is_limit_logged, true) {
@@ -139,8 +142,8 @@ impl Removals {
         }
         self.note_held(&pending);
         let row = Row::MirrorAcknowledgement(pending);
-        unit.push(cx.row_record(row, turn.now.wall, turn));
-        cx.commit(None, &unit, true, turn);
+        unit.push(store.row_record(row, turn.now.wall, turn));
+        store.commit(None, &unit, true, turn);
     }
 
     /// Removes a message from memory or from its page, if it is still there, and commits `unit`.
@@ -151,30 +154,36 @@ impl Removals {
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) {
-        let (cx, fate) = (&mut *router.cx, fate_of(action));
-        let page = place.and_then(|it| Some((it, cx.state.pages.get(it.page)?)));
+        let fate = fate_of(action);
+        let page = place.and_then(|it| Some((it, router.store.page(it.page)?)));
         let page = page.filter(|(place, page)| is_pending(page, queue, place.index));
         let page = page.map(|(place, page)| (place, page.is_durable(place.index)));
-        if cx
-            .state
-            .queues
-            .get(queue)
+        if router
+            .store
+            .queue(queue)
             .is_some_and(|it| it.entry(message).is_some())
         {
             match action {
                 Action::Expire => expire_message(router, queue, message, turn),
-                _ => remove_message(cx, queue, message, fate, &mut unit, turn),
+                _ => remove_message(router.store, queue, message, fate, &mut unit, turn),
             }
         } else if let Some((place, is_durable)) = page {
             let identity = Some((identity, is_durable));
-            remove_paged(cx, (queue, message, place), identity, fate, &mut unit, turn);
+            remove_paged(
+                router.store,
+                (queue, message, place),
+                identity,
+                fate,
+                &mut unit,
+                turn,
+            );
         }
-        router.cx.commit(None, &unit, true, turn);
+        router.store.commit(None, &unit, true, turn);
     }
 
     /// Removes the messages that their consumers have returned, and forgets those that they have acknowledged.
     pub fn retry_held(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
-        let portion = router.cx.state.work.portion();
+        let portion = router.store.portion();
         let next = Vec::from_iter(
             self.held
                 .range(self.next_held..)
@@ -187,19 +196,18 @@ impl Removals {
             .filter(|_| next.len() == portion)
             .unwrap_or_default();
         for (queue, message) in next {
-            let cx = &mut *router.cx;
-            let Some(pending) = (!is_held(cx, queue, message))
+            let Some(pending) = (!is_held(router.store, queue, message))
                 .then(|| self.held.remove(&(queue, message)))
                 .flatten()
             else {
                 continue;
             };
             let key = RowKey::MirrorAcknowledgement(queue, pending.identity());
-            let Some(removal) = cx.state.cluster_entries().removal(key) else {
+            let Some(removal) = router.store.cluster_entries().removal(key) else {
                 continue;
             };
             let unit = Unit::from_iter([removal]);
-            cx.mirrors.via = Some(Arc::clone(&pending.via));
+            router.store.mirrors_mut().via = Some(Arc::clone(&pending.via));
             Self::remove(
                 router,
                 (queue, message, pending.place),
@@ -207,7 +215,7 @@ impl Removals {
                 unit,
                 turn,
             );
-            router.cx.mirrors.via = None;
+            router.store.mirrors_mut().via = None;
         }
     }
 }
@@ -215,14 +223,13 @@ impl Removals {
 /// Marks in `chosen` the queues on which the message was acknowledged before it arrived, and returns them. One that has
 /// expired stays, and expires here.
 pub(super) fn take_early(
-    cx: &Context,
+    store: &Store,
     message: MirrorId<'_>,
     chosen: &mut Chosen,
     unit: &mut Unit,
 ) -> Vec<(QueueId, Fate)> {
     let mut early = Vec::new();
-    if cx
-        .state
+    if store
         .cluster_entries()
         .of(Table::MirrorAcknowledgements)
         .len()
@@ -232,7 +239,7 @@ pub(super) fn take_early(
     }
     for queue in chosen.logged.iter().chain(&chosen.volatile) {
         let key = RowKey::MirrorAcknowledgement(*queue, message);
-        if let Some(entry) = cx.state.cluster_entries().entry(key)
+        if let Some(entry) = store.cluster_entries().entry(key)
             && let Row::MirrorAcknowledgement(stored) = &*entry.row
             && stored.message.0 == 0
         {
@@ -247,7 +254,7 @@ pub(super) fn take_early(
     early
 }
 
-fn is_held(cx: &Context, queue: QueueId, message: MessageId) -> bool {
-    let entry = cx.state.queues.get(queue).and_then(|it| it.entry(message));
+fn is_held(store: &Store, queue: QueueId, message: MessageId) -> bool {
+    let entry = store.queue(queue).and_then(|it| it.entry(message));
     entry.is_some_and(|it| it.place == Place::Delivering)
 }

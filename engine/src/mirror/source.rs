@@ -17,13 +17,14 @@ use crate::bindings::create_queue;
 use crate::bindings::delete_queue;
 use crate::bindings::ensure_address;
 use crate::bindings::mirror::announce_binding;
-use crate::context::Context;
-use crate::context::facts::Subject;
-use crate::context::mirrors::Source;
+use crate::clients::Clients;
 use crate::notice::site::MirrorNotice;
-use crate::routing::Router;
 use crate::storage::Position;
 use crate::storage::record::{MirrorProgress, Record, Row, RowKey, Table};
+use crate::store::Store;
+use crate::store::causes::MirrorWait;
+use crate::store::facts::Subject;
+use crate::store::mirrors::Source;
 use crate::turn::Turn;
 
 /// Where a backlog begins.
@@ -43,15 +44,16 @@ pub(super) struct Jobs {
 impl Jobs {
     /// Adds a mirror, with its queue. One that the journal does not know, or whose durable queue is gone, begins with the backlog.
     pub fn begin(
-        router: &mut Router<'_>,
+        store: &mut Store,
+        clients: &mut Clients,
         name: &Arc<str>,
         settings: &Mirror,
         turn: &mut Turn<'_>,
     ) -> Self {
-        router.cx.separate_ids(turn.now.wall);
-        router.cx.reserve_ids_ahead(turn);
-        let (state, queue) = (&router.cx.state, queue_name(name));
-        let is_lost = settings.durable && state.queues.named(&queue).is_none();
+        store.separate_ids(turn.now.wall);
+        store.reserve_ids_ahead(turn);
+        let (state, queue) = (store.state(), queue_name(name));
+        let is_lost = settings.durable && state.queues().named(&queue).is_none();
         let entries = state.cluster_entries();
         let stored = match entries.row(RowKey::Mirror(name)) {
             Some(Row::Mirror { progress, .. }) if !is_lost => Some(progress.clone()),
@@ -66,13 +68,13 @@ impl Jobs {
             Some(MirrorProgress::WithQueues(_) | MirrorProgress::WithoutQueues) => None,
         };
         // The events of a removed mirror, or those imported from Artemis, would repeat what the backlog brings.
-        let outdated = state.queues.named(&queue).filter(|_| stored.is_none());
+        let outdated = state.queues().named(&queue).filter(|_| stored.is_none());
         if let Some(outdated) = outdated.map(|it| it.id()) {
-            delete_queue(router.cx, None, outdated, turn);
+            delete_queue(store, clients, None, outdated, turn);
         }
-        let index = router.cx.mirrors.sources.len();
-        let lacks_lock = router.cx.mirrors.unlocked.contains(name);
-        router.cx.mirrors.sources.push(Source {
+        let index = store.mirrors().sources.len();
+        let lacks_lock = store.mirrors().unlocked.contains(name);
+        store.mirrors_mut().sources.push(Source {
             lacks_lock,
             name: Arc::clone(name),
             settings: settings.clone(),
@@ -87,11 +89,11 @@ impl Jobs {
         });
         // First, so that the store has its format level before it has an event.
         if stored.is_none() {
-            let record = progress_record(router.cx, index, turn);
-            router.cx.commit(None, &[record], true, turn);
+            let record = progress_record(store, index, turn);
+            store.commit(None, &[record], true, turn);
         }
-        router.cx.mirrors.sources[index].queue =
-            Self::ensure_queue(router, &queue, settings.durable, turn);
+        let queue = Self::ensure_queue(store, &queue, settings.durable, turn);
+        store.mirrors_mut().sources[index].queue = queue;
         Self {
             announced: Some(Subject::Address(AddressId(0))),
             is_resumed,
@@ -100,17 +102,17 @@ impl Jobs {
     }
 
     fn ensure_queue(
-        router: &mut Router<'_>,
+        store: &mut Store,
         name: &Arc<str>,
         durable: bool,
         turn: &mut Turn<'_>,
     ) -> QueueId {
-        let existing = router.cx.state.queues.named(name).map(|it| it.id());
+        let existing = store.queues().named(name).map(|it| it.id());
         let id = existing.unwrap_or_else(|| {
             let routing = RoutingType::Anycast;
             let new = NewQueue {
                 name: Arc::clone(name),
-                address: ensure_address(router.cx, None, name, &[routing], false, turn),
+                address: ensure_address(store, None, name, &[routing], false, turn),
                 routing,
                 filter: Arc::default(),
                 user: Arc::default(),
@@ -118,26 +120,26 @@ impl Jobs {
                 durable,
                 auto_created: false,
             };
-            create_queue(router.cx, None, new, turn)
+            create_queue(store, None, new, turn)
         });
-        router.cx.state.reserve_for_broker(id);
+        store.reserve_for_broker(id);
         id
     }
 
     /// Announces the next addresses and queues.
-    pub fn announce(&mut self, cx: &mut Context, index: usize, turn: &mut Turn<'_>) {
-        while let Some(last) = self.announced.filter(|_| !cx.is_exhausted()) {
-            cx.spend(1);
-            self.announced = last.next(&cx.state);
+    pub fn announce(&mut self, store: &mut Store, index: usize, turn: &mut Turn<'_>) {
+        while let Some(last) = self.announced.filter(|_| !store.is_exhausted()) {
+            store.spend(1);
+            self.announced = last.next(store.state());
             match self.announced {
                 Some(Subject::Queue(id))
-                    if self.is_resumed
-                        && !cx.state.queues.get(id).is_some_and(|it| it.is_configured()) => {}
-                Some(subject) => announce_binding(cx, (index, None), subject, turn),
-                None if self.is_resumed || cx.mirrors.sources[index].backlog.is_some() => {}
+                    if self.is_resumed && !store.queue(id).is_some_and(|it| it.is_configured()) => {
+                }
+                Some(subject) => announce_binding(store, (index, None), subject, turn),
+                None if self.is_resumed || store.mirrors().sources[index].backlog.is_some() => {}
                 None => {
-                    let record = progress_record(cx, index, turn);
-                    cx.commit(None, &[record], true, turn);
+                    let record = progress_record(store, index, turn);
+                    store.commit(None, &[record], true, turn);
                 }
             }
         }
@@ -153,37 +155,37 @@ fn completion(settings: &Mirror) -> MirrorProgress {
 }
 
 /// When the client that has waited longest stops waiting for some mirror.
-pub(super) fn sync_deadline(cx: &Context) -> Option<Instant> {
-    let (event, since) = cx.mirrors.holds.oldest()?;
-    let late = cx
-        .mirrors
+pub(super) fn sync_deadline(store: &Store, clients: &Clients) -> Option<Instant> {
+    let MirrorWait { event, since } = clients.oldest_mirror_wait()?;
+    let late = store
+        .mirrors()
         .sources
         .iter()
-        .filter(|it| it.delays(&cx.state, event));
+        .filter(|it| it.delays(store.state(), event));
     Some(since.after(late.filter_map(|it| it.settings.sync_timeout()).min()?))
 }
 
 /// Forgets the mirrors that are not `wanted`. They have missed events, so each is a new one if it returns. Their queues stay.
-pub(super) fn forget_others(cx: &mut Context, wanted: impl Fn(&str) -> bool, turn: &mut Turn<'_>) {
+pub(super) fn forget_others(store: &mut Store, wanted: impl Fn(&str) -> bool, turn: &mut Turn<'_>) {
     let mut unit = Vec::new();
-    for entry in cx.state.cluster_entries().of(Table::Mirrors).after(0) {
+    for entry in store.cluster_entries().of(Table::Mirrors).after(0) {
         if let Row::Mirror {
             connection: name, ..
         } = &*entry.row
             && !wanted(name)
         {
             unit.push(Record::SettingRemoved(entry.id));
-            let queue = cx.state.queues.named(&queue_name(name));
-            let events = queue.map_or(0, |it| cx.state.message_count(it.id()));
+            let queue = store.queues().named(&queue_name(name));
+            let events = queue.map_or(0, |it| store.message_count(it.id()));
             log(name, MirrorNotice::Removed { events }, turn);
         }
     }
-    cx.commit(None, &unit, true, turn);
+    store.commit(None, &unit, true, turn);
 }
 
 /// The record of how far a mirror's backlog has been sent.
-pub(super) fn progress_record(cx: &mut Context, index: usize, turn: &mut Turn<'_>) -> Record {
-    let source = &cx.mirrors.sources[index];
+pub(super) fn progress_record(store: &mut Store, index: usize, turn: &mut Turn<'_>) -> Record {
+    let source = &store.mirrors().sources[index];
     let row = Row::Mirror {
         connection: Arc::clone(&source.name),
         progress: match source.backlog {
@@ -191,28 +193,37 @@ pub(super) fn progress_record(cx: &mut Context, index: usize, turn: &mut Turn<'_
             None => completion(&source.settings),
         },
     };
-    cx.row_record(row, turn.now.wall, turn)
+    store.row_record(row, turn.now.wall, turn)
 }
 
 /// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.
-pub(super) fn review_sync(cx: &mut Context, turn: &mut Turn<'_>) {
-    let oldest = cx.mirrors.holds.oldest();
-    for source in cx.mirrors.sources.iter_mut().filter(|it| it.settings.sync) {
-        let Some(timeout) = source.settings.sync_timeout() else {
+pub(super) fn review_sync(store: &mut Store, clients: &Clients, turn: &mut Turn<'_>) {
+    let oldest = clients.oldest_mirror_wait();
+    for index in 0..store.mirrors().sources.len() {
+        let source = &store.mirrors().sources[index];
+        let Some(timeout) = source
+            .settings
+            .sync_timeout()
+            .filter(|_| source.settings.sync)
+        else {
             continue;
         };
-        if !source.is_sync {
-            let (events, millis) = source.lag(&cx.state, turn.now.wall);
-            if events == 0 || u128::from(millis) < timeout.as_millis() / 4 {
-                source.is_sync = true;
-                log(&source.name, MirrorNotice::SyncResumed, turn);
-            }
-        } else if let Some((event, since)) = oldest
-            && since.after(timeout) <= turn.now.monotonic
-            && source.delays(&cx.state, event)
-        {
-            source.is_sync = false;
-            log(&source.name, MirrorNotice::SyncTimedOut(timeout), turn);
+        let notice = if source.is_sync {
+            let is_late = |it: MirrorWait| {
+                it.since.after(timeout) <= turn.now.monotonic
+                    && source.delays(store.state(), it.event)
+            };
+            oldest
+                .is_some_and(is_late)
+                .then_some(MirrorNotice::SyncTimedOut(timeout))
+        } else {
+            let (events, millis) = source.lag(store.state(), turn.now.wall);
+            let has_caught_up = events == 0 || u128::from(millis) < timeout.as_millis() / 4;
+            has_caught_up.then_some(MirrorNotice::SyncResumed)
+        };
+        if let Some(notice) = notice {
+            log(&source.name, notice, turn);
+            store.mirrors_mut().sources[index].is_sync ^= true;
         }
     }
 }

@@ -21,10 +21,6 @@ use crate::bindings::delete_queue;
 use crate::bindings::ensure_address;
 use crate::bindings::queue_json::is_auto_delete;
 use crate::bindings::{NewQueue, check_new_binding};
-use crate::context::Context;
-use crate::context::facts::Subject;
-use crate::context::mirrors::mirror_removal_of;
-use crate::context::own_address::is_announced;
 use crate::management::QueueConfiguration;
 use crate::mirror::duplicates::remember_event;
 use crate::paging::history::history_settings;
@@ -33,6 +29,10 @@ use crate::routing::Target;
 use crate::routing::named::Named;
 use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, is_read_as_stream};
+use crate::store::Store;
+use crate::store::facts::Subject;
+use crate::store::mirrors::mirror_removal_of;
+use crate::store::own_address::is_announced;
 use crate::turn::Turn;
 
 impl Applied<'_> {
@@ -44,18 +44,18 @@ impl Applied<'_> {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         let name = split_fqqn(event.address).0;
-        let is_wanted = *self.router.cx.node_id != *event.origin
-            && is_announced(&self.router.cx.settings, name);
+        let is_wanted = **self.router.store.node_id() != *event.origin
+            && is_announced(self.router.store.settings(), name);
         let Some(mut unit) = is_wanted
-            .then(|| remember_event(self.router.cx, event, turn))
+            .then(|| remember_event(self.router.store, event, turn))
             .flatten()
         else {
-            self.router.cx.wait_for_everything(from, turn);
+            self.router.store.wait_for_everything(from, turn);
             return Ok(());
         };
         let Some(address) = self.address_for(name, turn)? else {
             self.router
-                .cx
+                .store
                 .commit(Some(from), &unit, message.durable, turn);
             return Ok(());
         };
@@ -63,13 +63,7 @@ impl Applied<'_> {
             origin: event.origin,
             id: event.id,
         };
-        let known = self
-            .router
-            .cx
-            .state
-            .addresses
-            .get(address)
-            .map(|it| &it.record.name);
+        let known = self.router.store.address(address).map(|it| &it.record.name);
         message.address = known
             .filter(|it| ***it == *event.address)
             .map_or_else(|| event.address.into(), Arc::clone);
@@ -84,21 +78,39 @@ impl Applied<'_> {
         let mut plan = self
             .router
             .plan_onto(message.into(), arrival, named.as_deref(), turn);
-        let early = take_early(self.router.cx, identity, &mut plan.first.queues, &mut unit);
+        let early = take_early(
+            self.router.store,
+            identity,
+            &mut plan.first.queues,
+            &mut unit,
+        );
         let routed = self.router.place(plan, turn);
         for (queue, why) in early {
-            mirror_removal_of(self.router.cx, queue, &routed.message, why, &mut unit, turn);
+            mirror_removal_of(
+                self.router.store,
+                queue,
+                &routed.message,
+                why,
+                &mut unit,
+                turn,
+            );
         }
         routed.records(&mut unit);
         self.router
-            .cx
+            .store
             .commit(Some(from), &unit, routed.message.durable, turn);
         let paging = routed.paged.first().map(|it| it.address);
-        routed.enqueue(self.router.cx, self.router.pages, Some(from), turn);
+        routed.enqueue(
+            self.router.store,
+            self.router.clients,
+            self.router.pages,
+            Some(from),
+            turn,
+        );
         paging.into_iter().for_each(|it| {
             self.router
                 .pages
-                .wait_for_pages(self.router.cx, from, it, turn)
+                .wait_for_pages(self.router.store, self.router.clients, from, it, turn)
         });
         Ok(())
     }
@@ -109,13 +121,15 @@ impl Applied<'_> {
         name: &str,
         turn: &mut Turn<'_>,
     ) -> Result<Option<AddressId>, Refusal> {
-        let (cx, addresses) = (&*self.router.cx, &self.router.cx.state.addresses);
-        let is_stream =
-            || history_settings(&cx.settings, name).enabled && is_read_as_stream(cx, name);
+        let addresses = self.router.store.addresses();
+        let is_stream = || {
+            history_settings(self.router.store.settings(), name).enabled
+                && is_read_as_stream(self.router.store, name)
+        };
         if addresses.id(name).is_none() && (addresses.has_queues_for(name) || is_stream()) {
-            check_new_binding(self.router.cx, name)?;
+            check_new_binding(self.router.store, name)?;
             ensure_address(
-                self.router.cx,
+                self.router.store,
                 None,
                 &name.into(),
                 &[RoutingType::Multicast],
@@ -123,7 +137,7 @@ impl Applied<'_> {
                 turn,
             );
         }
-        Ok(self.router.cx.state.addresses.id(name))
+        Ok(self.router.store.addresses().id(name))
     }
 
     /// The mirrored queues that an event names; `None` if it leaves the choice to the address.
@@ -133,12 +147,14 @@ impl Applied<'_> {
             true => qualified.as_slice(),
             false => &event.queues,
         };
-        self.router.cx.state.work.spend_each(names.len());
-        let cx = &*self.router.cx;
-        let queues = names.iter().filter_map(|it| cx.state.queues.named(it));
+        self.router.store.spend_each(names.len());
+        let queues = names
+            .iter()
+            .filter_map(|it| self.router.store.queues().named(it));
         let queues = queues.filter(|it| {
             let of = it.address_name();
-            cx.is_mirrored(it) && (**of == *name || cx.settings.wildcard.matches(of, name))
+            self.router.store.is_mirrored(it)
+                && (**of == *name || self.router.store.settings().wildcard.matches(of, name))
         });
         let mut ids = Named::from_iter(queues.map(Queue::id));
         ids.sort_unstable();
@@ -148,7 +164,7 @@ impl Applied<'_> {
 
     /// The routing type that the producer has asked for, if the address has both.
     fn routing_of(&self, message: &Message, address: AddressId) -> Option<RoutingType> {
-        let record = &self.router.cx.state.addresses.get(address)?.record;
+        let record = &self.router.store.address(address)?.record;
         let asked = (record.anycast && record.multicast).then(|| message.asked_routing())??;
         Some(if asked == 0 {
             RoutingType::Multicast
@@ -167,7 +183,7 @@ impl Applied<'_> {
         // A deletion that is applied again would take the messages with it that have followed it.
         let unit = match event.id {
             0 => Some(Default::default()),
-            _ => remember_event(self.router.cx, event, turn),
+            _ => remember_event(self.router.store, event, turn),
         };
         if let Some(unit) = unit {
             match event.action {
@@ -176,22 +192,28 @@ impl Applied<'_> {
                     let queue = event
                         .queues
                         .first()
-                        .and_then(|it| self.router.cx.state.queues.named(it));
-                    let queue = queue.filter(|it| self.router.cx.is_mirrored(it));
-                    match queue.map(|it| (it.id(), is_in_use(self.router.cx, it))) {
+                        .and_then(|it| self.router.store.queues().named(it));
+                    let queue = queue.filter(|it| self.router.store.is_mirrored(it));
+                    match queue.map(|it| (it.id(), is_in_use(self.router.store, it))) {
                         Some((id, true)) => {
-                            let mirrors = &mut self.router.cx.mirrors;
+                            let mirrors = self.router.store.mirrors_mut();
                             mirrors.created.push_back((Subject::Queue(id), None));
                         }
-                        Some((id, false)) => delete_queue(self.router.cx, Some(from), id, turn),
+                        Some((id, false)) => delete_queue(
+                            self.router.store,
+                            self.router.clients,
+                            Some(from),
+                            id,
+                            turn,
+                        ),
                         None => {}
                     }
                 }
                 _ => self.change_address(from, (event.action, body), turn)?,
             }
-            self.router.cx.commit(Some(from), &unit, true, turn);
+            self.router.store.commit(Some(from), &unit, true, turn);
         }
-        self.router.cx.wait_for_everything(from, turn);
+        self.router.store.wait_for_everything(from, turn);
         Ok(())
     }
 
@@ -206,19 +228,27 @@ impl Applied<'_> {
         let json = Json::parse(body).map_err(|_| MALFORMED)?;
         let name = json.get("name").and_then(Json::as_text).ok_or(MALFORMED)?;
         let flag = |name| json.get(name).and_then(Json::as_flag) == Some(true);
-        if flag("temporary") || flag("internal") || !is_announced(&self.router.cx.settings, name) {
+        if flag("temporary")
+            || flag("internal")
+            || !is_announced(self.router.store.settings(), name)
+        {
             return Ok(());
         }
-        match (action, self.router.cx.state.addresses.id(name)) {
+        match (action, self.router.store.addresses().id(name)) {
             (Action::DeleteAddress, Some(id))
-                if self.router.cx.is_mirrored_address(id)
-                    && !has_queue_in_use(self.router.cx, id) =>
+                if self.router.store.is_mirrored_address(id)
+                    && !has_queue_in_use(self.router.store, id) =>
             {
-                self.deletions
-                    .delete_address_and_queues(self.router.cx, from, id, turn);
+                self.deletions.delete_address_and_queues(
+                    self.router.store,
+                    self.router.clients,
+                    from,
+                    id,
+                    turn,
+                );
             }
             (Action::AddAddress, None) => {
-                check_new_binding(self.router.cx, name)?;
+                check_new_binding(self.router.store, name)?;
                 let listed = json.get("routingTypes");
                 let listed = (0..2).filter_map(|at| listed?.at(at)?.as_number());
                 let routing = listed.map(|it| {
@@ -229,7 +259,7 @@ impl Applied<'_> {
                     }
                 });
                 ensure_address(
-                    self.router.cx,
+                    self.router.store,
                     None,
                     &name.into(),
                     &Vec::from_iter(routing),
@@ -247,23 +277,23 @@ impl Applied<'_> {
         const MALFORMED: Refusal =
             Refusal::Unknown("queue: the mirror's command is not a valid queue configuration");
         let config = QueueConfiguration::parse(body).map_err(|_| MALFORMED)?;
-        let (cx, name) = (&*self.router.cx, config.address());
-        let is_own =
-            !is_announced(&cx.settings, &name) || !is_announced(&cx.settings, &config.name);
-        if is_own || cx.state.queues.named(&config.name).is_some() {
+        let name = config.address();
+        let is_own = !is_announced(self.router.store.settings(), &name)
+            || !is_announced(self.router.store.settings(), &config.name);
+        if is_own || self.router.store.queues().named(&config.name).is_some() {
             return Ok(());
         }
-        check_new_binding(cx, &config.name)?;
-        check_new_binding(cx, &name)?;
+        check_new_binding(self.router.store, &config.name)?;
+        check_new_binding(self.router.store, &name)?;
         let filter = config.filter.as_deref().unwrap_or_default();
         Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let settings = cx.settings_for(&name);
+        let settings = self.router.store.settings_for(&name);
         let routing = config
             .routing
             .unwrap_or(settings.default_queue_routing_type);
         let new = NewQueue {
             name: config.name.as_str().into(),
-            address: ensure_address(self.router.cx, None, &name, &[routing], true, turn),
+            address: ensure_address(self.router.store, None, &name, &[routing], true, turn),
             routing,
             filter: filter.into(),
             user: config.user.as_deref().unwrap_or_default().into(),
@@ -271,28 +301,23 @@ impl Applied<'_> {
             durable: config.durable.unwrap_or(true),
             auto_created: config.auto_created,
         };
-        create_queue(self.router.cx, None, new, turn);
+        create_queue(self.router.store, None, new, turn);
         Ok(())
     }
 }
 
 /// Whether clients of this half of a dual mirror use a queue that the other half may have deleted as unused. It is then kept,
 /// and announced again.
-fn is_in_use(cx: &Context, queue: &Queue) -> bool {
+fn is_in_use(store: &Store, queue: &Queue) -> bool {
     let oldest = queue.entries().next();
     let has_own_message = oldest.is_some_and(|(_, it)| MirrorId::of(&it.message).is_none());
-    cx.mirrors.is_on()
-        && is_auto_delete(&cx.state, queue)
+    store.mirrors().is_on()
+        && is_auto_delete(store.state(), queue)
         && (has_own_message || !queue.has_no_consumers())
 }
 
-fn has_queue_in_use(cx: &Context, address: AddressId) -> bool {
-    let ids = cx
-        .state
-        .addresses
-        .get(address)
-        .into_iter()
-        .flat_map(|it| &it.queues);
-    ids.filter_map(|id| cx.state.queues.get(*id))
-        .any(|it| is_in_use(cx, it))
+fn has_queue_in_use(store: &Store, address: AddressId) -> bool {
+    let ids = store.address(address).into_iter().flat_map(|it| &it.queues);
+    ids.filter_map(|id| store.queue(*id))
+        .any(|it| is_in_use(store, it))
 }

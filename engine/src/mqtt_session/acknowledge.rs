@@ -4,46 +4,50 @@
 use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, PacketId};
 
-use crate::context::Context;
-use crate::context::audit_messages::audit_acknowledged;
+use crate::audit_log::messages::audit_acknowledged;
+use crate::clients::Clients;
 use crate::fate::Fate;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::queue_operation::remove::{remove_in_flight, remove_message};
 use crate::storage::record::Record;
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 const UNKNOWN: Refusal = Refusal::Unknown("packet id");
 
 /// PUBACK: removes the message from its queue, and frees the packet id.
 pub(super) fn acknowledge_packet(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     id: ClientSessionId,
     packet: PacketId,
     confirmed: bool,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    end_packet(cx, from, id, packet, false, confirmed, turn)
+    end_packet(store, clients, from, id, packet, false, confirmed, turn)
 }
 
 /// PUBREC: removes the message from its queue. The packet id stays in use until PUBCOMP.
 pub(super) fn receive_packet(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     id: ClientSessionId,
     packet: PacketId,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let session = cx.state.client_sessions.get(id);
+    let session = store.client_sessions().get(id);
     if session.is_some_and(|session| session.packets.is_received(packet)) {
-        cx.wait_for_everything(from, turn);
+        store.wait_for_everything(from, turn);
         return Ok(());
     }
-    end_packet(cx, from, id, packet, true, true, turn)
+    end_packet(store, clients, from, id, packet, true, true, turn)
 }
 
 fn end_packet(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     id: ClientSessionId,
     packet: PacketId,
@@ -51,24 +55,26 @@ fn end_packet(
     confirmed: bool,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let sessions = &mut cx.state.client_sessions;
-    let session = sessions.get_mut(id).ok_or(UNKNOWN)?;
+    let session = store.client_session_mut(id).ok_or(UNKNOWN)?;
     let flight = session.packets.flight(packet).ok_or(UNKNOWN)?;
     let kept = session.kept;
-    if sessions.is_away(flight.queue, flight.message) {
+    if store
+        .client_sessions()
+        .is_away(flight.queue, flight.message)
+    {
         // The message has this id, but was not sent on this connection.
         return Err(UNKNOWN);
     }
-    let is_there = cx.state.queues.get_mut(flight.queue).is_some_and(|queue| {
+    let is_there = store.queue_mut(flight.queue).is_some_and(|queue| {
         queue.note_packet_acknowledged(from, turn.now.wall);
         queue.entry(flight.message).is_some()
     });
-    if cx.settings.audit.message {
-        audit_acknowledged(cx, from, flight.queue, &[flight.message], turn);
+    if store.settings().audit.message {
+        audit_acknowledged(store, clients, from, flight.queue, &[flight.message], turn);
     }
     let mut unit = Unit::new();
     if kept {
-        remove_in_flight(cx, flight, &mut unit, turn);
+        remove_in_flight(store, flight, &mut unit, turn);
         unit.push(Record::PacketAcknowledged {
             session: id,
             packet,
@@ -78,9 +84,9 @@ fn end_packet(
     } else {
         if is_there {
             let fate = Fate::Acknowledged;
-            remove_message(cx, flight.queue, flight.message, fate, &mut unit, turn);
+            remove_message(store, flight.queue, flight.message, fate, &mut unit, turn);
         }
-        if let Some(session) = cx.state.client_sessions.get_mut(id) {
+        if let Some(session) = store.client_session_mut(id) {
             match received {
                 true => session.packets.received(packet),
                 false => session.packets.completed(packet),
@@ -88,56 +94,56 @@ fn end_packet(
         }
     }
     if !unit.is_empty() {
-        let sync = confirmed && cx.settings.sync_non_transactional;
-        cx.commit(Some(from), &unit, sync, turn);
+        let sync = confirmed && store.settings().sync_non_transactional;
+        store.commit(Some(from), &unit, sync, turn);
     }
     if is_there {
-        cx.mark_dirty(flight.queue);
+        store.mark_dirty(flight.queue);
     }
-    resume_stalled(cx, id, turn);
+    resume_stalled(store, id, turn);
     Ok(())
 }
 
 /// PUBCOMP: frees the packet id.
 pub(super) fn complete_packet(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     id: ClientSessionId,
     packet: PacketId,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let session = cx.state.client_sessions.get_mut(id).ok_or(UNKNOWN)?;
+    let session = store.client_session_mut(id).ok_or(UNKNOWN)?;
     if !session.packets.is_received(packet) {
         return Err(UNKNOWN);
     }
     if session.kept {
         let session = id;
         let record = Record::PacketCompleted { session, packet };
-        cx.commit(Some(from), &[record], false, turn);
+        store.commit(Some(from), &[record], false, turn);
     } else {
         session.packets.completed(packet);
     }
-    resume_stalled(cx, id, turn);
+    resume_stalled(store, id, turn);
     Ok(())
 }
 
 /// PUBREL: the client will not send the message with this packet id again.
 pub(super) fn release_packet(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     id: ClientSessionId,
     packet: PacketId,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let session = cx.state.client_sessions.get_mut(id).ok_or(UNKNOWN)?;
+    let session = store.client_session_mut(id).ok_or(UNKNOWN)?;
     if !session.packets.is_inbound(packet) {
         return Err(UNKNOWN);
     }
     if session.kept {
         let session = id;
         let record = Record::PacketReleased { session, packet };
-        let sync = cx.settings.sync_non_transactional;
-        cx.commit(Some(from), &[record], sync, turn);
+        let sync = store.settings().sync_non_transactional;
+        store.commit(Some(from), &[record], sync, turn);
     } else {
         session.packets.released(packet);
     }
@@ -145,18 +151,18 @@ pub(super) fn release_packet(
 }
 
 /// Resumes the stalled consumers of a session that accepts packets again.
-fn resume_stalled(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
-    let Some(session) = cx.state.client_sessions.get_mut(id) else {
+fn resume_stalled(store: &mut Store, id: ClientSessionId, turn: &mut Turn<'_>) {
+    let Some(session) = store.client_session_mut(id) else {
         return;
     };
     if session.stalled.is_empty() || !session.packets.has_room() {
         return;
     }
     for (queue, consumer) in std::mem::take(&mut session.stalled) {
-        if let Some(of) = cx.state.queues.get_mut(queue) {
+        if let Some(of) = store.queue_mut(queue) {
             of.unstall(consumer);
-            cx.mark_dirty(queue);
+            store.mark_dirty(queue);
         }
-        deliver_reserved(&mut cx.state, consumer, queue, turn);
+        deliver_reserved(store, consumer, queue, turn);
     }
 }

@@ -31,7 +31,7 @@ use super::takeover::WaitingConnect;
 use super::unsubscribe::{drop_subscription, unsubscribe};
 use super::will::send_will_of;
 use crate::client_session::sessions::ClientSession;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::fate::Fate;
@@ -43,8 +43,8 @@ use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routing::Router;
 use crate::routing::address_stamps::prepare_will;
-use crate::state::State;
 use crate::storage::record::{Flight, Record, SignedWill, SubscriptionRecord};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// Wills and expired sessions handled in one turn. After a failover, the wills of all clients are due at once.
@@ -64,7 +64,7 @@ impl MqttSessions {
         if let ClientSessionCommand::Attach(attach) = command {
             return self.attach(router, flow, from, session, *attach, turn);
         }
-        let client = router.cx.clients.get(from);
+        let client = router.clients.get(from);
         let Some(id) = client.and_then(|client| client.client_session) else {
             // Another connection has taken the session over. This one has been notified and will close.
             return;
@@ -72,27 +72,41 @@ impl MqttSessions {
         match command {
             ClientSessionCommand::Attach(_) => {}
             ClientSessionCommand::Acknowledge(packet, ticket) => {
-                let end = acknowledge_packet(router.cx, from, id, packet, ticket.is_some(), turn);
-                router.cx.answer(from, ticket, end, turn);
+                let end = acknowledge_packet(
+                    router.store,
+                    router.clients,
+                    from,
+                    id,
+                    packet,
+                    ticket.is_some(),
+                    turn,
+                );
+                router.clients.answer(router.store, from, ticket, end, turn);
             }
             ClientSessionCommand::Received(packet, ticket) => {
-                let end = receive_packet(router.cx, from, id, packet, turn);
-                router.cx.answer(from, Some(ticket), end, turn);
+                let end = receive_packet(router.store, router.clients, from, id, packet, turn);
+                router
+                    .clients
+                    .answer(router.store, from, Some(ticket), end, turn);
             }
             ClientSessionCommand::Complete(packet) => {
-                let end = complete_packet(router.cx, from, id, packet, turn);
-                router.cx.answer(from, None, end, turn);
+                let end = complete_packet(router.store, from, id, packet, turn);
+                router.clients.answer(router.store, from, None, end, turn);
             }
             ClientSessionCommand::Release(packet, ticket) => {
-                let end = release_packet(router.cx, from, id, packet, turn);
-                router.cx.answer(from, Some(ticket), end, turn);
+                let end = release_packet(router.store, from, id, packet, turn);
+                router
+                    .clients
+                    .answer(router.store, from, Some(ticket), end, turn);
             }
             ClientSessionCommand::Unsubscribe(consumer, ticket) => {
                 let end = unsubscribe(router, purges, from, id, consumer, turn);
-                router.cx.answer(from, Some(ticket), end, turn);
+                router
+                    .clients
+                    .answer(router.store, from, Some(ticket), end, turn);
             }
             ClientSessionCommand::Leave { will, expiry } => {
-                if let Some(session) = router.cx.state.client_sessions.get_mut(id) {
+                if let Some(session) = router.store.client_session_mut(id) {
                     session.expiry = expiry.unwrap_or(session.expiry);
                     if !will {
                         session.will = None;
@@ -112,10 +126,18 @@ impl MqttSessions {
         attach: Attach,
         turn: &mut Turn<'_>,
     ) {
-        let before = router.cx.state.client_sessions.of_client(&attach.client_id);
+        let before = router.store.client_sessions().of_client(&attach.client_id);
         let holder = before.and_then(|before| before.connection);
         if let Some(holder) = holder.filter(|holder| *holder != from) {
-            return self.wait_for_session(router.cx, holder, from, session, attach, turn);
+            return self.wait_for_session(
+                router.store,
+                router.clients,
+                holder,
+                from,
+                session,
+                attach,
+                turn,
+            );
         }
         let is_due = |at: u64| at <= turn.now.wall;
         let ends = |it: &&ClientSession| attach.clean || it.ends_at.is_some_and(is_due);
@@ -123,24 +145,32 @@ impl MqttSessions {
             .filter(|_| holder.is_none())
             .filter(ends)
             .map(|it| it.id);
-        if let Some(id) = ending.filter(|id| has_surplus(&router.cx.state, *id)) {
+        if let Some(id) = ending.filter(|id| has_surplus(router.store.state(), *id)) {
             let connect = WaitingConnect {
                 from,
                 session,
                 attach,
             };
-            return self.wait_for_end(router.cx, id, connect, turn);
+            return self.wait_for_end(router.store, router.clients, id, connect, turn);
         }
         let (ticket, is_clean) = (attach.ticket, attach.clean);
         match try_attach(router, flow, from, session, attach, turn) {
             Ok(attached) => {
-                router
-                    .cluster
-                    .claim_client_id(router.cx, router.pages, (from, is_clean), turn);
+                router.cluster.claim_client_id(
+                    router.store,
+                    router.clients,
+                    router.pages,
+                    (from, is_clean),
+                    turn,
+                );
                 let event = Event::Attached(ticket, Box::new(attached));
-                router.cx.send_event(from, event, turn);
+                router.clients.send_event(router.store, from, event, turn);
             }
-            Err(refusal) => router.cx.answer(from, Some(ticket), Err(refusal), turn),
+            Err(refusal) => {
+                router
+                    .clients
+                    .answer(router.store, from, Some(ticket), Err(refusal), turn)
+            }
         }
     }
 
@@ -153,18 +183,18 @@ impl MqttSessions {
         from: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
-        let client = router.cx.clients.get_mut(from);
+        let client = router.clients.get_mut(from);
         let Some(id) = client.and_then(|client| client.client_session.take()) else {
             return;
         };
-        let client = router.cx.clients.get(from);
+        let client = router.clients.get(from);
         let consumers: Vec<_> = client
             .map(|client| client.consumers.keys().copied().collect())
             .unwrap_or_default();
         for consumer in consumers {
             close_consumer(router, purges, (from, consumer), false, turn);
         }
-        let Some(session) = router.cx.state.client_sessions.get_mut(id) else {
+        let Some(session) = router.store.client_session_mut(id) else {
             return;
         };
         session.connection = None;
@@ -173,11 +203,10 @@ impl MqttSessions {
         session.packets.suspend();
         let left = session.kept.then(|| session.left_record());
         let (will_at, ends_at) = times(session);
-        release_in_flight(router.cx, id, turn);
-        let sessions = &mut router.cx.state.client_sessions;
-        sessions.set_times(id, will_at, ends_at);
+        release_in_flight(router.store, id, turn);
+        router.store.set_session_times(id, will_at, ends_at);
         if let Some(left) = left {
-            router.cx.commit(Some(from), &[left], false, turn);
+            router.store.commit(Some(from), &[left], false, turn);
         }
         run_session_timers(router, flow, id, turn);
         self.retry_waiting_connects(router, flow, from, turn);
@@ -192,7 +221,7 @@ fn try_attach(
     attach: Attach,
     turn: &mut Turn<'_>,
 ) -> Result<Attached, Refusal> {
-    let client = router.cx.clients.get(from);
+    let client = router.clients.get(from);
     let client = client.ok_or(Refusal::Unknown("client"))?;
     if client.client_session.is_some() {
         return Err(Refusal::Unknown("connection without a client session"));
@@ -204,39 +233,47 @@ fn try_attach(
         seat: None,
         ..of_connection.identity.clone()
     };
-    if let Some(before) = router.cx.state.client_sessions.of_client(&attach.client_id) {
+    if let Some(before) = router.store.client_sessions().of_client(&attach.client_id) {
         // Its will or expiry may be due and not handled yet. Resuming it would cancel them.
         run_session_timers(router, flow, before.id, turn);
     }
-    admit_client_session(router.cx, &attach)?;
-    if let Some(client) = router.cx.clients.get_mut(from) {
+    admit_client_session(router.store, &attach)?;
+    if let Some(client) = router.clients.get_mut(from) {
         client.durable_leave = attach.durable_leave;
     }
-    let before = router.cx.state.client_sessions.of_client(&attach.client_id);
+    let before = router.store.client_sessions().of_client(&attach.client_id);
     let before = before.map(|before| before.id);
     if let Some(id) = before {
         if attach.clean {
             end_client_session(router, flow, id, turn);
         }
         // The records that ended the old session, or that it resumes from, may not be durable yet.
-        router.cx.wait_for_everything(from, turn);
+        router.store.wait_for_everything(from, turn);
     }
-    let ended = router.cx.state.client_sessions.ended;
-    router.cx.wait_for(from, ended);
+    let ended = router.store.client_sessions().ended;
+    router.store.wait_for(from, ended);
     let id = before.filter(|_| !attach.clean);
     let present = id.is_some();
-    let id = id.unwrap_or_else(|| new_client_session(router.cx, &attach, turn));
+    let id = id.unwrap_or_else(|| new_client_session(router.store, &attach, turn));
     let will = attach.will.map(|will| {
         let mut will = *will;
-        prepare_will(router.cx, from, &mut will.message);
+        prepare_will(router.store, router.clients, from, &mut will.message);
         Arc::new(SignedWill { will, identity })
     });
-    connect_session(router.cx, from, id, attach.expiry, will, turn);
-    let packets = router.cx.state.client_sessions.get_mut(id).map(|session| {
+    connect_session(
+        router.store,
+        router.clients,
+        from,
+        id,
+        attach.expiry,
+        will,
+        turn,
+    );
+    let packets = router.store.client_session_mut(id).map(|session| {
         session.packets.resume(attach.window);
         session.packets.all_received()
     });
-    let subscriptions = router.cx.state.client_sessions.subscriptions_of(id);
+    let subscriptions = router.store.client_sessions().subscriptions_of(id);
     Ok(Attached {
         present,
         subscriptions: subscriptions
@@ -247,26 +284,27 @@ fn try_attach(
     })
 }
 
-fn new_client_session(cx: &mut Context, attach: &Attach, turn: &mut Turn<'_>) -> ClientSessionId {
-    let id = ClientSessionId(cx.new_id(turn));
+fn new_client_session(store: &mut Store, attach: &Attach, turn: &mut Turn<'_>) -> ClientSessionId {
+    let id = ClientSessionId(store.new_id(turn));
     let kept = attach.expiry != SessionExpiry::AT_ONCE;
     let session = ClientSession::new(id, attach.client_id.clone(), kept);
-    cx.state.client_sessions.insert(session);
+    store.add_client_session(session);
     id
 }
 
 /// Binds a session to a connection, with its new expiry and will.
 fn connect_session(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     id: ClientSessionId,
     expiry: SessionExpiry,
     will: Option<Arc<SignedWill>>,
     turn: &mut Turn<'_>,
 ) {
-    cx.state.client_sessions.set_times(id, None, None);
-    drop_lost_packets(&mut cx.state, id);
-    let Some(session) = cx.state.client_sessions.get_mut(id) else {
+    store.set_session_times(id, None, None);
+    drop_lost_packets(store, id);
+    let Some(session) = store.client_session_mut(id) else {
         return;
     };
     session.connection = Some(from);
@@ -276,30 +314,30 @@ fn connect_session(
     if session.logged || session.will.is_some() {
         // CONNACK waits for this record [MQTT-3.1.2-8].
         let record = Record::ClientSession(session.record());
-        cx.commit(Some(from), &[record], true, turn);
+        store.commit(Some(from), &[record], true, turn);
     }
-    if let Some(client) = cx.clients.get_mut(from) {
+    if let Some(client) = clients.get_mut(from) {
         client.client_session = Some(id);
     }
 }
 
 /// Forgets the packets whose messages left their queues while the client was disconnected. A QoS 2 client may have the
 /// message and would mistake another one with that id for it, so it gets a PUBREL first [MQTT-4.3.3-8].
-fn drop_lost_packets(state: &mut State, id: ClientSessionId) {
-    let Some(session) = state.client_sessions.get(id) else {
+fn drop_lost_packets(store: &mut Store, id: ClientSessionId) {
+    let Some(session) = store.client_sessions().get(id) else {
         return;
     };
-    let away = &state.client_sessions.away;
-    let is_read_again = is_read_again(state, id);
+    let away = &store.client_sessions().away;
+    let is_read_again = is_read_again(store.state(), id);
     let is_lost = move |(_, flight): &(_, Flight)| match is_of_stream(flight) {
         true => !is_read_again(flight),
         false => !away.contains_key(&(flight.queue, flight.message)),
     };
     let lost = Vec::from_iter(session.packets.all_sent().into_iter().filter(is_lost));
     for (_, flight) in &lost {
-        (state.client_sessions.away).remove(&(flight.queue, flight.message));
+        store.clear_away((flight.queue, flight.message));
     }
-    if let Some(session) = state.client_sessions.get_mut(id) {
+    if let Some(session) = store.client_session_mut(id) {
         for (packet, flight) in lost {
             match flight.qos {
                 Qos::ExactlyOnce => session.packets.received(packet),
@@ -310,28 +348,33 @@ fn drop_lost_packets(state: &mut State, id: ClientSessionId) {
 }
 
 /// Returns the in-flight messages to their queues, to be sent again under the same packet ids.
-fn release_in_flight(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
-    let Some(session) = cx.state.client_sessions.get(id) else {
+fn release_in_flight(store: &mut Store, id: ClientSessionId, turn: &mut Turn<'_>) {
+    let Some(session) = store.client_sessions().get(id) else {
         return;
     };
     for (packet, flight) in session.packets.all_sent() {
         let key = (flight.queue, flight.message);
-        if cx.state.client_sessions.away.contains_key(&key) {
+        if store.client_sessions().away.contains_key(&key) {
             // It was not sent on this connection, and is still waiting for redelivery.
             continue;
         }
-        let queue = cx.state.queues.get_mut(flight.queue);
-        let Some(queue) = queue.filter(|queue| queue.entry(flight.message).is_some()) else {
+        if store
+            .queue(flight.queue)
+            .is_none_or(|it| it.entry(flight.message).is_none())
+        {
+            continue;
+        }
+        store.set_away(key, (id, packet));
+        let Some(queue) = store.queue_mut(flight.queue) else {
             continue;
         };
-        cx.state.client_sessions.away.insert(key, (id, packet));
         if is_reserved(queue, flight) {
             queue.reserve(flight.message);
-            cx.to_depage.insert(flight.queue);
+            store.mark_to_depage(flight.queue);
         } else {
             queue.hold(flight.message);
-            cx.make_ready(flight.queue, flight.message, turn.now);
-            purge_returned(cx, flight.queue, &[flight.message], turn);
+            store.make_ready(flight.queue, flight.message, turn.now);
+            purge_returned(store, flight.queue, &[flight.message], turn);
         }
     }
 }
@@ -343,7 +386,7 @@ pub(crate) fn run_session_timers(
     id: ClientSessionId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(session) = router.cx.state.client_sessions.get(id) else {
+    let Some(session) = router.store.client_sessions().get(id) else {
         return;
     };
     let (will_at, ends_at) = (session.will_at, session.ends_at);
@@ -351,7 +394,7 @@ pub(crate) fn run_session_timers(
     let has_come = |at: Option<u64>| at.is_some_and(|at| at <= wall);
     if has_come(will_at) {
         send_will_of(router, flow, id, turn);
-        router.cx.state.client_sessions.set_times(id, None, ends_at);
+        router.store.set_session_times(id, None, ends_at);
     }
     if has_come(ends_at) {
         end_client_session(router, flow, id, turn);
@@ -364,10 +407,10 @@ pub(crate) fn expire_client_sessions(
     flow: &mut FlowControl,
     turn: &mut Turn<'_>,
 ) {
-    let sessions = &router.cx.state.client_sessions;
+    let sessions = router.store.client_sessions();
     for id in sessions.due(turn.now.wall, DUE_PER_TURN) {
         run_session_timers(router, flow, id, turn);
-        if router.cx.is_exhausted() {
+        if router.store.is_exhausted() {
             return;
         }
     }
@@ -382,40 +425,40 @@ fn end_client_session(
     turn: &mut Turn<'_>,
 ) {
     send_will_of(router, flow, id, turn);
-    if has_surplus(&router.cx.state, id) {
+    if has_surplus(router.store.state(), id) {
         return drop_portion(router, id, turn);
     }
-    let Some(session) = router.cx.state.client_sessions.get(id) else {
+    let Some(session) = router.store.client_sessions().get(id) else {
         return;
     };
     let (kept, logged) = (session.kept, session.logged);
     let sent = session.packets.all_sent();
-    let subscriptions = router.cx.state.client_sessions.subscriptions_of(id);
+    let subscriptions = router.store.client_sessions().subscriptions_of(id);
     let subscriptions: Vec<_> = subscriptions.into_iter().cloned().collect();
     for (_, flight) in &sent {
-        settle_in_flight(router.cx, *flight, turn);
+        settle_in_flight(router.store, *flight, turn);
     }
     for record in subscriptions {
         drop_subscription(router, None, &record, turn);
     }
     if logged {
         let removed = Record::ClientSessionRemoved(id);
-        router.cx.commit(None, &[removed], true, turn);
+        router.store.commit(None, &[removed], true, turn);
     } else {
-        router.cx.state.client_sessions.remove(id);
+        router.store.remove_client_session(id);
     }
     if kept {
         // A client that got Session Present 0 must not find this session after a crash.
-        router.cx.state.client_sessions.ended = turn.storage.appended();
+        router.store.note_session_ended(turn.storage.appended());
     }
 }
 
 /// Settles an in-flight message of a session that ends. A QoS 2 message does not go to another subscriber, because the
 /// client may have it [MQTT-4.8.2-5].
-fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
+fn settle_in_flight(store: &mut Store, flight: Flight, turn: &mut Turn<'_>) {
     let key = (flight.queue, flight.message);
-    let is_away = cx.state.client_sessions.away.remove(&key).is_some();
-    let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+    let is_away = store.clear_away(key).is_some();
+    let Some(queue) = store.queue_mut(flight.queue) else {
         return;
     };
     if is_reserved(queue, flight) {
@@ -429,14 +472,14 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
                     id: flight.message.0,
                 };
                 let paged = (flight.queue, flight.message, place);
-                remove_paged(cx, paged, Some((own, true)), fate, &mut unit, turn);
+                remove_paged(store, paged, Some((own, true)), fate, &mut unit, turn);
             }
-            _ => remove_message(cx, flight.queue, flight.message, fate, &mut unit, turn),
+            _ => remove_message(store, flight.queue, flight.message, fate, &mut unit, turn),
         }
-        cx.commit(None, &unit, false, turn);
+        store.commit(None, &unit, false, turn);
     } else if !is_away {
         queue.hold(flight.message);
-        cx.make_ready(flight.queue, flight.message, turn.now);
+        store.make_ready(flight.queue, flight.message, turn.now);
     } else if let Some(place) = flight.place {
         // From now on it may expire in its page.
         queue.rescan_for_expiry(place.page);
@@ -444,11 +487,11 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
 }
 
 /// After replay: treats every session that was connected as disconnected now.
-pub(crate) fn restart_client_sessions(cx: &mut Context, turn: &mut Turn<'_>) {
-    let sessions = cx.state.client_sessions.iter();
+pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
+    let sessions = store.client_sessions().iter();
     let sessions: Vec<ClientSessionId> = sessions.map(|session| session.id).collect();
     for id in sessions {
-        let Some(session) = cx.state.client_sessions.get_mut(id) else {
+        let Some(session) = store.client_session_mut(id) else {
             continue;
         };
         let was_connected = session.left == 0;
@@ -456,65 +499,69 @@ pub(crate) fn restart_client_sessions(cx: &mut Context, turn: &mut Turn<'_>) {
             session.left = turn.now.wall.max(1);
         }
         let left = was_connected.then(|| session.left_record());
-        set_session_timers(&mut cx.state, id);
+        set_session_timers(store, id);
         if let Some(left) = left {
-            cx.commit(None, &[left], false, turn);
+            store.commit(None, &[left], false, turn);
         }
-        restore_in_flight(&mut cx.state, id);
+        restore_in_flight(store, id);
     }
-    exclude_publishers(&mut cx.state);
+    exclude_publishers(store);
 }
 
 /// Sets the will and expiry timers of a disconnected session.
-pub(crate) fn set_session_timers(state: &mut State, id: ClientSessionId) {
-    if let Some(session) = state.client_sessions.get(id) {
+pub(crate) fn set_session_timers(store: &mut Store, id: ClientSessionId) {
+    if let Some(session) = store.client_sessions().get(id) {
         let (will_at, ends_at) = times(session);
-        state.client_sessions.set_times(id, will_at, ends_at);
+        store.set_session_times(id, will_at, ends_at);
     }
 }
 
 /// Restores the messages that were in flight when the broker stopped, to be sent again under their packet ids.
-fn restore_in_flight(state: &mut State, id: ClientSessionId) {
-    let Some(session) = state.client_sessions.get(id) else {
+fn restore_in_flight(store: &mut Store, id: ClientSessionId) {
+    let Some(session) = store.client_sessions().get(id) else {
         return;
     };
     for (packet, flight) in session.packets.all_sent() {
-        let Some(queue) = state.queues.get_mut(flight.queue) else {
+        let Some(queue) = store.queue_mut(flight.queue) else {
             continue;
         };
         let is_here = queue.entry(flight.message).is_some();
         let address = queue.address_id();
-        if is_here || state.pages.of(address).is_some() {
-            let key = (flight.queue, flight.message);
-            state.client_sessions.away.insert(key, (id, packet));
-        }
         if is_here && is_reserved(queue, flight) {
             queue.reserve(flight.message);
+        }
+        if is_here || store.pages().of(address).is_some() {
+            store.set_away((flight.queue, flight.message), (id, packet));
         }
     }
 }
 
 /// After replay: restores the no-local option of the subscriptions' queues.
-pub(crate) fn exclude_publishers(state: &mut State) {
-    let sessions = &state.client_sessions;
+pub(crate) fn exclude_publishers(store: &mut Store) {
+    let sessions = store.client_sessions();
     let without = |record: &&SubscriptionRecord| {
         record.subscription.no_local && !record.shared && !record.queue.is_empty()
     };
-    for record in sessions.subscriptions().filter(without) {
+    let excluded = Vec::from_iter(sessions.subscriptions().filter(without).map(|record| {
         let client_id = sessions.get(record.session).map(|of| of.client_id.clone());
-        let id = state.queues.named(&record.queue).map(|queue| queue.id());
-        if let Some(queue) = id.and_then(|id| state.queues.get_mut(id)) {
+        (
+            store.queues().named(&record.queue).map(|queue| queue.id()),
+            client_id,
+        )
+    }));
+    for (id, client_id) in excluded {
+        if let Some(queue) = id.and_then(|id| store.queue_mut(id)) {
             queue.exclude_publisher(client_id);
         }
     }
 }
 
 /// Checks the memory limit of MQTT sessions, if the session is new and persistent.
-fn admit_client_session(cx: &Context, attach: &Attach) -> Result<(), Refusal> {
-    let sessions = &cx.state.client_sessions;
+fn admit_client_session(store: &Store, attach: &Attach) -> Result<(), Refusal> {
+    let sessions = store.client_sessions();
     let is_new = sessions.of_client(&attach.client_id).is_none();
     if is_new && attach.expiry != SessionExpiry::AT_ONCE {
-        check_session_memory(cx)?;
+        check_session_memory(store)?;
     }
     Ok(())
 }

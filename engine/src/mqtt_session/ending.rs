@@ -11,10 +11,11 @@ use super::MqttSessions;
 use super::attach::set_session_timers;
 use super::takeover::WaitingConnect;
 use super::unsubscribe::drop_subscription;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// A time of disconnection that is in the past whatever happens to the clock. 0 would mean connected.
@@ -23,18 +24,18 @@ const LONG_AGO: u64 = 1;
 /// How many subscriptions one turn removes.
 fn at_once(state: &State) -> usize {
     const LEAST: usize = 4;
-    (state.work.portion() / 4).max(LEAST)
+    (state.work().portion() / 4).max(LEAST)
 }
 
 /// Whether a session has more subscriptions than one turn removes.
 pub(super) fn has_surplus(state: &State, id: ClientSessionId) -> bool {
-    let mut subscriptions = state.client_sessions.subscriptions_by_filter(id);
+    let mut subscriptions = state.client_sessions().subscriptions_by_filter(id);
     subscriptions.nth(at_once(state)).is_some()
 }
 
 /// Marks a disconnected session as expired.
-pub(crate) fn mark_expired(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
-    let session = cx.state.client_sessions.get_mut(id);
+pub(crate) fn mark_expired(store: &mut Store, id: ClientSessionId, turn: &mut Turn<'_>) {
+    let session = store.client_session_mut(id);
     let Some(session) =
         session.filter(|it| (it.left, it.expiry) != (LONG_AGO, SessionExpiry::AT_ONCE))
     else {
@@ -43,15 +44,15 @@ pub(crate) fn mark_expired(cx: &mut Context, id: ClientSessionId, turn: &mut Tur
     session.left = LONG_AGO;
     session.expiry = SessionExpiry::AT_ONCE;
     let left = session.logged.then(|| session.left_record());
-    cx.commit(None, left.as_slice(), false, turn);
-    set_session_timers(&mut cx.state, id);
+    store.commit(None, left.as_slice(), false, turn);
+    set_session_timers(store, id);
 }
 
 /// Removes one portion of the subscriptions of a session that ends.
 pub(super) fn drop_portion(router: &mut Router<'_>, id: ClientSessionId, turn: &mut Turn<'_>) {
-    mark_expired(router.cx, id, turn);
-    let subscriptions = router.cx.state.client_sessions.subscriptions_by_filter(id);
-    for record in Vec::from_iter(subscriptions.take(at_once(&router.cx.state)).cloned()) {
+    mark_expired(router.store, id, turn);
+    let subscriptions = router.store.client_sessions().subscriptions_by_filter(id);
+    for record in Vec::from_iter(subscriptions.take(at_once(router.store.state())).cloned()) {
         drop_subscription(router, None, &record, turn);
     }
 }
@@ -60,13 +61,14 @@ impl MqttSessions {
     /// Defers a CONNECT, and its connection's next commands, until the session `id` has ended.
     pub(super) fn wait_for_end(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         id: ClientSessionId,
         connect: WaitingConnect,
         turn: &mut Turn<'_>,
     ) {
-        mark_expired(cx, id, turn);
-        cx.begin_job(Some(connect.from));
+        mark_expired(store, id, turn);
+        clients.begin_job(Some(connect.from));
         self.after_end.push((id, connect));
     }
 
@@ -84,7 +86,7 @@ impl MqttSessions {
     ) {
         let ready = self
             .after_end
-            .extract_if(.., |(id, _)| has_ended(&router.cx.state, *id));
+            .extract_if(.., |(id, _)| has_ended(router.store.state(), *id));
         for (_, connect) in Vec::from_iter(ready) {
             self.attach(
                 router,
@@ -94,11 +96,13 @@ impl MqttSessions {
                 connect.attach,
                 turn,
             );
-            router.cx.end_job(Some(connect.from), turn);
+            router
+                .clients
+                .end_job(router.store, Some(connect.from), turn);
         }
     }
 }
 
 fn has_ended(state: &State, id: ClientSessionId) -> bool {
-    state.client_sessions.get(id).is_none()
+    state.client_sessions().get(id).is_none()
 }

@@ -11,10 +11,11 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 use super::MqttSessions;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::queue_operation::Purges;
 use crate::routing::Router;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// How long a connection that is taken over has to close. Its peer may have stopped reading long ago.
@@ -71,7 +72,8 @@ impl MqttSessions {
     /// Defers a CONNECT until `holder` has released the session.
     pub(super) fn wait_for_session(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         holder: ConnectionId,
         from: ConnectionId,
         session: SessionId,
@@ -90,7 +92,7 @@ impl MqttSessions {
         let until = turn.now.monotonic.after(timeout);
         if self.waiting.add(holder, until, connect) {
             // Ordered after the reply that gave the holder its session.
-            cx.send_event(holder, Event::TakenOver, turn);
+            clients.send_event(store, holder, Event::TakenOver, turn);
         }
     }
 
@@ -142,10 +144,12 @@ impl MqttSessions {
             }
             for connect in waiting {
                 let WaitingConnect { from, attach, .. } = &connect;
-                if has_client_session(router.cx, holder) {
+                if has_client_session(router.clients, holder) {
                     let refusal = Refusal::ClientIdInUse(attach.client_id.clone());
                     let ticket = Some(attach.ticket);
-                    router.cx.answer(*from, ticket, Err(refusal), turn);
+                    router
+                        .clients
+                        .answer(router.store, *from, ticket, Err(refusal), turn);
                 } else {
                     self.attach(
                         router,
@@ -161,6 +165,6 @@ impl MqttSessions {
     }
 }
 
-fn has_client_session(cx: &Context, connection: ConnectionId) -> bool {
-    cx.client_session_of(connection).is_some()
+fn has_client_session(clients: &Clients, connection: ConnectionId) -> bool {
+    clients.client_session_of(connection).is_some()
 }

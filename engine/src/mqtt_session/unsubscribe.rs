@@ -21,14 +21,14 @@ pub(super) fn unsubscribe(
     consumer: ConsumerId,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let client = router.cx.clients.get(from);
+    let client = router.clients.get(from);
     let client = client.ok_or(Refusal::Unknown("client"))?;
     let queue = client.consumers.get(&consumer).copied();
     let queue = queue.ok_or(Refusal::Unknown("consumer"))?;
-    let of = router.cx.state.queues.get(queue);
+    let of = router.store.queue(queue);
     let kept = of.and_then(|queue| queue.consumers().get(&(from, consumer))?.subscription);
     close_consumer(router, purges, (from, consumer), false, turn);
-    let kept = kept.and_then(|id| router.cx.state.client_sessions.subscription_record(id));
+    let kept = kept.and_then(|id| router.store.client_sessions().subscription_record(id));
     if let Some(record) = kept.filter(|record| record.session == session) {
         drop_subscription(router, Some(from), &record, turn);
     }
@@ -42,19 +42,19 @@ pub(super) fn drop_subscription(
     record: &SubscriptionRecord,
     turn: &mut Turn<'_>,
 ) {
-    let queue = router.cx.state.queues.named(&record.queue);
+    let queue = router.store.queues().named(&record.queue);
     let queue = queue.map(|queue| queue.id());
-    let others = record.shared && router.cx.state.client_sessions.sharing(&record.queue) > 1;
+    let others = record.shared && router.store.client_sessions().sharing(&record.queue) > 1;
     if let Some(id) = queue.filter(|_| !record.queue.is_empty() && !others) {
-        let queue = router.cx.state.queues.get_mut(id);
+        let queue = router.store.queue_mut(id);
         if let Some(queue) = queue.filter(|it| record.shared && !it.consumers().is_empty()) {
             // The remaining consumers have transient sessions, so the queue is deleted with the last of them.
             queue.end_with_last_consumer();
-        } else if !(record.shared && router.cluster.begin_drain(router.cx, id, turn.now)) {
-            delete_queue(router.cx, from, id, turn);
+        } else if !(record.shared && router.cluster.begin_drain(router.store, id, turn.now)) {
+            delete_queue(router.store, router.clients, from, id, turn);
         }
     }
-    let mut unit = Unit::from_iter(offset_removal(&router.cx.state, record));
+    let mut unit = Unit::from_iter(offset_removal(router.store.state(), record));
     unit.push(Record::SubscriptionRemoved(record.id));
-    router.cx.commit(from, &unit, true, turn);
+    router.store.commit(from, &unit, true, turn);
 }

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use hind_model::command::Send;
 use hind_model::id::{ClientSessionId, ConnectionId};
 
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::routing::address_stamps::stamp_will;
 use crate::routing::send::Sender;
 use crate::session::Session;
 use crate::storage::record::{Record, SignedWill};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// Sends the will of a session, if it has one that has not been sent.
@@ -22,7 +23,7 @@ pub(super) fn send_will_of(
     id: ClientSessionId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(session) = router.cx.state.client_sessions.get_mut(id) else {
+    let Some(session) = router.store.client_session_mut(id) else {
         return;
     };
     let Some(will) = session.will.take() else {
@@ -41,17 +42,22 @@ pub(super) fn send_will_of(
 }
 
 /// Gives the will of a connection the roles that its user has now.
-pub(crate) fn sign_again(cx: &mut Context, from: ConnectionId, turn: &mut Turn<'_>) {
-    let client = cx.clients.get(from);
+pub(crate) fn sign_again(
+    store: &mut Store,
+    clients: &Clients,
+    from: ConnectionId,
+    turn: &mut Turn<'_>,
+) {
+    let client = clients.get(from);
     let roles =
         client.and_then(|it| Some(Arc::clone(&it.sessions.values().next()?.identity.roles)));
-    if let Some((id, roles)) = cx.client_session_of(from).zip(roles)
-        && let Some(session) = cx.state.client_sessions.get_mut(id)
+    if let Some((id, roles)) = clients.client_session_of(from).zip(roles)
+        && let Some(session) = store.client_session_mut(id)
         && let Some(will) = &mut session.will
     {
         Arc::make_mut(will).identity.roles = roles;
         let record = Record::ClientSession(session.record());
-        cx.commit(Some(from), &[record], true, turn);
+        store.commit(Some(from), &[record], true, turn);
     }
 }
 
@@ -71,7 +77,7 @@ fn execute_will(
         }
     }
     message.timestamp = turn.now.wall;
-    stamp_will(router.cx, &mut message, turn.now.wall);
+    stamp_will(router.store, &mut message, turn.now.wall);
     let send = Send {
         message: message.into(),
         retain: will.retain,
@@ -89,6 +95,6 @@ fn execute_will(
     });
     router.cluster.mqtt.will_made_at = None;
     if sent.is_err() {
-        router.cx.commit(None, &left, true, turn);
+        router.store.commit(None, &left, true, turn);
     }
 }

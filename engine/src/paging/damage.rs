@@ -7,7 +7,6 @@ use hind_model::ordered::OrderedSet;
 use super::Depager;
 use super::depage::{Pass, end_read};
 use super::depage_limit::depage_window;
-use crate::context::Context;
 use crate::fate::Fate;
 use crate::notice::Notice;
 use crate::queue::page_cursor::{Place, Purpose};
@@ -15,6 +14,7 @@ use crate::queue_operation::remove::remove_paged;
 use crate::state::State;
 use crate::storage::record::PagePlace;
 use crate::storage::request::{PageRequest, Request};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 impl Depager {
@@ -32,7 +32,7 @@ impl Depager {
 
 /// Removes and reports the unreadable messages of a page. The file is set aside at the first damage.
 pub(super) fn report_lost(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     page_id: PageId,
     lost: &[u32],
@@ -43,15 +43,10 @@ pub(super) fn report_lost(
         return;
     }
     // A message that was read before the damage is intact in memory.
-    let entries = cx
-        .state
-        .queues
-        .get(id)
-        .into_iter()
-        .flat_map(|it| it.entries());
+    let entries = store.queue(id).into_iter().flat_map(|it| it.entries());
     let places = entries.filter_map(|(_, entry)| entry.paged.filter(|it| it.page == page_id));
     let in_memory = OrderedSet::from_iter(places.map(|it| it.index));
-    let Some(page) = cx.state.pages.get_mut(page_id) else {
+    let Some(page) = store.page_mut(page_id) else {
         return;
     };
     let share = page.share(id);
@@ -68,7 +63,14 @@ pub(super) fn report_lost(
     }
     if first || !lost.is_empty() {
         let what = what.unwrap_or_else(|| "messages are missing".to_owned());
-        log_damage(&cx.state, address, page_id, what, lost.len() as u64, turn);
+        log_damage(
+            store.state(),
+            address,
+            page_id,
+            what,
+            lost.len() as u64,
+            turn,
+        );
     }
     let mut unit = Unit::new();
     for index in lost {
@@ -77,7 +79,7 @@ pub(super) fn report_lost(
             index,
         };
         remove_paged(
-            cx,
+            store,
             (id, MessageId(0), place),
             None,
             Fate::Damaged,
@@ -85,7 +87,7 @@ pub(super) fn report_lost(
             turn,
         );
     }
-    cx.commit(None, &unit, false, turn);
+    store.commit(None, &unit, false, turn);
 }
 
 fn log_damage(
@@ -96,7 +98,7 @@ fn log_damage(
     lost: u64,
     turn: &mut Turn<'_>,
 ) {
-    let address = state.addresses.get(address);
+    let address = state.addresses().get(address);
     let address = address.map_or_else(|| "".into(), |address| address.record.name.clone());
     turn.notices.push(Notice::PageDamaged {
         address,
@@ -108,22 +110,22 @@ fn log_damage(
 
 /// Gives up the queue's messages from the unreadable part to the end of the page's file.
 pub(crate) fn skip_unreadable(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     purpose: Purpose,
     (page_id, offset): (PageId, u64),
     why: &str,
     turn: &mut Turn<'_>,
 ) {
-    let place = end_read(&mut cx.state, id, purpose);
-    cx.to_depage.insert(id);
-    let Some(page) = cx.state.pages.get(page_id) else {
+    let place = end_read(store, id, purpose);
+    store.mark_to_depage(id);
+    let Some(page) = store.page(page_id) else {
         return;
     };
     let from = place.map_or(0, |place| place.index);
     let end = page.in_file.min(page.visible());
     let lost: Vec<u32> = (from..end).collect();
-    report_lost(cx, id, page_id, &lost, Some(why.to_owned()), turn);
+    report_lost(store, id, page_id, &lost, Some(why.to_owned()), turn);
     let to = Place {
         page: page_id,
         index: end,
@@ -133,8 +135,8 @@ pub(crate) fn skip_unreadable(
         queue: id,
         purpose,
         from: place.unwrap_or_default(),
-        window: depage_window(cx, id),
+        window: depage_window(store, id),
         wall: turn.now.wall,
     };
-    pass.advance_cursor(cx, to);
+    pass.advance_cursor(store, to);
 }

@@ -17,12 +17,12 @@ use super::intake::{is_wanted, release_after};
 use super::non_destructive::{leave_in_pages, reveal_up_to};
 use super::store::stop_paging_if_done;
 use crate::address::pages::{Page, Stage};
-use crate::context::Context;
 use crate::queue::depage_limit::Window;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::state::State;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, MessageRecord};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Bytes read at once, unless a message is larger.
@@ -70,33 +70,29 @@ impl Depager {
     /// `other_reads` are those of browsers and bulk operations, which do not count against the queues' limit.
     pub(crate) fn depage(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         other_reads: usize,
         turn: &mut Turn<'_>,
     ) -> bool {
         let reads_max = READS_MAX + other_reads;
         let mut given = false;
-        for _ in 0..cx.to_depage.len() {
-            let next = cx.to_depage.range(self.next_to_depage..).next();
-            let Some(&id) = next.or_else(|| cx.to_depage.first()) else {
+        for _ in 0..store.to_depage().len() {
+            let Some(id) = store.next_to_depage() else {
                 break;
             };
-            cx.to_depage.remove(&id);
-            cx.spend(1);
-            given |= self.depage_queue(cx, id, false, reads_max, turn);
-            self.next_to_depage = QueueId(id.0 + 1);
-            if cx.is_exhausted() {
+            store.spend(1);
+            given |= self.depage_queue(store, id, false, reads_max, turn);
+
+            if store.is_exhausted() {
                 break;
             }
         }
-        if !cx.is_exhausted() {
-            self.next_to_depage = QueueId(0);
-        }
+
         self.retry_reads(reads_max, turn);
         while self.reads.len() < reads_max
             && let Some(id) = self.waiting.next()
         {
-            given |= self.depage_queue(cx, id, true, reads_max, turn);
+            given |= self.depage_queue(store, id, true, reads_max, turn);
         }
         given
     }
@@ -110,51 +106,51 @@ impl Depager {
     /// Depages for one queue. With `first`, it goes before the queues that wait to read.
     fn depage_queue(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         id: QueueId,
         first: bool,
         reads_max: usize,
         turn: &mut Turn<'_>,
     ) -> bool {
         self.checks += 1;
-        let Some(queue) = cx.state.queues.get(id) else {
+        let Some(queue) = store.queue(id) else {
             return false;
         };
         let address = queue.address_id();
         if queue.cursor().reading.is_some() {
             return false;
         }
-        leave_in_pages(cx, id);
-        let Some((purpose, place)) = next_read(cx, id, turn.now.wall) else {
-            if has_unread(&cx.state, id) {
-                note_reads_held(cx, id, turn);
+        leave_in_pages(store, id);
+        let Some((purpose, place)) = next_read(store, id, turn.now.wall) else {
+            if has_unread(store.state(), id) {
+                note_reads_held(store, id, turn);
             } else {
-                release_after(cx, id, MessageId(u64::MAX), turn);
-                reveal_up_to(cx, id, None);
-                stop_paging_if_done(cx, address, turn);
+                release_after(store, id, MessageId(u64::MAX), turn);
+                reveal_up_to(store, id, None);
+                stop_paging_if_done(store, address, turn);
             }
             return false;
         };
         if purpose == Purpose::Due
-            && let Some(queue) = cx.state.queues.get_mut(id)
+            && let Some(queue) = store.queue_mut(id)
         {
             queue.begin_due_page(place);
         }
-        let window = depage_window(cx, id);
+        let window = depage_window(store, id);
         if purpose == Purpose::Search
-            && let Some(queue) = cx.state.queues.get_mut(id)
+            && let Some(queue) = store.queue_mut(id)
             && let Some(least) = queue.searched_least(window)
         {
             let from = least.max(queue.cursor().next);
             queue.skip_search_to(from, place, window);
         }
-        let page = cx.state.pages.get(place.page);
+        let page = store.page(place.page);
         if page.is_some_and(|page| place.index >= page.in_file) {
-            read_from_memory(cx, id, purpose, place, turn);
+            read_from_memory(store, id, purpose, place, turn);
             return true;
         }
         if first || self.waiting.is_empty() {
-            self.read_from_disk(cx, id, purpose, place, reads_max, turn);
+            self.read_from_disk(store, id, purpose, place, reads_max, turn);
         } else {
             self.waiting.wait(id);
         }
@@ -163,7 +159,7 @@ impl Depager {
 
     fn read_from_disk(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         id: QueueId,
         purpose: Purpose,
         place: Place,
@@ -178,21 +174,21 @@ impl Depager {
             return;
         }
         let capacity = match purpose {
-            Purpose::Next => depage_capacity(cx, id, purpose).clamp(CHUNK_MIN, CHUNK),
+            Purpose::Next => depage_capacity(store, id, purpose).clamp(CHUNK_MIN, CHUNK),
             Purpose::Due | Purpose::Search => CHUNK,
         };
-        let Some(queue) = cx.state.queues.get_mut(id) else {
+        let Some(queue) = store.queue_mut(id) else {
             return;
         };
         let length = capacity.max(queue.begin_read(purpose, place));
-        let read = self.request_read(&cx.state, place, length, turn);
+        let read = self.request_read(store.state(), place, length, turn);
         read.readers.push((id, purpose));
     }
 
     /// Depages from a completed read. `chunk` is the page, the file offset, and whether the file was truncated.
     pub(crate) fn read_chunk(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         id: QueueId,
         purpose: Purpose,
         chunk: (PageId, u64, bool),
@@ -200,11 +196,11 @@ impl Depager {
         turn: &mut Turn<'_>,
     ) {
         let (page_id, offset, cut_short) = chunk;
-        let Some(from) = end_read(&mut cx.state, id, purpose) else {
+        let Some(from) = end_read(store, id, purpose) else {
             return;
         };
-        cx.to_depage.insert(id);
-        let Some(page) = cx.state.pages.get(page_id).filter(|_| from.page == page_id) else {
+        store.mark_to_depage(id);
+        let Some(page) = store.page(page_id).filter(|_| from.page == page_id) else {
             return;
         };
         let last = cut_short || offset + bytes.len() as u64 >= page.written;
@@ -213,12 +209,12 @@ impl Depager {
             queue: id,
             purpose,
             from,
-            window: depage_window(cx, id),
+            window: depage_window(store, id),
             wall: turn.now.wall,
         };
         let mut entries = Entries::new(page_id, offset, bytes, last);
         let Some((found, mut missing, mut index, unseen)) =
-            decode_chunk(&cx.state, pass, &mut entries)
+            decode_chunk(store.state(), pass, &mut entries)
         else {
             self.unknown_format = Some(page_id);
             return;
@@ -228,7 +224,7 @@ impl Depager {
             index = index.max(end);
         }
         let resume = entries.resume();
-        if let Some(queue) = cx.state.queues.get_mut(id) {
+        if let Some(queue) = store.queue_mut(id) {
             queue.read_at_least(if last { 0 } else { resume.at_least as u64 });
         }
         let damaged = entries.damaged().first();
@@ -239,33 +235,33 @@ impl Depager {
             index,
             offset: unseen.unwrap_or(resume.offset),
         };
-        let to = pass.take_in(cx, found, turn).unwrap_or(end);
+        let to = pass.take_in(store, found, turn).unwrap_or(end);
         missing.retain(|index| *index < to.index);
-        report_lost(cx, id, page_id, &missing, what, turn);
-        pass.advance_cursor(cx, to);
+        report_lost(store, id, page_id, &missing, what, turn);
+        pass.advance_cursor(store, to);
     }
 }
 
 /// Whether the queue will get more messages from its pages without any client action.
-pub(crate) fn is_depaging(cx: &Context, id: QueueId, wall: u64) -> bool {
-    let queue = cx.state.queues.get(id);
+pub(crate) fn is_depaging(store: &Store, id: QueueId, wall: u64) -> bool {
+    let queue = store.queue(id);
     let reading = queue.is_some_and(|queue| queue.cursor().reading.is_some());
-    reading || cx.to_depage.contains(&id) || next_read(cx, id, wall).is_some()
+    reading || store.to_depage().contains(id) || next_read(store, id, wall).is_some()
 }
 
 /// What a queue reads next.
-fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
-    let queue = cx.state.queues.get(id)?;
+fn next_read(store: &Store, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
+    let queue = store.queue(id)?;
     let cursor = queue.cursor();
     if cursor.due.page != PageId(0) {
         let due = cursor.due;
-        let there = cx.state.pages.get(due.page);
+        let there = store.page(due.page);
         if there.is_some_and(|page| due.index < page.visible()) {
             return Some((Purpose::Due, due));
         }
     }
     let crowded = cursor.crowded.first().copied();
-    let crowded = crowded.filter(|_| may_depage(cx, id, Purpose::Next));
+    let crowded = crowded.filter(|_| may_depage(store, id, Purpose::Next));
     if let Some(page) = cursor.due_page(queue.due_until(wall)).or(crowded) {
         let place = Place {
             page,
@@ -277,19 +273,19 @@ fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
     if (is_unread || queue.is_suspended()) && !queue.is_redistributing() {
         return None;
     }
-    if may_depage(cx, id, Purpose::Next) && !has_prefetched(&cx.state, id) {
-        return Some((Purpose::Next, next_place(&cx.state, id, cursor.next)?));
+    if may_depage(store, id, Purpose::Next) && !has_prefetched(store.state(), id) {
+        return Some((Purpose::Next, next_place(store.state(), id, cursor.next)?));
     }
     let from = queue
-        .searched_least(depage_window(cx, id))?
+        .searched_least(depage_window(store, id))?
         .max(cursor.next);
-    Some((Purpose::Search, next_place(&cx.state, id, from)?))
+    Some((Purpose::Search, next_place(store.state(), id, from)?))
 }
 
 /// The first position at or after `from` in a page that has visible messages and pending ones for the queue.
 pub(crate) fn next_place(state: &State, id: QueueId, from: Place) -> Option<Place> {
-    let address = state.queues.get(id)?.address_id();
-    for (page_id, page) in state.pages.after(address, from.page) {
+    let address = state.queues().get(id)?.address_id();
+    for (page_id, page) in state.pages().after(address, from.page) {
         let index = if page_id == from.page { from.index } else { 0 };
         let pending = page.share(id).and_then(|share| share.pending.last());
         if pending.is_none_or(|last| last < index) {
@@ -310,11 +306,11 @@ pub(crate) fn next_place(state: &State, id: QueueId, from: Place) -> Option<Plac
 
 /// Whether the pages hold pending messages that the sequential read has not reached.
 fn has_unread(state: &State, id: QueueId) -> bool {
-    let Some(queue) = state.queues.get(id) else {
+    let Some(queue) = state.queues().get(id) else {
         return false;
     };
     let next = queue.cursor().next;
-    let pages = state.pages.after(queue.address_id(), next.page);
+    let pages = state.pages().after(queue.address_id(), next.page);
     let mut unread = pages.filter(|(page_id, page)| {
         let pending = page.share(id).and_then(|share| share.pending.last());
         pending.is_some_and(|last| *page_id > next.page || last >= next.index)
@@ -324,13 +320,13 @@ fn has_unread(state: &State, id: QueueId) -> bool {
 
 /// Depages messages that have not been written to their file yet.
 fn read_from_memory(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     purpose: Purpose,
     place: Place,
     turn: &mut Turn<'_>,
 ) {
-    let Some(page) = cx.state.pages.get(place.page) else {
+    let Some(page) = store.page(place.page) else {
         return;
     };
     let visible = page.visible();
@@ -350,15 +346,15 @@ fn read_from_memory(
         queue: id,
         purpose,
         from: place,
-        window: depage_window(cx, id),
+        window: depage_window(store, id),
         wall: turn.now.wall,
     };
-    let to = pass.take_in(cx, found, turn).unwrap_or(Place {
+    let to = pass.take_in(store, found, turn).unwrap_or(Place {
         index: end,
         ..place
     });
-    pass.advance_cursor(cx, to);
-    cx.to_depage.insert(id);
+    pass.advance_cursor(store, to);
+    store.mark_to_depage(id);
 }
 
 /// Decodes a chunk for a queue. Returns its messages, the missing indices, the next index, and the offset of the first
@@ -366,7 +362,7 @@ fn read_from_memory(
 fn decode_chunk(state: &State, pass: Pass, entries: &mut Entries<'_>) -> Option<DecodedChunk> {
     let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), pass.from.index);
     let mut unseen = None;
-    let page = state.pages.get(pass.from.page);
+    let page = state.pages().get(pass.from.page);
     let share = page.and_then(|page| page.share(pass.queue));
     let visible = page.map_or(0, Page::visible);
     let mut addresses = LastAddress::default();
@@ -394,18 +390,18 @@ fn decode_chunk(state: &State, pass: Pass, entries: &mut Entries<'_>) -> Option<
 }
 
 /// Ends the queue's read, and returns the position at which it began.
-pub(super) fn end_read(state: &mut State, id: QueueId, purpose: Purpose) -> Option<Place> {
-    Some(state.queues.get_mut(id)?.end_read(purpose))
+pub(super) fn end_read(store: &mut Store, id: QueueId, purpose: Purpose) -> Option<Place> {
+    Some(store.queue_mut(id)?.end_read(purpose))
 }
 
 impl Pass {
     /// Moves the cursor of the pass's purpose to `to`.
-    pub(super) fn advance_cursor(self, cx: &mut Context, to: Place) {
-        let page = cx.state.pages.get(to.page);
+    pub(super) fn advance_cursor(self, store: &mut Store, to: Place) {
+        let page = store.page(to.page);
         let ends = page.is_none_or(|page| to.index >= page.visible());
         // Messages that are added or become visible later may expire too.
         let is_final = page.is_none_or(|page| page.stage > Stage::Open && page.held.is_empty());
-        let Some(queue) = cx.state.queues.get_mut(self.queue) else {
+        let Some(queue) = store.queue_mut(self.queue) else {
             return;
         };
         match self.purpose {
@@ -418,24 +414,24 @@ impl Pass {
                 }
             }
         }
-        cx.set_alarm(self.queue);
-        cx.mark_dirty(self.queue);
+        store.set_alarm(self.queue);
+        store.mark_dirty(self.queue);
     }
 }
 
 /// Schedules reads of pages with expired messages, so that these expire without being consumed.
-pub(crate) fn scan_expired_pages(cx: &mut Context, wall: u64) {
+pub(crate) fn scan_expired_pages(store: &mut Store, wall: u64) {
     let expired = |page: &Page| page.expires != 0 && page.expires <= wall;
-    let pages = cx.state.pages.iter().filter(|(_, page)| expired(page));
+    let pages = store.pages().iter().filter(|(_, page)| expired(page));
     let due: Vec<_> = pages
         .flat_map(|(id, page)| page.shares().map(move |(queue, _)| (id, *queue)))
         .collect();
     for (page, queue) in due {
-        let Some(of) = cx.state.queues.get_mut(queue) else {
+        let Some(of) = store.queue_mut(queue) else {
             continue;
         };
         if of.scan_for_expiry(page, wall) {
-            cx.to_depage.insert(queue);
+            store.mark_to_depage(queue);
         }
     }
 }

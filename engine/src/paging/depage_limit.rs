@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use hind_model::id::QueueId;
 
-use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::depage_limit::Window;
 use crate::queue::page_cursor::Purpose;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The depage window of a queue, in bytes, while paging addresses have no memory left.
@@ -19,9 +19,9 @@ const SHARE_UNDER_PRESSURE: u64 = 8;
 /// The interval between warnings for one queue, as in Artemis.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
-pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
-    let queue = cx.state.queues.get(id);
-    let address = queue.and_then(|queue| cx.state.addresses.get(queue.address_id()));
+pub(super) fn depage_window(store: &Store, id: QueueId) -> Window {
+    let queue = store.queue(id);
+    let address = queue.and_then(|queue| store.address(queue.address_id()));
     let Some(settings) = address.map(|address| &address.settings) else {
         return Window {
             bytes: 0,
@@ -31,7 +31,7 @@ pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
     };
     let bytes = settings.max_read_page_bytes.unwrap_or(u64::MAX);
     let messages = settings.max_read_page_messages.unwrap_or(u64::MAX);
-    let free = cx.left_for_pages();
+    let free = store.left_for_pages();
     if free == u64::MAX {
         return Window {
             bytes,
@@ -39,7 +39,7 @@ pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
             left: free,
         };
     }
-    let all = cx.share_of_memory(SHARE_UNDER_PRESSURE, u64::MAX);
+    let all = store.share_of_memory(SHARE_UNDER_PRESSURE, u64::MAX);
     Window {
         bytes: if free > 0 {
             bytes
@@ -47,22 +47,22 @@ pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
             bytes.min(WINDOW_UNDER_PRESSURE)
         },
         messages,
-        left: free.max(all.saturating_sub(cx.state.depaged_memory().bytes)),
+        left: free.max(all.saturating_sub(store.state().depaged_memory().bytes)),
     }
 }
 
 /// Whether a queue may take more from pages into memory, in order or because it is due.
-pub(super) fn may_depage(cx: &Context, id: QueueId, purpose: Purpose) -> bool {
-    depage_capacity(cx, id, purpose) > 0
+pub(super) fn may_depage(store: &Store, id: QueueId, purpose: Purpose) -> bool {
+    depage_capacity(store, id, purpose) > 0
 }
 
 /// The bytes that a queue may still depage. Read-ahead messages have a window of their own and reserved ones have none,
 /// because other consumers cannot free them and must not wait for them. Due messages get twice the window.
-pub(super) fn depage_capacity(cx: &Context, id: QueueId, purpose: Purpose) -> u64 {
-    let Some(queue) = cx.state.queues.get(id) else {
+pub(super) fn depage_capacity(store: &Store, id: QueueId, purpose: Purpose) -> u64 {
+    let Some(queue) = store.queue(id) else {
         return 0;
     };
-    let window = depage_window(cx, id);
+    let window = depage_window(store, id);
     let (all, ahead) = (queue.cursor().in_memory, queue.cursor().ahead.memory());
     let away = queue.cursor().reserved.memory();
     let messages = all.messages.saturating_sub(ahead.messages + away.messages);
@@ -81,10 +81,10 @@ pub(super) fn depage_capacity(cx: &Context, id: QueueId, purpose: Purpose) -> u6
 /// Whether the ready messages have reached `prefetch-page-bytes` or `prefetch-page-messages`. A prefetch limit applies
 /// only if it is below the corresponding read limit.
 pub(super) fn has_prefetched(state: &State, id: QueueId) -> bool {
-    let Some(queue) = state.queues.get(id) else {
+    let Some(queue) = state.queues().get(id) else {
         return false;
     };
-    let address = state.addresses.get(queue.address_id());
+    let address = state.addresses().get(queue.address_id());
     let Some(settings) = address.map(|address| &address.settings) else {
         return false;
     };
@@ -105,9 +105,9 @@ pub(super) fn has_prefetched(state: &State, id: QueueId) -> bool {
 }
 
 /// Warns if a consumer is waiting while depaging is stopped, because unacknowledged messages fill the window.
-pub(super) fn note_reads_held(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
-    let full = !may_depage(cx, id, Purpose::Next);
-    let Some(queue) = cx.state.queues.get_mut(id) else {
+pub(super) fn note_reads_held(store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
+    let full = !may_depage(store, id, Purpose::Next);
+    let Some(queue) = store.queue_mut(id) else {
         return;
     };
     if !full || !queue.take_starvation_warning(turn.now.monotonic, WARN_EVERY) {
@@ -115,7 +115,7 @@ pub(super) fn note_reads_held(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>
     }
     let in_memory = queue.cursor().in_memory;
     let (address, queue) = (queue.address_id(), queue.name().clone());
-    let Some(address) = cx.state.addresses.get(address) else {
+    let Some(address) = store.address(address) else {
         return;
     };
     turn.notices.push(Notice::PageReadsHeld {

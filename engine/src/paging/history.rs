@@ -14,7 +14,6 @@ use super::store::make_visible;
 use crate::address::histories::{History, HistoryLink, OpenPage};
 use crate::address::pages::Stage;
 use crate::address::registry::Address;
-use crate::context::Context;
 use crate::gate::Held;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
@@ -26,6 +25,7 @@ use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::record::{
     HistoryBounds, HistoryId, HistoryPlace, HistoryRecord, PagePlace, Record,
 };
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Retention deletes whole pages, so a page holds at most this part of what a limit allows.
@@ -69,17 +69,17 @@ impl PageStore {
     }
 
     /// Whether a durable message of this address is certain to get a place in a history.
-    pub(crate) fn is_sure_of_history(&self, cx: &Context, address: &Address) -> bool {
-        let (name, state) = (&address.record.name, &cx.state);
+    pub(crate) fn is_sure_of_history(&self, store: &Store, address: &Address) -> bool {
+        let (name, state) = (&address.record.name, store.state());
         match address.history {
             HistoryLink::On(_) => true,
             HistoryLink::Off => false,
             HistoryLink::Unknown => {
                 let may_be_created =
-                    !self.appends.is_peer_older && state.histories.weight() < WEIGHT_MAX;
+                    !self.appends.is_peer_older && state.histories().weight() < WEIGHT_MAX;
                 !state.is_temporary_destination(name)
-                    && history_settings(&state.settings(), name).enabled
-                    && (may_be_created || state.histories.named(name).is_some())
+                    && history_settings(state.settings(), name).enabled
+                    && (may_be_created || state.histories().named(name).is_some())
             }
         }
     }
@@ -88,13 +88,13 @@ impl PageStore {
     #[inline]
     pub(crate) fn history_place(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         address: AddressId,
         message: &Message,
         turn: &mut Turn<'_>,
     ) -> Option<Box<HistoryPlace>> {
-        match message.durable && cx.settings.address_settings.has_history() {
-            true => self.reserve_in_history(cx, address, turn),
+        match message.durable && store.settings().address_settings.has_history() {
+            true => self.reserve_in_history(store, address, turn),
             false => None,
         }
     }
@@ -102,27 +102,26 @@ impl PageStore {
     #[inline(never)]
     fn reserve_in_history(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         address: AddressId,
         turn: &mut Turn<'_>,
     ) -> Option<Box<HistoryPlace>> {
-        let id = match cx.state.addresses.get(address)?.history {
+        let id = match store.address(address)?.history {
             HistoryLink::On(id) => id,
             HistoryLink::Off => return None,
-            HistoryLink::Unknown => self.link_history(cx, address, turn)?,
+            HistoryLink::Unknown => self.link_history(store, address, turn)?,
         };
-        let (wall, State { pages, .. }) = (turn.now.wall, &cx.state);
-        let open = cx.state.histories.get(id)?.open;
+        let (wall, State { pages, .. }) = (turn.now.wall, store.state());
+        let open = store.histories().get(id)?.open;
         let takes = |open: &OpenPage| {
             let page = pages.get(open.id).filter(|it| it.stage == Stage::Open);
             wall <= open.time_max && page.is_some_and(|it| it.history_bytes() < open.bytes_max)
         };
         let page = match open.filter(takes) {
             Some(open) => open.id,
-            None => self.begin_history_page(cx, (id, address), turn)?,
+            None => self.begin_history_page(store, (id, address), turn)?,
         };
-        let state = &mut cx.state;
-        let (at, page) = (state.histories).reserve((id, page), wall, &mut state.pages);
+        let (at, page) = store.reserve_in_history((id, page), wall);
         if !std::mem::replace(&mut page.has_new_entries, true) {
             page.held.insert(at.place.index);
             self.appends.first_places.push(at.place);
@@ -134,29 +133,29 @@ impl PageStore {
     #[cold]
     fn link_history(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         address: AddressId,
         turn: &mut Turn<'_>,
     ) -> Option<HistoryId> {
-        let name = Arc::clone(&cx.state.addresses.get(address)?.record.name);
-        let id = match !cx.state.is_temporary_destination(&name)
-            && history_settings(&cx.state.settings(), &name).enabled
+        let name = Arc::clone(&store.address(address)?.record.name);
+        let id = match !store.state().is_temporary_destination(&name)
+            && history_settings(&store.state().settings(), &name).enabled
         {
-            true => Some(self.ensure_history(cx, &name, turn)?),
+            true => Some(self.ensure_history(store, &name, turn)?),
             false => None,
         };
-        cx.state.addresses.get_mut(address)?.history = id.map_or(HistoryLink::Off, HistoryLink::On);
+        store.address_mut(address)?.history = id.map_or(HistoryLink::Off, HistoryLink::On);
         id
     }
 
     /// The history of an address, which is created unless the pair's level or the number of histories forbids that.
     pub(crate) fn ensure_history(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         address: &Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Option<HistoryId> {
-        if let Some(history) = cx.state.histories.named(address) {
+        if let Some(history) = store.histories().named(address) {
             return Some(history.bounds().id);
         }
         let (appends, now) = (&mut self.appends, turn.now.monotonic);
@@ -166,7 +165,7 @@ impl PageStore {
                 .extend(is_new.then_some(Notice::History(HistoryEvent::Suspended.into())));
             return None;
         }
-        if cx.state.histories.weight() >= WEIGHT_MAX {
+        if store.histories().weight() >= WEIGHT_MAX {
             let event = || Notice::History(HistoryEvent::TooMany(address.clone()).into());
             let is_new = appends.too_many.begins(now, WARNING_PAUSE);
             turn.notices.extend(is_new.then(event));
@@ -174,13 +173,13 @@ impl PageStore {
         }
         appends.too_many.ends();
         let bounds = HistoryBounds {
-            id: HistoryId(cx.new_id(turn)),
+            id: HistoryId(store.new_id(turn)),
             address: Arc::clone(address),
             ..HistoryBounds::default()
         };
         let id = bounds.id;
         let record = Record::History(HistoryRecord::Bounds(bounds));
-        cx.commit(None, &[record], false, turn);
+        store.commit(None, &[record], false, turn);
         Some(id)
     }
 
@@ -188,17 +187,17 @@ impl PageStore {
     #[cold]
     fn begin_history_page(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         (history, address): (HistoryId, AddressId),
         turn: &mut Turn<'_>,
     ) -> Option<PageId> {
-        if let Some(newest) = cx.state.histories.get(history)?.page_at(u64::MAX) {
-            self.close_page(&mut cx.state, newest);
+        if let Some(newest) = store.histories().get(history)?.page_at(u64::MAX) {
+            self.close_page(store, newest);
         }
-        let id = PageId(FIRST_HISTORY_PAGE.0 + cx.new_id(turn));
-        let address = cx.state.addresses.get(address)?;
-        let settings = history_settings(&cx.settings, &address.record.name);
-        let retention = cx.settings.address_settings.retention();
+        let id = PageId(FIRST_HISTORY_PAGE.0 + store.new_id(turn));
+        let address = store.address(address)?;
+        let settings = history_settings(store.settings(), &address.record.name);
+        let retention = store.settings().address_settings.retention();
         let limits = [
             settings.max_bytes,
             retention.and_then(|it| it.storage_limit),
@@ -211,7 +210,7 @@ impl PageStore {
             bytes_max: parts.fold(address.settings.page_size_bytes, u64::min),
             time_max: turn.now.wall.saturating_add(span),
         };
-        cx.state.histories.get_mut(history)?.open = Some(open);
+        store.history_mut(history)?.open = Some(open);
         self.appends.to_review.push(history);
         Some(id)
     }
@@ -223,38 +222,38 @@ impl PageStore {
 
     /// At the end of a turn: has its entries written, and shown to readers once they are durable. An offset that a reader has
     /// seen must never be given to another message, so they are synced even if their own messages need not be.
-    pub(crate) fn finish_entries(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        if cx.settings.sync_non_transactional && cx.settings.sync_transactional {
+    pub(crate) fn finish_entries(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        if store.settings().sync_non_transactional && store.settings().sync_transactional {
             turn.storage.sync_collected();
         }
         let position = turn.storage.appended();
         for place in self.appends.first_places.drain(..) {
-            let Some(page) = cx.state.pages.get_mut(place.page) else {
+            let Some(page) = store.page_mut(place.page) else {
                 continue;
             };
             page.has_new_entries = false;
-            let history = page.history.as_ref();
-            let history = history.and_then(|it| cx.state.histories.get(it.history));
+            let history = page.history.as_ref().map(|it| it.history);
+            let history = history.and_then(|id| store.histories().get(id));
             let is_over = |it: &&History| it.settings.max_bytes.is_some_and(|max| it.bytes() > max);
             let over = history.filter(is_over).map(|it| it.bounds().id);
             self.appends.to_review.extend(over);
             self.unwritten.insert(place.page);
             self.touched.insert(place.page);
-            match cx.gate.is_open(position) {
-                true => make_visible(cx, place),
-                false => drop(cx.gate.hold(position, Held::Paged(place))),
+            match store.gate().is_open(position) {
+                true => make_visible(store, place),
+                false => drop(store.hold(position, Held::Paged(place))),
             }
         }
     }
 
     /// Logs the sealed pages of histories that have no file. Their reads are not retried.
-    pub(super) fn report_missing(state: &mut State, files: &[PageId], turn: &mut Turn<'_>) {
-        let sealed = state.pages.of_histories();
+    pub(super) fn report_missing(store: &mut Store, files: &[PageId], turn: &mut Turn<'_>) {
+        let sealed = store.pages().of_histories();
         let sealed = sealed.filter(|(_, page)| page.stage == Stage::Sealed);
         let missing = sealed.map(|(id, _)| id);
         let missing = Vec::from_iter(missing.filter(|id| files.binary_search(id).is_err()));
         for id in &missing {
-            if let Some(page) = state.pages.get_mut(*id) {
+            if let Some(page) = store.page_mut(*id) {
                 page.damaged = true;
             }
         }

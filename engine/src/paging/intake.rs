@@ -9,12 +9,12 @@ use super::depage_limit::{depage_window, has_prefetched, may_depage};
 use super::non_destructive::reveal_up_to;
 use crate::address::ledger::Ledger;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::packet_id::reserve_again;
 use crate::state::State;
 use crate::storage::page::Entry;
 use crate::storage::record::{LastAddress, Mark, MessageRecord, PagePlace};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Whether a message in a page is needed, and so worth copying out of the read buffer.
@@ -38,7 +38,7 @@ fn searching_consumer(
     index: u32,
     message: &Message,
 ) -> Option<ConsumerKey> {
-    let queue = state.queues.get(pass.queue)?;
+    let queue = state.queues().get(pass.queue)?;
     let origin = origin_of(
         state,
         PagePlace {
@@ -51,7 +51,7 @@ fn searching_consumer(
 
 /// The connection that sent a paged message; 0 if unknown.
 pub(crate) fn origin_of(state: &State, place: PagePlace) -> ConnectionId {
-    let page = state.pages.get(place.page);
+    let page = state.pages().get(place.page);
     page.map_or_else(ConnectionId::default, |page| page.origins.of(place.index))
 }
 
@@ -59,7 +59,7 @@ impl Pass {
     /// Takes messages of a page into the queue's memory. Returns where it stopped if they did not all fit.
     pub(super) fn take_in(
         self,
-        cx: &mut Context,
+        store: &mut Store,
         found: Vec<ReadMessage>,
         turn: &mut Turn<'_>,
     ) -> Option<Place> {
@@ -74,18 +74,18 @@ impl Pass {
                 index,
             };
             let message = &record.message;
-            let Some(mark) = mark_of_absent(&cx.state, self.queue, place, message.id) else {
+            let Some(mark) = mark_of_absent(store.state(), self.queue, place, message.id) else {
                 continue;
             };
-            if !self.is_for_now(cx, place, message, mark) {
+            if !self.is_for_now(store, place, message, mark) {
                 continue;
             }
-            let enough = self.purpose == Purpose::Next && has_prefetched(&cx.state, self.queue);
+            let enough = self.purpose == Purpose::Next && has_prefetched(store.state(), self.queue);
             let searches = self.purpose == Purpose::Search;
-            let takes = searches || (!enough && may_depage(cx, self.queue, self.purpose));
-            if !has_expired(&cx.state, self.queue, message, self.wall) && !takes {
+            let takes = searches || (!enough && may_depage(store, self.queue, self.purpose));
+            if !has_expired(store.state(), self.queue, message, self.wall) && !takes {
                 if self.purpose == Purpose::Due {
-                    wait_for_capacity(&mut cx.state, self.queue, place.page);
+                    wait_for_capacity(store, self.queue, place.page);
                     continue;
                 }
                 return Some(Place {
@@ -95,13 +95,13 @@ impl Pass {
                 });
             }
             let finder = if searches {
-                searching_consumer(&cx.state, self, index, message)
+                searching_consumer(store.state(), self, index, message)
             } else {
                 None
             };
-            self.take_one(cx, place, &record, mark, finder, turn);
-            let window = depage_window(cx, self.queue);
-            if let Some((finder, queue)) = finder.zip(cx.state.queues.get_mut(self.queue)) {
+            self.take_one(store, place, &record, mark, finder, turn);
+            let window = depage_window(store, self.queue);
+            if let Some((finder, queue)) = finder.zip(store.queue_mut(self.queue)) {
                 let behind = Place {
                     page: place.page,
                     index: index + 1,
@@ -114,23 +114,29 @@ impl Pass {
     }
 
     /// Whether a message is to be taken now. One that is not due yet is left in its page.
-    fn is_for_now(self, cx: &mut Context, place: PagePlace, message: &Message, mark: Mark) -> bool {
-        if has_expired(&cx.state, self.queue, message, self.wall) {
+    fn is_for_now(
+        self,
+        store: &mut Store,
+        place: PagePlace,
+        message: &Message,
+        mark: Mark,
+    ) -> bool {
+        if has_expired(store.state(), self.queue, message, self.wall) {
             return true;
         }
         match self.purpose {
-            Purpose::Due => self.is_due(cx, place, message, mark),
+            Purpose::Due => self.is_due(store, place, message, mark),
             Purpose::Search
-                if searching_consumer(&cx.state, self, place.index, message).is_none() =>
+                if searching_consumer(store.state(), self, place.index, message).is_none() =>
             {
                 false
             }
             Purpose::Search | Purpose::Next => {
-                let now = is_handed_over(&cx.state, self.queue)
+                let now = is_handed_over(store.state(), self.queue)
                     || mark.scheduled <= self.wall
-                    || may_hold_scheduled(cx, self.queue);
+                    || may_hold_scheduled(store, self.queue);
                 if !now {
-                    leave_behind(cx, self.queue, place.page, message, mark);
+                    leave_behind(store, self.queue, place.page, message, mark);
                 }
                 now
             }
@@ -139,7 +145,7 @@ impl Pass {
 
     fn take_one(
         self,
-        cx: &mut Context,
+        store: &mut Store,
         place: PagePlace,
         record: &MessageRecord,
         mark: Mark,
@@ -148,34 +154,33 @@ impl Pass {
     ) {
         let (id, message) = (self.queue, record.message.id);
         if self.purpose == Purpose::Next {
-            release_after(cx, id, message, turn);
-            reveal_up_to(cx, id, Some(message));
+            release_after(store, id, message, turn);
+            reveal_up_to(store, id, Some(message));
         }
-        let origin = origin_of(&cx.state, place);
-        cx.state
-            .put_on(id, &record.message, mark.count, mark.scheduled);
-        cx.state.mark_paged(id, message, place, finder);
-        if let Some(queue) = cx.state.queues.get_mut(id) {
+        let origin = origin_of(store.state(), place);
+        store.put_on(id, &record.message, mark.count, mark.scheduled);
+        store.mark_paged(id, message, place, finder);
+        if let Some(queue) = store.queue_mut(id) {
             queue.set_origin(message, origin);
             queue.uncount_added();
         }
-        if reserve_again(&mut cx.state, id, message, turn) {
+        if reserve_again(store, id, message, turn) {
             return;
         }
-        if has_expired(&cx.state, id, &record.message, turn.now.wall) {
-            cx.expired.push_back((id, message));
+        if has_expired(store.state(), id, &record.message, turn.now.wall) {
+            store.mark_expired(id, message);
         } else {
-            cx.make_ready(id, message, turn.now);
+            store.make_ready(id, message, turn.now);
         }
     }
 
     /// Whether a message that was left in its page is due. One that the sequential read has not reached is never due here,
     /// although it may expire.
-    fn is_due(self, cx: &mut Context, place: PagePlace, message: &Message, mark: Mark) -> bool {
-        let queue = cx.state.queues.get(self.queue);
+    fn is_due(self, store: &mut Store, place: PagePlace, message: &Message, mark: Mark) -> bool {
+        let queue = store.queue(self.queue);
         let next = queue.map_or_else(Place::default, |queue| queue.cursor().next);
         let come_to = (place.page, place.index) < (next.page, next.index);
-        if is_handed_over(&cx.state, self.queue) {
+        if is_handed_over(store.state(), self.queue) {
             return come_to;
         }
         if come_to && mark.scheduled <= self.wall {
@@ -183,7 +188,7 @@ impl Pass {
         }
         let scheduled = if come_to { mark.scheduled } else { 0 };
         let mark = Mark { scheduled, ..mark };
-        leave_behind(cx, self.queue, place.page, message, mark);
+        leave_behind(store, self.queue, place.page, message, mark);
         false
     }
 }
@@ -195,8 +200,8 @@ pub(crate) fn mark_of_absent(
     place: PagePlace,
     message: MessageId,
 ) -> Option<Mark> {
-    let share = state.pages.get(place.page)?.share(id)?;
-    let absent = state.queues.get(id)?.entry(message).is_none();
+    let share = state.pages().get(place.page)?.share(id)?;
+    let absent = state.queues().get(id)?.entry(message).is_none();
     let left = share.pending.contains(place.index) && absent;
     left.then(|| share.marks.get(&place.index).copied().unwrap_or_default())
 }
@@ -204,57 +209,57 @@ pub(crate) fn mark_of_absent(
 /// Whether a message has expired. One that a client may already have does not expire, and is sent again in order
 /// [MQTT-4.3.3-7].
 fn has_expired(state: &State, id: QueueId, message: &Message, wall: u64) -> bool {
-    message.is_expired(wall) && !state.client_sessions.is_away(id, message.id)
+    message.is_expired(wall) && !state.client_sessions().is_away(id, message.id)
 }
 
 /// Whether all messages of the queue are due, because it is being handed to another node.
 fn is_handed_over(state: &State, id: QueueId) -> bool {
-    state.queues.get(id).is_some_and(|it| it.is_handed_over())
+    state.queues().get(id).is_some_and(|it| it.is_handed_over())
 }
 
 /// Leaves a message in its page until it is due or expires.
-fn leave_behind(cx: &mut Context, id: QueueId, page: PageId, message: &Message, mark: Mark) {
-    let is_away = cx.state.client_sessions.is_away(id, message.id);
+fn leave_behind(store: &mut Store, id: QueueId, page: PageId, message: &Message, mark: Mark) {
+    let is_away = store.client_sessions().is_away(id, message.id);
     let expiration = if is_away { 0 } else { message.expiration };
     let times = [mark.scheduled, expiration].into_iter();
     if let Some(at) = times.filter(|at| *at != 0).min() {
-        leave_until(cx, id, page, at);
+        leave_until(store, id, page, at);
     }
 }
 
 /// Marks a page whose due messages must wait for capacity in the depage window.
-fn wait_for_capacity(state: &mut State, id: QueueId, page: PageId) {
-    if let Some(queue) = state.queues.get_mut(id) {
+fn wait_for_capacity(store: &mut Store, id: QueueId, page: PageId) {
+    if let Some(queue) = store.queue_mut(id) {
         queue.wait_for_capacity(page);
     }
 }
 
-pub(super) fn leave_until(cx: &mut Context, id: QueueId, page: PageId, at: u64) {
-    if let Some(queue) = cx.state.queues.get_mut(id) {
+pub(super) fn leave_until(store: &mut Store, id: QueueId, page: PageId, at: u64) {
+    if let Some(queue) = store.queue_mut(id) {
         queue.leave_in_page(page, at);
     }
-    cx.set_alarm(id);
+    store.set_alarm(id);
 }
 
 /// Whether a scheduled message may be taken into memory: only while the depage window is less than half full.
-fn may_hold_scheduled(cx: &Context, id: QueueId) -> bool {
-    let queue = cx.state.queues.get(id);
+fn may_hold_scheduled(store: &Store, id: QueueId) -> bool {
+    let queue = store.queue(id);
     let in_memory = queue.map_or_else(Ledger::default, |queue| queue.cursor().in_memory);
-    let window = depage_window(cx, id);
+    let window = depage_window(store, id);
     in_memory.bytes < window.bytes / 2 && in_memory.messages < window.messages / 2
 }
 
 /// Releases the unpaged messages that were held behind pages and are older than `message`.
 pub(super) fn release_after(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = cx.state.queues.get_mut(id) else {
+    let Some(queue) = store.queue_mut(id) else {
         return;
     };
     for message in queue.take_held_before(message) {
-        cx.make_ready(id, message, turn.now);
+        store.make_ready(id, message, turn.now);
     }
 }

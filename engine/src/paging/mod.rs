@@ -54,8 +54,6 @@ pub(crate) struct PageStore {
 /// The read side of paging: the page reads that are in progress or waiting.
 #[derive(Debug, Default)]
 pub(crate) struct Depager {
-    /// Where to continue among the marked queues, after the work budget has ended.
-    next_to_depage: QueueId,
     /// Reads in progress, by page and offset.
     reads: OrderedMap<(PageId, u64), Read>,
     retries: Retries,

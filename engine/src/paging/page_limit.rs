@@ -16,7 +16,7 @@ impl PageStore {
         if self.full.is_empty() || !self.full.contains(&id) {
             return None;
         }
-        state.addresses.get(id)?.settings.page_full_policy
+        state.addresses().get(id)?.settings.page_full_policy
     }
 
     /// Checks the limits after a message was added to a page of the address.
@@ -25,7 +25,7 @@ impl PageStore {
             return;
         }
         if let Some(limit) = page_limit_reached(state, id)
-            && let Some(address) = state.addresses.get(id)
+            && let Some(address) = state.addresses().get(id)
         {
             self.full.insert(id);
             let address = address.record.name.clone();
@@ -42,7 +42,7 @@ impl PageStore {
             .collect();
         for id in free {
             self.full.remove(&id);
-            if let Some(address) = state.addresses.get(id) {
+            if let Some(address) = state.addresses().get(id) {
                 let address = address.record.name.clone();
                 turn.notices.push(Notice::PageLimitReleased { address });
             }
@@ -56,9 +56,9 @@ impl PageStore {
 /// anything is refused. `page-limit-messages` counts the pending messages of the longest queue. A page that was closed
 /// early counts by its size.
 fn page_limit_reached(state: &State, id: AddressId) -> Option<PageLimit> {
-    let settings = &state.addresses.get(id)?.settings;
+    let settings = &state.addresses().get(id)?.settings;
     settings.page_full_policy?;
-    let of = state.pages.of(id)?;
+    let of = state.pages().of(id)?;
     if let Some(limit) = settings.page_limit_bytes {
         let page_size = settings.page_size_bytes.max(1);
         let (pages, pages_max) = (of.bytes.div_ceil(page_size), limit / page_size);
@@ -73,7 +73,7 @@ fn page_limit_reached(state: &State, id: AddressId) -> Option<PageLimit> {
     }
     let limit = settings.page_limit_messages?;
     let (queue, messages) = of.queues.iter().max_by_key(|(_, messages)| **messages)?;
-    let queue = state.queues.get(*queue)?;
+    let queue = state.queues().get(*queue)?;
     (*messages >= limit).then(|| PageLimit::Messages {
         queue: queue.name().clone(),
         messages: *messages,

@@ -7,47 +7,46 @@ use hind_model::id::{MessageId, QueueId};
 use hind_model::message::Message;
 
 use super::intake::{leave_until, mark_of_absent};
-use crate::context::Context;
-use crate::state::State;
 use crate::storage::record::{Mark, PagePlace, Record};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Puts a paged message on its queue, held, so that an operation can treat it like one in memory. `false`: it is in
 /// memory already, or no longer on the queue. [`unload_paged`] undoes this.
 pub(crate) fn load_paged(
-    state: &mut State,
+    store: &mut Store,
     id: QueueId,
     place: PagePlace,
     message: &Arc<Message>,
 ) -> bool {
-    let Some(mark) = mark_of_absent(state, id, place, message.id) else {
+    let Some(mark) = mark_of_absent(store.state(), id, place, message.id) else {
         return false;
     };
-    state.put_on(id, message, mark.count, mark.scheduled);
-    state.mark_paged(id, message.id, place, None);
-    if let Some(queue) = state.queues.get_mut(id) {
+    store.put_on(id, message, mark.count, mark.scheduled);
+    store.mark_paged(id, message.id, place, None);
+    if let Some(queue) = store.queue_mut(id) {
         queue.uncount_added();
     }
     true
 }
 
 /// Drops a loaded message from memory if the operation has left it on the queue. It stays in its page.
-pub(crate) fn unload_paged(state: &mut State, id: QueueId, message: MessageId) {
-    let queue = state.queues.get(id);
+pub(crate) fn unload_paged(store: &mut Store, id: QueueId, message: MessageId) {
+    let queue = store.queue(id);
     if queue.is_some_and(|queue| queue.entry(message).is_some()) {
-        state.take_off(id, message);
+        store.take_off(id, message);
     }
 }
 
 /// Makes a scheduled message in a page due now. Returns whether it is pending there and not in memory.
 pub(crate) fn deliver_from_page(
-    cx: &mut Context,
+    store: &mut Store,
     queue: QueueId,
     place: PagePlace,
     message: MessageId,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(mark) = mark_of_absent(&cx.state, queue, place, message) else {
+    let Some(mark) = mark_of_absent(store.state(), queue, place, message) else {
         return false;
     };
     if mark.scheduled != 0 {
@@ -61,9 +60,9 @@ pub(crate) fn deliver_from_page(
             message,
             mark,
         };
-        cx.commit(None, &[record], true, turn);
-        leave_until(cx, queue, place.page, turn.now.wall);
-        cx.to_depage.insert(queue);
+        store.commit(None, &[record], true, turn);
+        leave_until(store, queue, place.page, turn.now.wall);
+        store.mark_to_depage(queue);
     }
     true
 }

@@ -104,7 +104,7 @@ impl Depager {
         if let Some(read) = self.retries.get_mut(part) {
             return read;
         }
-        let page = state.pages.get(place.page);
+        let page = state.pages().get(place.page);
         let written = page.map_or(0, |page| page.written);
         self.reads.entry(part).or_insert_with(|| {
             turn.storage.ask(Request::Page(PageRequest::Read {
@@ -134,7 +134,7 @@ impl Depager {
         turn: &mut Turn<'_>,
     ) -> Option<Read> {
         let pause = RETRY_DELAYS.get(read.failures).copied();
-        let page = state.pages.get(part.0);
+        let page = state.pages().get(part.0);
         let page = page.filter(|it| !(it.damaged && it.history.is_some()));
         let (Some(pause), Some(page)) = (pause, page) else {
             return Some(read);

@@ -7,20 +7,23 @@
 use std::sync::Arc;
 
 use hind_model::event::Block;
+use hind_model::id::QueueId;
 use hind_model::id::{AddressId, ConnectionId, PageId};
 use hind_model::ordered::OrderedSet;
+use smallvec::SmallVec;
 
 use super::PageStore;
 use crate::address::histories::HistoryLink;
 use crate::address::pages::{Page, Stage};
 use crate::address::paging::Paging;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::notice::Notice;
 use crate::queue_operation::ring::trim_ring_pages;
 use crate::state::State;
 use crate::storage::page::{Appender, PageHeader};
 use crate::storage::record::PagePlace;
 use crate::storage::request::{PageRequest, Request};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Bytes of a page that are collected in memory before they are written.
@@ -41,14 +44,14 @@ impl PageStore {
     }
 
     /// Resumes paging after replay.
-    pub(crate) fn start_paging(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    pub(crate) fn start_paging(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         turn.storage.ask(Request::Page(PageRequest::List));
-        let pages = cx.state.pages.iter();
+        let pages = store.pages().iter();
         let pages: Vec<_> = pages
             .map(|(id, page)| (id, page.address, page.stage))
             .collect();
         for (id, address, stage) in pages {
-            let Some(address) = cx.state.addresses.get_mut(address) else {
+            let Some(address) = store.address_mut(address) else {
                 continue;
             };
             address.paging.active = true;
@@ -62,31 +65,31 @@ impl PageStore {
             }
             before
                 .into_iter()
-                .for_each(|before| self.close_page(&mut cx.state, before));
-            schedule_depage(cx, id);
+                .for_each(|before| self.close_page(store, before));
+            schedule_depage(store, id);
         }
-        cx.state.histories.make_all_durable();
-        let unsealed = cx.state.pages.of_histories();
+        store.make_histories_durable();
+        let unsealed = store.pages().of_histories();
         let unsealed = unsealed.filter(|(_, page)| page.stage != Stage::Sealed);
         for id in Vec::from_iter(unsealed.map(|(id, _)| id)) {
-            self.close_page(&mut cx.state, id);
+            self.close_page(store, id);
         }
-        let of = cx.state.pages.iter().map(|(_, page)| page.address);
+        let of = store.pages().iter().map(|(_, page)| page.address);
         for address in of.collect::<OrderedSet<_>>() {
-            self.check_page_limit(&cx.state, address, turn);
+            self.check_page_limit(store.state(), address, turn);
         }
     }
 
     /// Deletes the page files that the journal does not know, and notes those that will be rewritten.
     pub(crate) fn delete_unknown(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         files: &[PageId],
         turn: &mut Turn<'_>,
     ) {
-        Self::report_missing(state, files, turn);
+        Self::report_missing(store, files, turn);
         for id in files {
-            match state.pages.get(*id) {
+            match store.page(*id) {
                 None => turn.storage.ask(Request::Page(PageRequest::Delete(*id))),
                 Some(page) if page.stage < Stage::Sealed => {
                     self.left_over.insert(*id);
@@ -100,116 +103,123 @@ impl PageStore {
     /// [`make_visible`].
     pub(crate) fn add_to_page(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         place: PagePlace,
         visible: bool,
         turn: &mut Turn<'_>,
     ) {
-        cx.state.pages.filled(place, turn.storage.live());
+        store.page_filled(place, turn.storage.live());
         self.unwritten.insert(place.page);
         self.touched.insert(place.page);
-        let Some(page) = cx.state.pages.get_mut(place.page) else {
+        let Some(page) = store.page_mut(place.page) else {
             return;
         };
         let address = page.address;
         if visible {
-            schedule_depage(cx, place.page);
+            schedule_depage(store, place.page);
         } else {
             page.held.insert(place.index);
         }
-        self.check_page_limit(&cx.state, address, turn);
+        self.check_page_limit(store.state(), address, turn);
     }
 
     /// Writes, seals and deletes the pages that are due for it. Runs at the end of a turn.
-    pub(crate) fn finish_pages(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    pub(crate) fn finish_pages(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        turn: &mut Turn<'_>,
+    ) {
         for id in std::mem::take(&mut self.touched) {
             // A page that was written in the meantime may be sealed by now, and must never be written again.
-            if self.unwritten.contains(&id) && is_due_to_be_written(&cx.state, id) {
-                self.write_page(&mut cx.state, id, turn);
+            if self.unwritten.contains(&id) && is_due_to_be_written(store.state(), id) {
+                self.write_page(store, id, turn);
             }
         }
-        self.bound_unwritten(cx, turn);
-        self.bound_unsealed(cx, turn);
+        self.bound_unwritten(store, turn);
+        self.bound_unsealed(store, turn);
         if !self.closed.is_empty() {
-            self.seal_closed(cx, turn);
+            self.seal_closed(store, turn);
         }
-        if cx.state.pages.has_done() {
-            self.delete_done(cx, turn);
+        if store.pages().has_done() {
+            self.delete_done(store, turn);
         }
         if !self.blocked.is_empty() {
-            self.unblock_producers(cx, turn);
+            self.unblock_producers(store, clients, turn);
         }
         if !self.full.is_empty() {
-            self.release_page_limits(&cx.state, turn);
+            self.release_page_limits(store.state(), turn);
         }
     }
 
     /// Whether [`PageStore::finish_pages`] has nothing to do.
     pub(crate) fn is_idle(&self, state: &State) -> bool {
         let has_pages =
-            self.open > 0 || state.pages.unwritten_bytes() > 0 || state.pages.has_done();
+            self.open > 0 || state.pages().unwritten_bytes() > 0 || state.pages().has_done();
         let has_changes = !self.touched.is_empty() || !self.closed.is_empty();
         !has_pages && !has_changes && self.blocked.is_empty() && self.full.is_empty()
     }
 
     /// Whether so many page writes are under way that producers must wait.
-    pub(crate) fn is_backlogged(&self, cx: &Context) -> bool {
-        self.write_backlog > cx.share_of_memory(16, WRITE_BACKLOG_MAX)
+    pub(crate) fn is_backlogged(&self, store: &Store) -> bool {
+        self.write_backlog > store.share_of_memory(16, WRITE_BACKLOG_MAX)
     }
 
     /// Blocks a producer if its address is paging or keeps a history, and the backlog of page writes is too large.
     pub(crate) fn wait_for_pages(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        let is_backlogged = self.is_backlogged(cx);
-        let address = cx.state.addresses.get(id);
+        let is_backlogged = self.is_backlogged(store);
+        let address = store.address(id);
         if let Some(address) = address.filter(|it| {
             is_backlogged && (it.paging.active || matches!(it.history, HistoryLink::On(_)))
         }) {
             let name = address.record.name.clone();
             self.blocked.insert(name.clone());
             turn.events
-                .extend(cx.blocks.begin(from, Block::AddressFull(name)));
+                .extend(clients.block(from, Block::AddressFull(name)));
         }
     }
 
-    fn unblock_producers(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        if self.write_backlog > cx.share_of_memory(16, WRITE_BACKLOG_MAX) / 2 {
+    fn unblock_producers(&mut self, store: &Store, clients: &mut Clients, turn: &mut Turn<'_>) {
+        if self.write_backlog > store.share_of_memory(16, WRITE_BACKLOG_MAX) / 2 {
             return;
         }
         for name in std::mem::take(&mut self.blocked) {
-            turn.events.extend(cx.blocks.end(&Block::AddressFull(name)));
+            turn.events
+                .extend(clients.unblock(&Block::AddressFull(name)));
         }
     }
 
     /// Writes the oldest pages while too much is in memory. The newest messages may be consumed before they need
     /// writing.
-    fn bound_unwritten(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let limit = cx.share_of_memory(16, UNWRITTEN_MAX);
-        if cx.state.pages.unwritten_bytes() <= limit {
+    fn bound_unwritten(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        let limit = store.share_of_memory(16, UNWRITTEN_MAX);
+        if store.pages().unwritten_bytes() <= limit {
             return;
         }
-        while cx.state.pages.unwritten_bytes() > limit / 2 {
+        while store.pages().unwritten_bytes() > limit / 2 {
             let Some(id) = self.unwritten.first().copied() else {
                 return;
             };
-            self.write_page(&mut cx.state, id, turn);
+            self.write_page(store, id, turn);
         }
     }
 
     /// Writes a page's unwritten messages to its file.
-    fn write_page(&mut self, state: &mut State, id: PageId, turn: &mut Turn<'_>) {
+    fn write_page(&mut self, store: &mut Store, id: PageId, turn: &mut Turn<'_>) {
         self.unwritten.remove(&id);
-        let Some(page) = state.pages.get(id) else {
+        let Some(page) = store.page(id) else {
             return;
         };
         let closed = page.stage > Stage::Open;
-        let address = state.addresses.get(page.address);
-        let name = address_of(state, page).map_or("", |name| name);
+        let address = store.address(page.address);
+        let name = address_of(store.state(), page).map_or("", |name| name);
         let limit = address.map_or(u64::MAX, |address| address.settings.page_size_bytes);
         let file = self.files.entry(id).or_insert_with(|| {
             Appender::new(&PageHeader {
@@ -218,8 +228,8 @@ impl PageStore {
                 name: name.to_owned(),
             })
         });
-        let unwritten = state.pages.take_unwritten(id);
-        let mut history = state.pages.get_mut(id).and_then(|it| it.history.as_mut());
+        let unwritten = store.take_unwritten(id);
+        let mut history = store.page_mut(id).and_then(|it| it.history.as_mut());
         for kept in unwritten {
             let time = history.as_mut().map(|it| it.write(kept.index, file.end()));
             file.push_timed(kept.index, time, &kept.record);
@@ -234,18 +244,18 @@ impl PageStore {
         let request = file.take();
         let written = file.end();
         turn.storage.ask_all(request.map(Request::Page));
-        if let Some(page) = state.pages.get_mut(id) {
+        if let Some(page) = store.page_mut(id) {
             page.pieces.push((page.in_file, written));
             page.written = written;
         }
         if written >= limit {
-            self.close_page(state, id);
+            self.close_page(store, id);
         }
     }
 
     /// Closes the largest open pages while the journal holds too many paged messages.
-    fn bound_unsealed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let limit = cx.share_of_memory(8, UNSEALED_MAX);
+    fn bound_unsealed(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        let limit = store.share_of_memory(8, UNSEALED_MAX);
         if self.open <= limit {
             return;
         }
@@ -256,16 +266,16 @@ impl PageStore {
         while self.open > limit / 2
             && let Some((_, id)) = open.pop()
         {
-            self.close_page(&mut cx.state, id);
+            self.close_page(store, id);
             if self.unwritten.contains(&id) {
-                self.write_page(&mut cx.state, id, turn);
+                self.write_page(store, id, turn);
             }
         }
     }
 
     /// Closes a page to new messages so that it can be sealed. Compaction also uses this to free journal space.
-    pub(crate) fn close_page(&mut self, state: &mut State, id: PageId) {
-        let Some(page) = state.pages.get_mut(id) else {
+    pub(crate) fn close_page(&mut self, store: &mut Store, id: PageId) {
+        let Some(page) = store.page_mut(id) else {
             return;
         };
         if page.stage > Stage::Open {
@@ -281,16 +291,16 @@ impl PageStore {
         self.open -= written;
         self.sealing.insert(id, written);
         self.closed.insert(id);
-        if let Some(address) = state.addresses.get_mut(address)
+        if let Some(address) = store.address_mut(address)
             && address.paging.open == Some(id)
         {
             address.paging.open = None;
         }
     }
 
-    fn seal_closed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    fn seal_closed(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         for id in self.closed.clone() {
-            let Some(page) = cx.state.pages.get_mut(id) else {
+            let Some(page) = store.page_mut(id) else {
                 self.closed.remove(&id);
                 continue;
             };
@@ -301,27 +311,27 @@ impl PageStore {
                 self.closed.remove(&id);
                 let address = page.address;
                 turn.storage.ask(Request::Page(PageRequest::Seal(id)));
-                trim_ring_pages(cx, address, turn);
+                trim_ring_pages(store, address, turn);
             }
         }
     }
 
-    fn delete_done(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        for (id, page) in cx.state.pages.take_done() {
+    fn delete_done(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        for (id, page) in store.take_done_pages() {
             self.unwritten.remove(&id);
             self.closed.remove(&id);
             self.forget_file(id);
-            if let Some(address) = cx.state.addresses.get_mut(page.address) {
+            if let Some(address) = store.address_mut(page.address) {
                 if address.paging.open == Some(id) {
                     address.paging.open = None;
                 }
                 for queue in address.queues.clone() {
-                    if let Some(queue) = cx.state.queues.get_mut(queue) {
+                    if let Some(queue) = store.queue_mut(queue) {
                         queue.forget_page(id);
                     }
-                    cx.set_alarm(queue);
+                    store.set_alarm(queue);
                     // The queue may have been waiting for this last page.
-                    cx.to_depage.insert(queue);
+                    store.mark_to_depage(queue);
                 }
             }
             if self.left_over.remove(&id) || page.written > 0 {
@@ -344,17 +354,17 @@ impl PageStore {
     }
 
     /// Journals a page whose file is synced, so that the journal can drop its messages.
-    pub(crate) fn page_sealed(&mut self, cx: &mut Context, id: PageId, turn: &mut Turn<'_>) {
+    pub(crate) fn page_sealed(&mut self, store: &mut Store, id: PageId, turn: &mut Turn<'_>) {
         self.forget_file(id);
-        let page = cx.state.pages.get(id);
+        let page = store.page(id);
         if page.is_none_or(|page| page.stage != Stage::Sealing) {
             return;
         }
         // The header of the file counts against the limit of a history from now on.
         let history = page.and_then(|it| it.history.as_ref());
         self.appends.to_review.extend(history.map(|it| it.history));
-        if let Some(record) = cx.state.sealed_page_record(id) {
-            cx.commit(None, &[record], false, turn);
+        if let Some(record) = store.state().sealed_page_record(id) {
+            store.commit(None, &[record], false, turn);
         }
     }
 }
@@ -362,76 +372,78 @@ impl PageStore {
 /// Reserves a place in a page for the address's next message, if the address is paging or has to start.
 /// A message that `is_moved` from another node is paged by a full address of any policy.
 pub(crate) fn page_for(
-    cx: &mut Context,
+    store: &mut Store,
     id: AddressId,
     is_moved: bool,
     turn: &mut Turn<'_>,
 ) -> Option<PagePlace> {
-    let address = cx.state.addresses.get(id)?;
+    let address = store.address(id)?;
     if !address.paging.active {
         let begins = match address.pages_by_policy() {
-            true => cx.begins_to_page(address),
-            false => is_moved && cx.is_full(address),
+            true => store.begins_to_page(address),
+            false => is_moved && store.is_full(address),
         };
         if !begins {
             return None;
         }
         let notice = Notice::PagingStarted {
             address: address.record.name.clone(),
-            fill: cx.fill(id),
+            fill: store.fill(id),
         };
         turn.notices.push(notice);
     }
     let open = address.paging.open;
     let open = open.filter(|open| {
-        let page = cx.state.pages.get(*open);
+        let page = store.page(*open);
         page.is_some_and(|page| page.stage == Stage::Open)
     });
     let page = match open {
         Some(page) => page,
-        None => PageId(cx.new_id(turn)),
+        None => PageId(store.new_id(turn)),
     };
-    let address = cx.state.addresses.get_mut(id)?;
+    let address = store.address_mut(id)?;
     address.paging = Paging {
         active: true,
         open: Some(page),
     };
-    Some(cx.state.pages.reserve(page, id))
+    Some(store.reserve_in_page(page, id))
 }
 
 /// The name of the address whose queues or history a page belongs to.
 pub(super) fn address_of<'a>(state: &'a State, page: &Page) -> Option<&'a Arc<str>> {
     match &page.history {
-        Some(part) => Some(&state.histories.get(part.history)?.bounds().address),
-        None => Some(&state.addresses.get(page.address)?.record.name),
+        Some(part) => Some(&state.histories().get(part.history)?.bounds().address),
+        None => Some(&state.addresses().get(page.address)?.record.name),
     }
 }
 
 /// Lets queues or streams read a paged message that was waiting at the gate.
-pub(crate) fn make_visible(cx: &mut Context, place: PagePlace) {
-    if let Some(page) = cx.state.pages.get_mut(place.page) {
+pub(crate) fn make_visible(store: &mut Store, place: PagePlace) {
+    if let Some(page) = store.page_mut(place.page) {
         page.held.remove(&place.index);
         match &page.history {
             Some(part) => {
-                let end = part.first + u64::from(page.visible());
-                cx.state.histories.make_durable(part.history, end);
+                let (history, end) = (part.history, part.first + u64::from(page.visible()));
+                store.make_history_durable(history, end);
             }
-            None => schedule_depage(cx, place.page),
+            None => schedule_depage(store, place.page),
         }
     }
 }
 
 /// Schedules depaging for the queues that have messages in a page.
-fn schedule_depage(cx: &mut Context, id: PageId) {
-    let shares = cx.state.pages.get(id).into_iter();
+fn schedule_depage(store: &mut Store, id: PageId) {
+    let shares = store.page(id).into_iter();
     let queues = shares.flat_map(|page| page.shares().map(|(queue, _)| *queue));
-    cx.to_depage.extend(queues);
+    for queue in SmallVec::<[QueueId; 4]>::from_iter(queues) {
+        store.mark_to_depage(queue);
+    }
 }
 
 fn is_due_to_be_written(state: &State, id: PageId) -> bool {
-    let page = state.pages.get(id);
+    let page = state.pages().get(id);
     page.is_none_or(|page| {
-        let address = state.addresses.get(page.address);
+        let address = state.addresses().get(page.address);
         let piece = match page.history {
             Some(_) => HISTORY_PIECE,
             None => address.map_or(PIECE, |it| PIECE.min(it.settings.page_size_bytes)),
@@ -441,18 +453,15 @@ fn is_due_to_be_written(state: &State, id: PageId) -> bool {
 }
 
 /// Stops paging if all pending messages of the address are in memory and it has capacity.
-pub(super) fn stop_paging_if_done(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) {
-    let Some(address) = cx.state.addresses.get(id) else {
+pub(super) fn stop_paging_if_done(store: &mut Store, id: AddressId, turn: &mut Turn<'_>) {
+    let Some(address) = store.address(id) else {
         return;
     };
-    if !address.paging.active || !cx.may_stop_paging(address) {
+    if !address.paging.active || !store.may_stop_paging(address) {
         return;
     }
-    let left = cx.state.pages.of(id).map_or(0, |of| of.left);
-    let queues = address
-        .queues
-        .iter()
-        .filter_map(|id| cx.state.queues.get(*id));
+    let left = store.pages().of(id).map_or(0, |of| of.left);
+    let queues = address.queues.iter().filter_map(|id| store.queue(*id));
     let in_memory: u64 = queues
         .clone()
         .map(|queue| queue.cursor().in_memory.messages)
@@ -461,11 +470,11 @@ pub(super) fn stop_paging_if_done(cx: &mut Context, id: AddressId, turn: &mut Tu
     let in_order = queues.clone().all(|queue| queue.cursor().ahead.is_empty());
     if left == in_memory
         && in_order
-        && let Some(address) = cx.state.addresses.get_mut(id)
+        && let Some(address) = store.address_mut(id)
     {
         address.paging.active = false;
         let address = address.record.name.clone();
-        let fill = cx.fill(id);
+        let fill = store.fill(id);
         turn.notices.push(Notice::PagingStopped { address, fill });
     }
 }

@@ -5,45 +5,47 @@ use hind_model::event::{Delivery, Event, Packet, Refusal};
 use hind_model::id::{ConnectionId, MessageId, PacketId, QueueId};
 use hind_model::message::Qos;
 
+use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
 use crate::gate::Held;
 use crate::queue::Queue;
 use crate::queue::dispatch::Guarded;
-use crate::state::State;
 use crate::storage::record::{Flight, Record};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// Whether the client has already sent a message with this packet id and not released it. Refused without an MQTT session.
 pub(crate) fn is_duplicate_packet(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     packet: PacketId,
     turn: &Turn<'_>,
 ) -> Result<bool, Refusal> {
-    let client = cx.clients.get(from);
+    let client = clients.get(from);
     let id = client.and_then(|client| client.client_session);
-    let session = id.and_then(|id| cx.state.client_sessions.get(id));
+    let session = id.and_then(|id| store.client_sessions().get(id));
     let session = session.ok_or(Refusal::Unknown("client session"))?;
     let is_known = session.packets.is_inbound(packet);
     if is_known {
-        cx.wait_for_everything(from, turn);
+        store.wait_for_everything(from, turn);
     }
     Ok(is_known)
 }
 
 /// Records the packet id of a received message: in `unit` if the session is persistent, or else in memory.
 pub(crate) fn record_packet(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     packet: PacketId,
     unit: &mut Unit,
 ) {
-    let client = cx.clients.get(from);
+    let client = clients.get(from);
     let Some(id) = client.and_then(|client| client.client_session) else {
         return;
     };
-    let Some(session) = cx.state.client_sessions.get_mut(id) else {
+    let Some(session) = store.client_session_mut(id) else {
         return;
     };
     if session.kept {
@@ -55,24 +57,27 @@ pub(crate) fn record_packet(
 }
 
 /// Sends deliveries that have packet ids, in order, once the records of those ids are durable.
-pub(crate) fn deliver_packets(cx: &mut Context, given: Vec<Guarded>, turn: &mut Turn<'_>) {
-    let sync = cx.settings.sync_non_transactional;
+pub(crate) fn deliver_packets(store: &mut Store, given: Vec<Guarded>, turn: &mut Turn<'_>) {
+    let sync = store.settings().sync_non_transactional;
     for guarded in given {
         let records = guarded.record.as_slice();
-        cx.commit(None, records, sync, turn);
+        store.commit(None, records, sync, turn);
         let event = Event::Deliver(guarded.delivery);
-        let session = cx.state.client_sessions.get_mut(guarded.session);
-        let Some(session) = session else {
+        let Some(session) = store.client_sessions().get(guarded.session) else {
             continue;
         };
-        if !records.is_empty() {
-            session.given = turn.storage.appended();
-        }
-        if cx.gate.is_open(session.given) {
+        let mut given = if records.is_empty() {
+            session.given
+        } else {
+            turn.storage.appended()
+        };
+        if store.gate().is_open(given) {
             turn.events.push((guarded.to, event));
         } else {
-            let held = Held::Reply(guarded.to, event);
-            session.given = cx.gate.hold(session.given, held);
+            given = store.hold(given, Held::Reply(guarded.to, event));
+        }
+        if let Some(session) = store.client_session_mut(guarded.session) {
+            session.given = given;
         }
     }
 }
@@ -80,22 +85,22 @@ pub(crate) fn deliver_packets(cx: &mut Context, given: Vec<Guarded>, turn: &mut 
 /// Redelivers the messages of a shared subscription that are reserved for this consumer's client, which may already have
 /// received them.
 pub(crate) fn deliver_reserved(
-    state: &mut State,
+    store: &mut Store,
     key: ConsumerKey,
     queue_id: QueueId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = state.queues.get_mut(queue_id) else {
+    let Some(queue) = store.queue(queue_id) else {
         return;
     };
-    if !queue.is_shared_subscription() || state.client_sessions.away.is_empty() {
+    if !queue.is_shared_subscription() || store.client_sessions().away.is_empty() {
         return;
     }
     let of = queue
         .consumers()
         .get(&key)
         .and_then(|one| one.client_session);
-    let Some(session) = of.and_then(|id| state.client_sessions.get_mut(id)) else {
+    let Some(session) = of.and_then(|id| store.client_sessions().get(id)) else {
         return;
     };
     let mut again = Vec::new();
@@ -106,7 +111,7 @@ pub(crate) fn deliver_reserved(
     }
     again.sort_unstable_by_key(|(_, flight)| flight.message);
     for (packet, flight) in again {
-        if !send_again(state, key, packet, flight, turn) {
+        if !send_again(store, key, packet, flight, turn) {
             return;
         }
     }
@@ -115,13 +120,13 @@ pub(crate) fn deliver_reserved(
 /// Redelivers a reserved message under its packet id, if it is in memory and not in delivery. Returns `false` if the client
 /// has reached its Receive Maximum.
 fn send_again(
-    state: &mut State,
+    store: &mut Store,
     key: ConsumerKey,
     id: PacketId,
     flight: Flight,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let queue = state.queues.get(flight.queue);
+    let queue = store.queue(flight.queue);
     let Some(entry) = queue.and_then(|queue| queue.entry(flight.message)) else {
         return true;
     };
@@ -130,11 +135,14 @@ fn send_again(
     if consumer.is_some_and(|it| !it.may_have(&entry.message)) {
         return true;
     }
-    let sessions = &mut state.client_sessions;
-    let Some(owner) = sessions.owner_of(flight.queue, flight.message) else {
+    let Some(owner) = store
+        .client_sessions()
+        .owner_of(flight.queue, flight.message)
+    else {
         return true;
     };
-    if let Some(session) = sessions.get_mut(owner) {
+    let (message, attempts) = (entry.message.clone(), entry.attempts);
+    if let Some(session) = store.client_session_mut(owner) {
         if !session.packets.has_open_room() {
             // [MQTT-3.3.4-9] The rest follows when the client acknowledges its open packets.
             session.stalled.push((flight.queue, key));
@@ -142,10 +150,8 @@ fn send_again(
         }
         session.packets.resend(id);
     }
-    sessions.away.remove(&(flight.queue, flight.message));
-    let message = entry.message.clone();
-    let attempts = entry.attempts;
-    if let Some(queue) = state.queues.get_mut(flight.queue) {
+    store.clear_away((flight.queue, flight.message));
+    if let Some(queue) = store.queue_mut(flight.queue) {
         queue.unreserve(flight.message);
     }
     let delivery = Delivery {
@@ -166,12 +172,12 @@ fn send_again(
 /// Reserves a depaged message for the client that may already have received it, and redelivers it if that client is
 /// connected. Returns whether it was reserved.
 pub(crate) fn reserve_again(
-    state: &mut State,
+    store: &mut Store,
     queue_id: QueueId,
     message: MessageId,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let sessions = &state.client_sessions;
+    let sessions = store.client_sessions();
     let Some((session, packet)) = sessions.sent_before(queue_id, message) else {
         return false;
     };
@@ -179,14 +185,14 @@ pub(crate) fn reserve_again(
         return false;
     };
     let connection = session.connection;
-    let queue = state.queues.get_mut(queue_id);
+    let queue = store.queue_mut(queue_id);
     let Some(queue) = queue.filter(|queue| is_reserved(queue, flight)) else {
         return false;
     };
     queue.reserve(message);
     let consumer = connection.and_then(|connection| queue.active_of(connection));
     if let Some(consumer) = consumer {
-        send_again(state, consumer, packet, flight, turn);
+        send_again(store, consumer, packet, flight, turn);
     }
     true
 }

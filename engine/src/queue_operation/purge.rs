@@ -5,9 +5,9 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::remove::{erase_paged, remove_messages};
-use crate::context::Context;
 use crate::fate::Fate;
 use crate::storage::record::{PagePlace, Record};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// The maximum number of messages that one turn removes, over all queues.
@@ -30,13 +30,13 @@ impl Purges {
     /// Delivery pauses until the purge ends; messages that arrive meanwhile stay.
     pub(crate) fn purge_queue(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         id: QueueId,
         turn: &mut Turn<'_>,
     ) -> u64 {
-        let count = cx.state.message_count(id);
-        let last = cx.last_id();
-        let Some(queue) = cx.state.queues.get_mut(id) else {
+        let count = store.message_count(id);
+        let last = store.last_id();
+        let Some(queue) = store.queue_mut(id) else {
             return 0;
         };
         queue.begin_purge();
@@ -46,43 +46,46 @@ impl Purges {
             queue.fate_in_purge(),
             count.saturating_sub(queue.len() as u64),
         );
-        let queue = cx.state.queues.get(id);
-        if only_paged > 0 && cx.mirrors.is_on() && queue.is_some_and(|it| cx.is_mirrored(it)) {
-            if cx.mirrors.purges.insert(id, last).is_none() {
-                cx.suspend_queues(&[id]);
+        let queue = store.queue(id);
+        if only_paged > 0
+            && store.mirrors().is_on()
+            && queue.is_some_and(|it| store.is_mirrored(it))
+        {
+            if store.mirrors_mut().purges.insert(id, last).is_none() {
+                store.suspend_queues(&[id]);
             }
         } else {
             let places = delivering.iter().filter_map(|(_, place)| *place).collect();
-            purge_pages(cx, id, PageId(u64::MAX), &places, turn);
+            purge_pages(store, id, PageId(u64::MAX), &places, turn);
             // Messages in memory are counted as they are removed.
-            (cx.state.queues).count_fate(id, fate, only_paged, turn.now.wall);
+            store.count_fate(id, fate, only_paged, turn.now.wall);
         }
         self.up_to.insert(id, (last, fate));
-        if !cx.is_exhausted() {
-            self.continue_purges(cx, turn);
+        if !store.is_exhausted() {
+            self.continue_purges(store, turn);
         }
         purged
     }
 
     /// Removes the next portion of messages.
-    pub(crate) fn continue_purges(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let mut left = PORTION.min(cx.state.work.portion());
+    pub(crate) fn continue_purges(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        let mut left = PORTION.min(store.portion());
         while left > 0
             && let Some((id, (up_to, fate))) = self.up_to.pop_first()
         {
-            let Some(queue) = cx.state.queues.get_mut(id) else {
+            let Some(queue) = store.queue_mut(id) else {
                 continue;
             };
             let portion = queue.to_purge(up_to, left);
             if portion.is_empty() {
                 queue.end_purge();
                 left -= 1;
-                cx.spend(1);
-                cx.mark_dirty(id);
+                store.spend(1);
+                store.mark_dirty(id);
                 continue;
             }
             left = left.saturating_sub(portion.len());
-            remove_messages(cx, None, id, &portion, fate, false, turn);
+            remove_messages(store, None, id, &portion, fate, false, turn);
             self.up_to.insert(id, (up_to, fate));
         }
     }
@@ -91,30 +94,30 @@ impl Purges {
 /// Removes messages that have come back to a `purge-on-no-consumers` queue after its last consumer left, for example by
 /// a rollback.
 pub(crate) fn purge_returned(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     messages: &[MessageId],
     turn: &mut Turn<'_>,
 ) {
-    let queue = cx.state.queues.get(id);
+    let queue = store.queue(id);
     if queue.is_some_and(|queue| queue.options().purge_on_no_consumers && queue.has_no_consumers())
     {
-        remove_messages(cx, None, id, messages, Fate::Purged, false, turn);
+        remove_messages(store, None, id, messages, Fate::Purged, false, turn);
     }
 }
 
 /// Removes the queue's messages from all pages before `before`, except those at the `kept` places.
 pub(super) fn purge_pages(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     before: PageId,
     kept: &OrderedSet<PagePlace>,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = cx.state.queues.get(id) else {
+    let Some(queue) = store.queue(id) else {
         return;
     };
-    let pages = cx.state.pages.after(queue.address_id(), PageId(0));
+    let pages = store.pages().after(queue.address_id(), PageId(0));
     let with_share = pages.filter(|(page, of)| *page < before && of.left(id) > 0);
     let pages: Vec<PageId> = with_share.map(|(page, _)| page).collect();
     for page in pages {
@@ -123,33 +126,33 @@ pub(super) fn purge_pages(
             index: u32::MAX,
         };
         if kept.range(of_page).next().is_some() {
-            purge_part_of_page(cx, id, page, kept, turn);
+            purge_part_of_page(store, id, page, kept, turn);
             continue;
         }
-        let of = cx.state.queues.get(id);
+        let of = store.queue(id);
         if of.is_some_and(|queue| queue.logs_page(page)) {
             let record = Record::PagePurged { queue: id, page };
-            cx.commit(None, &[record], false, turn);
+            store.commit(None, &[record], false, turn);
         }
-        cx.state.pages.purge(id, page, turn.storage.live());
+        store.purge_page(id, page, turn.storage.live());
     }
 }
 
 fn purge_part_of_page(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     page: PageId,
     kept: &OrderedSet<PagePlace>,
     turn: &mut Turn<'_>,
 ) {
-    let share = cx.state.pages.get(page).and_then(|of| of.share(id));
+    let share = store.page(page).and_then(|of| of.share(id));
     let pending = share.into_iter().flat_map(|share| share.pending.iter());
     let places = pending.map(|index| PagePlace { page, index });
     let places: Vec<PagePlace> = places.filter(|place| !kept.contains(place)).collect();
     let mut unit = Unit::new();
     for place in places {
         // If the message is also in memory, the purge of the queue removes that entry.
-        erase_paged(&mut cx.state, id, place, MessageId(0), &mut unit, turn);
+        erase_paged(store, id, place, MessageId(0), &mut unit, turn);
     }
-    cx.commit(None, &unit, false, turn);
+    store.commit(None, &unit, false, turn);
 }

@@ -4,18 +4,18 @@
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
-use crate::context::Context;
-use crate::context::mirrors::mirror_departure;
-use crate::context::mirrors::mirror_removal;
 use crate::fate::{Counter, Fate};
+use crate::plugin_log::log_acknowledged;
 use crate::queue::Queue;
-use crate::state::State;
 use crate::storage::record::{Flight, HistoryRecord, PagePlace, Record};
+use crate::store::Store;
+use crate::store::mirrors::mirror_departure;
+use crate::store::mirrors::mirror_removal;
 use crate::turn::{Turn, Unit};
 
 /// Removes messages from a queue atomically.
 pub(crate) fn remove_messages(
-    cx: &mut Context,
+    store: &mut Store,
     from: Option<ConnectionId>,
     queue_id: QueueId,
     messages: &[MessageId],
@@ -25,36 +25,36 @@ pub(crate) fn remove_messages(
 ) {
     let mut unit = Unit::new();
     for message in messages {
-        remove_message(cx, queue_id, *message, fate, &mut unit, turn);
+        remove_message(store, queue_id, *message, fate, &mut unit, turn);
     }
-    let sync = confirmed && cx.settings.sync_non_transactional;
-    cx.commit(from, &unit, sync, turn);
+    let sync = confirmed && store.settings().sync_non_transactional;
+    store.commit(from, &unit, sync, turn);
 }
 
 /// Tells the tracer, the logging plugin, and the mirrors or a stream's offset, of a message that is about to leave its queue.
 #[inline]
 fn report_departure(
-    cx: &mut Context,
+    store: &mut Store,
     (queue_id, message): (QueueId, MessageId),
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    if let Some(tracer) = &mut cx.tracer
-        && let Some(queue) = cx.state.queues.get(queue_id)
+    if let Some((tracer, state, _)) = store.tracer()
+        && let Some(queue) = state.queues().get(queue_id)
     {
         tracer.departed(queue, message, fate, turn.now);
     }
     if fate.counter() == Counter::Acknowledged {
-        cx.log_acknowledged(queue_id, message, turn);
+        log_acknowledged(store, queue_id, message, turn);
     }
-    match cx.state.queues.stream_mut(queue_id) {
+    match store.stream_queue_mut(queue_id) {
         Some(queue) => {
             advance_offset(queue, message, unit);
             // This frees memory for its next messages.
-            cx.mark_dirty(queue_id);
+            store.mark_dirty(queue_id);
         }
-        None => mirror_removal(cx, (queue_id, message), fate, unit, turn),
+        None => mirror_removal(store, (queue_id, message), fate, unit, turn),
     }
 }
 
@@ -73,15 +73,15 @@ fn advance_offset(queue: &mut Queue, message: MessageId, unit: &mut Unit) {
 
 /// Removes a message from a queue and counts it: with a record in `unit` if it is journalled, or else at once.
 pub(crate) fn remove_message(
-    cx: &mut Context,
+    store: &mut Store,
     queue_id: QueueId,
     message: MessageId,
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    report_departure(cx, (queue_id, message), fate, unit, turn);
-    let Some(queue) = cx.state.queues.get_mut(queue_id) else {
+    report_departure(store, (queue_id, message), fate, unit, turn);
+    let Some(queue) = store.queue_mut(queue_id) else {
         return;
     };
     let Some(entry) = queue.entry(message) else {
@@ -90,52 +90,52 @@ pub(crate) fn remove_message(
     let logs = queue.logs(&entry.message);
     let paged = entry.paged;
     queue.count_fate(fate, 1, turn.now.wall);
-    if let Some((session, packet)) = cx.state.client_sessions.recall(queue_id, message) {
+    if let Some((session, packet)) = store.recall_packet(queue_id, message) {
         unit.push(Record::PacketCompleted { session, packet });
     }
     if let Some(place) = paged {
         // This frees capacity for depaging.
-        cx.to_depage.insert(queue_id);
-        erase_paged(&mut cx.state, queue_id, place, message, unit, turn);
+        store.mark_to_depage(queue_id);
+        erase_paged(store, queue_id, place, message, unit, turn);
     } else if logs {
         unit.push(Record::Acknowledge {
             queue: queue_id,
             message,
         });
     } else {
-        cx.state.take_off(queue_id, message);
+        store.take_off(queue_id, message);
     }
 }
 
 /// Removes and counts a message that is pending in a page, and perhaps not in memory. Mirrors are told if `identity` is known,
 /// with whether the message is durable.
 pub(crate) fn remove_paged(
-    cx: &mut Context,
+    store: &mut Store,
     (queue, message, place): (QueueId, MessageId, PagePlace),
     identity: Option<(MirrorId<'_>, bool)>,
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    cx.state.queues.count_fate(queue, fate, 1, turn.now.wall);
+    store.count_fate(queue, fate, 1, turn.now.wall);
     if let Some(identity) = identity {
-        mirror_departure(cx, (queue, message), identity, fate, unit, turn);
+        mirror_departure(store, (queue, message), identity, fate, unit, turn);
     }
-    erase_paged(&mut cx.state, queue, place, message, unit, turn);
+    erase_paged(store, queue, place, message, unit, turn);
     // The address stops paging with its last message.
-    cx.to_depage.insert(queue);
+    store.mark_to_depage(queue);
 }
 
 /// Acknowledges a message of a stored MQTT session. The record of its packet removes it from the queue's memory.
 pub(crate) fn remove_in_flight(
-    cx: &mut Context,
+    store: &mut Store,
     flight: Flight,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
     let fate = Fate::Acknowledged;
-    report_departure(cx, (flight.queue, flight.message), fate, unit, turn);
-    let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+    report_departure(store, (flight.queue, flight.message), fate, unit, turn);
+    let Some(queue) = store.queue_mut(flight.queue) else {
         return;
     };
     let Some(paged) = queue.entry(flight.message).map(|it| it.paged) else {
@@ -143,29 +143,22 @@ pub(crate) fn remove_in_flight(
     };
     queue.count_fate(fate, 1, turn.now.wall);
     if let Some(place) = paged {
-        erase_paged(
-            &mut cx.state,
-            flight.queue,
-            place,
-            flight.message,
-            unit,
-            turn,
-        );
+        erase_paged(store, flight.queue, place, flight.message, unit, turn);
     }
 }
 
 /// Removes a paged message that has been counted: with a record in `unit` if it is durable, or else at once.
 pub(super) fn erase_paged(
-    state: &mut State,
+    store: &mut Store,
     queue: QueueId,
     place: PagePlace,
     message: MessageId,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let of = state.queues.get(queue);
+    let of = store.queue(queue);
     let logs = of.is_some_and(|queue| queue.logs_page(place.page));
-    let page = state.pages.get(place.page);
+    let page = store.page(place.page);
     if logs && page.is_some_and(|page| page.is_durable(place.index)) {
         unit.push(Record::PageAcknowledge {
             queue,
@@ -174,6 +167,6 @@ pub(super) fn erase_paged(
         });
     } else {
         let live = turn.storage.live();
-        state.acknowledge_paged(queue, place, message, live);
+        store.acknowledge_paged(queue, place, message, live);
     }
 }

@@ -5,38 +5,38 @@ use hind_model::id::{AddressId, PageId, QueueId};
 use hind_model::ordered::OrderedSet;
 
 use super::purge::purge_pages;
-use crate::context::Context;
 use crate::fate::Fate;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// After a page was closed, purges from each ring queue the older pages whose messages newer ones have displaced. This
 /// keeps an address that pages without consumers from filling the disk.
-pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut Turn<'_>) {
-    let Some(of) = cx.state.addresses.get(address) else {
+pub(crate) fn trim_ring_pages(store: &mut Store, address: AddressId, turn: &mut Turn<'_>) {
+    let Some(of) = store.address(address) else {
         return;
     };
     for id in of.queues.clone() {
-        let Some(queue) = cx.state.queues.get(id) else {
+        let Some(queue) = store.queue(id) else {
             continue;
         };
         if let Some(size) = queue.options().ring_size
-            && let Some(before) = first_needed(&cx.state, address, id, size)
+            && let Some(before) = first_needed(store.state(), address, id, size)
         {
             // The queue itself displaces the messages that are already depaged.
             let read = queue.entries();
             let kept: OrderedSet<_> = read.filter_map(|(_, entry)| entry.paged).collect();
-            let count = cx.state.message_count(id);
-            purge_pages(cx, id, before, &kept, turn);
-            let replaced = count.saturating_sub(cx.state.message_count(id));
-            (cx.state.queues).count_fate(id, Fate::Replaced, replaced, turn.now.wall);
+            let count = store.message_count(id);
+            purge_pages(store, id, before, &kept, turn);
+            let replaced = count.saturating_sub(store.message_count(id));
+            store.count_fate(id, Fate::Replaced, replaced, turn.now.wall);
         }
     }
 }
 
 /// The first page without which fewer than `size` messages would be left.
 fn first_needed(state: &State, address: AddressId, queue: QueueId, size: u64) -> Option<PageId> {
-    let pages = state.pages.after(address, PageId(0));
+    let pages = state.pages().after(address, PageId(0));
     let pages: Vec<(PageId, u32)> = pages.map(|(id, page)| (id, page.left(queue))).collect();
     let mut left = 0;
     for (id, of_page) in pages.into_iter().rev() {

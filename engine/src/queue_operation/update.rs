@@ -5,21 +5,21 @@ use hind_model::event::Refusal;
 use hind_model::id::QueueId;
 use hind_model::selector::Selector;
 
-use crate::context::Context;
 use crate::queue::update::QueueUpdate;
 use crate::storage::record::Record;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Unpins a message group from its consumer, or all groups if `group` is `None`.
-pub(crate) fn reset_group(cx: &mut Context, id: QueueId, group: Option<&str>) {
-    let Some(queue) = cx.state.queues.get_mut(id) else {
+pub(crate) fn reset_group(store: &mut Store, id: QueueId, group: Option<&str>) {
+    let Some(queue) = store.queue_mut(id) else {
         return;
     };
     match group {
         Some(group) => queue.reset_group(group),
         None => queue.reset_groups(),
     }
-    cx.mark_dirty(id);
+    store.mark_dirty(id);
 }
 
 /// Updates a queue, keeping its messages and consumers. A refused update changes nothing.
@@ -27,16 +27,16 @@ pub(crate) fn reset_group(cx: &mut Context, id: QueueId, group: Option<&str>) {
 /// # Errors
 /// See [`Engine::update_queue`](crate::engine::Engine::update_queue).
 pub(crate) fn update_queue(
-    cx: &mut Context,
+    store: &mut Store,
     id: QueueId,
     update: QueueUpdate,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let queue = cx.state.queues.get(id);
+    let queue = store.queue(id);
     let queue = queue.ok_or_else(|| Refusal::QueueMissing(id.to_string().into()))?;
     let mut record = queue.record().clone();
     if let Some(routing) = update.routing {
-        let address = cx.state.addresses.get(record.address);
+        let address = store.address(record.address);
         if !address.is_some_and(|address| address.has(routing)) {
             return Err(Refusal::RoutingTypeMismatch(queue.address_name().clone()));
         }
@@ -58,9 +58,9 @@ pub(crate) fn update_queue(
         return Ok(());
     }
     match durable {
-        true => cx.commit(None, &[Record::Queue(record)], true, turn),
-        false => cx.state.put_queue(record, false),
+        true => store.commit(None, &[Record::Queue(record)], true, turn),
+        false => store.put_queue(record, false),
     }
-    cx.mark_dirty(id);
+    store.mark_dirty(id);
     Ok(())
 }

@@ -80,7 +80,8 @@ impl Client {
         let lookup = connect.map(|it| Lookup::new(it, exchange.now()));
         if let Some(Lookup { connect, .. }) = std::mem::replace(&mut self.lookup, lookup) {
             let unavailable = Err(Refusal::Stopping);
-            (exchange.router.cx).answer(
+            exchange.router.clients.answer(
+                exchange.router.store,
                 connect.from,
                 Some(connect.attach.ticket),
                 unavailable,
@@ -178,7 +179,7 @@ impl Client {
     }
 
     fn answer_lookup(&mut self, from: &Arc<str>, time: u64, exchange: &mut Exchange<'_, '_>) {
-        let (state, now) = (&exchange.router.cx.state, exchange.turn.now);
+        let (state, now) = (exchange.router.store.state(), exchange.turn.now);
         let is_here = exchange.is_enabled()
             && exchange
                 .session()
@@ -205,20 +206,20 @@ impl Client {
                 && it.stored.stage == Stage::Creating
                 && exchange.has_session(it.stored.session)
         });
-        let fits = exchange.is_enabled() && check_session_memory(exchange.router.cx).is_ok();
+        let fits = exchange.is_enabled() && check_session_memory(exchange.router.store).is_ok();
         let Some(offer) =
-            Offer::read(records, &exchange.router.cx.state).filter(|_| is_free && fits)
+            Offer::read(records, exchange.router.store.state()).filter(|_| is_free && fits)
         else {
             return;
         };
         // Of two nodes that offer their sessions to each other, one must yield.
         let yields = |it: &mut Source| {
-            it.stored.stage == Stage::Offered && exchange.router.cx.node_id < from
+            it.stored.stage == Stage::Offered && exchange.router.store.node_id() < &from
         };
         for mut source in Vec::from_iter(self.sources.extract_if(.., yields)) {
             source.cancel(exchange);
         }
-        let (state, wall) = (&exchange.router.cx.state, exchange.turn.now.wall);
+        let (state, wall) = (exchange.router.store.state(), exchange.turn.now.wall);
         let can_merge = exchange
             .session()
             .is_none_or(|it| can_move(state, it, wall) && !(it.is_clean && it.claimed_at > time));
@@ -273,8 +274,11 @@ impl Client {
         let (id, holder) = (session.id, session.connection);
         let time = exchange.cluster_time().max(session.claimed_at + 1);
         if let Some(node) = &claim.node {
-            if !can_move(&exchange.router.cx.state, session, exchange.turn.now.wall)
-                || !exchange.is_enabled()
+            if !can_move(
+                exchange.router.store.state(),
+                session,
+                exchange.turn.now.wall,
+            ) || !exchange.is_enabled()
             {
                 return None;
             }
@@ -290,7 +294,8 @@ impl Client {
         }
         if holder.is_some() && !std::mem::replace(&mut claim.has_notified, true) {
             exchange.router.cluster.give_way(
-                exchange.router.cx,
+                exchange.router.store,
+                exchange.router.clients,
                 &exchange.client_id,
                 exchange.turn,
             );
@@ -304,7 +309,7 @@ impl Client {
         match claim.node {
             Some(node) => self.sources.push(Source::begin(id, node, time, exchange)),
             None => {
-                mark_expired(exchange.router.cx, id, exchange.turn);
+                mark_expired(exchange.router.store, id, exchange.turn);
                 return Some(Action::Expire(id));
             }
         }

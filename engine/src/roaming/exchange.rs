@@ -13,11 +13,11 @@ use hind_model::time::Instant;
 use super::control::{Control, Envelope};
 use crate::client_session::sessions::ClientSession;
 use crate::cluster::member::Member;
-use crate::context::facts::Fact;
 use crate::queue::Queue;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::storage::Level;
+use crate::store::facts::Fact;
 use crate::turn::{Turn, Unit};
 
 /// A connected member that has not answered for this long is treated as one that is down.
@@ -72,15 +72,16 @@ impl<'a, 't> Exchange<'a, 't> {
 
     /// Whether sessions move in this cluster, and the journal can store that.
     pub fn is_enabled(&self) -> bool {
-        self.router.cluster.moves_sessions(&self.router.cx.settings)
+        self.router
+            .cluster
+            .moves_sessions(self.router.store.settings())
             && self.turn.storage.allows(Level::THIRD)
     }
 
     pub fn session(&self) -> Option<&ClientSession> {
         self.router
-            .cx
-            .state
-            .client_sessions
+            .store
+            .client_sessions()
             .of_client(&self.client_id)
     }
 
@@ -89,11 +90,11 @@ impl<'a, 't> Exchange<'a, 't> {
     }
 
     pub fn queue(&self, id: QueueId) -> Option<&Queue> {
-        self.router.cx.state.queues.get(id)
+        self.router.store.queue(id)
     }
 
     pub fn queue_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
-        self.router.cx.state.queues.get_mut(id)
+        self.router.store.queue_mut(id)
     }
 
     pub fn members(&self) -> impl Iterator<Item = &Member> {
@@ -112,7 +113,7 @@ impl<'a, 't> Exchange<'a, 't> {
 
     pub fn envelope(&self, to: &Arc<str>, time: u64, control: Control) -> Envelope {
         Envelope {
-            from: self.router.cx.node_id.clone(),
+            from: self.router.store.node_id().clone(),
             to: to.clone(),
             client_id: self.client_id.clone(),
             time,
@@ -123,7 +124,7 @@ impl<'a, 't> Exchange<'a, 't> {
     /// Routes a message to a member's store-and-forward queue.
     pub fn route(&mut self, to: &str, message: Message) -> Option<Routed> {
         let queue = self.member(to)?.queue;
-        Routed::moved(self.router.cx, message, (queue, 0), self.turn)
+        Routed::moved(self.router.store, message, (queue, 0), self.turn)
     }
 
     /// Sends behind all earlier messages for the member, once everything that this node has written is durable.
@@ -131,8 +132,14 @@ impl<'a, 't> Exchange<'a, 't> {
         if let Some(routed) = self.route(to, self.envelope(to, time, control).to_message()) {
             let mut unit = Unit::new();
             routed.records(&mut unit);
-            self.router.cx.commit(None, &unit, true, self.turn);
-            routed.enqueue(self.router.cx, self.router.pages, None, self.turn);
+            self.router.store.commit(None, &unit, true, self.turn);
+            routed.enqueue(
+                self.router.store,
+                self.router.clients,
+                self.router.pages,
+                None,
+                self.turn,
+            );
         }
     }
 
@@ -154,13 +161,17 @@ impl<'a, 't> Exchange<'a, 't> {
 
     /// Sets and announces the precedence of the local queue of this name, which need not exist.
     pub fn set_precedence(&mut self, name: &Arc<str>, precedence: i64) {
-        let Router { cx, cluster, .. } = &mut self.router;
         match precedence {
-            0 => cluster.mqtt.precedences.remove(name),
-            _ => cluster.mqtt.precedences.insert(name.clone(), precedence),
+            0 => self.router.cluster.mqtt.precedences.remove(name),
+            _ => self
+                .router
+                .cluster
+                .mqtt
+                .precedences
+                .insert(name.clone(), precedence),
         };
-        if let Some(id) = cx.state.queues.named(name).map(Queue::id) {
-            cx.note(Fact::QueueChanged(id));
+        if let Some(id) = self.router.store.queues().named(name).map(Queue::id) {
+            self.router.store.note(Fact::QueueChanged(id));
         }
     }
 
@@ -177,22 +188,23 @@ impl<'a, 't> Exchange<'a, 't> {
             && let Some(copy) = route(self, &message)
         {
             Routed::replace(
-                self.router.cx,
+                self.router.store,
+                self.router.clients,
                 self.router.pages,
                 (id, message.id),
                 [copy].into(),
                 self.turn,
             );
-            if self.router.cx.is_exhausted() {
+            if self.router.store.is_exhausted() {
                 self.wake_at(self.now());
                 break;
             }
         }
         // A message for thousands of queues may not have reached this one yet.
         let is_empty =
-            self.router.cx.state.message_count(id) == 0 && !self.router.own.fan_outs.is_enqueuing();
+            self.router.store.message_count(id) == 0 && !self.router.own.fan_outs.is_enqueuing();
         if !is_empty {
-            self.router.cx.to_depage.insert(id);
+            self.router.store.mark_to_depage(id);
             self.wake_at(self.now().after(PAUSE));
         }
         is_empty

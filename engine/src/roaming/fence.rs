@@ -23,7 +23,7 @@ pub(super) struct Fence {
 impl Fence {
     /// Replies if that is due, and returns whether it still waits.
     pub fn proceed(&mut self, exchange: &mut Exchange<'_, '_>) -> bool {
-        let (cluster, state) = (&*exchange.router.cluster, &exchange.router.cx.state);
+        let (cluster, state) = (&*exchange.router.cluster, exchange.router.store.state());
         let retired = retired(self.time);
         while let Some((address, name)) = self.queues.last()
             && let Some(binding) = cluster.bindings.nearest(&[&**name, &self.source].concat())

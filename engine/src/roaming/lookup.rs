@@ -68,7 +68,7 @@ impl Lookup {
     /// `is_moving`: the session on this node cannot be used yet, or is leaving.
     pub fn proceed(&mut self, is_moving: bool, exchange: &mut Exchange<'_, '_>) -> Verdict {
         let now = exchange.now();
-        if !exchange.router.cx.clients.contains_key(self.connect.from) {
+        if !exchange.router.clients.contains(self.connect.from) {
             return Verdict::Refuse;
         }
         if is_moving {

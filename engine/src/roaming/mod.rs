@@ -79,7 +79,7 @@ impl Roaming {
     /// Continues the moves that the journal lists as unfinished.
     pub fn restore(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         *self = Self::default();
-        let rows = router.cx.state.cluster_entries().rows(Table::SessionMoves);
+        let rows = router.store.cluster_entries().rows(Table::SessionMoves);
         let mut moves = Vec::from_iter(rows.filter_map(|row| match row.clone() {
             Row::SessionMove {
                 client_id,
@@ -106,13 +106,12 @@ impl Roaming {
         }
         // Their subscriptions have ended.
         let staging = router
-            .cx
-            .state
-            .queues
+            .store
+            .queues()
             .by_id()
             .filter(|it| it.name().starts_with(STAGING));
         for id in Vec::from_iter(staging.filter(|it| !it.is_internal()).map(|it| it.id())) {
-            delete_queue(router.cx, None, id, turn);
+            delete_queue(router.store, router.clients, None, id, turn);
         }
     }
 
@@ -177,7 +176,7 @@ impl Roaming {
         let latest = &mut router.cluster.mqtt.latest_claim;
         *latest = envelope.time.max(*latest);
         let is_unwanted = self.is_leaving && matches!(envelope.control, Control::Offer(_));
-        let is_meant = envelope.to == router.cx.node_id && !is_unwanted;
+        let is_meant = envelope.to == *router.store.node_id() && !is_unwanted;
         let mut exchange = Exchange::new(router, &envelope.client_id, turn);
         let client = self.wake(&envelope.client_id, exchange.now());
         let mut unit = Some(unit);
@@ -196,7 +195,7 @@ impl Roaming {
             client.handle(envelope, &mut exchange);
         }
         router
-            .cx
+            .store
             .commit(Some(from), &unit.unwrap_or_default(), true, turn);
     }
 
@@ -207,7 +206,7 @@ impl Roaming {
             self.wake(&claim.client_id, now)
                 .claim(claim.node, claim.time, now);
         }
-        while !router.cx.is_exhausted() && self.timers.first()?.0 <= now {
+        while !router.store.is_exhausted() && self.timers.first()?.0 <= now {
             let (_, client_id) = self.timers.pop_first()?;
             let client = self.clients.get_mut(&client_id)?;
             let mut exchange = Exchange::new(router, &client_id, turn);
@@ -226,7 +225,7 @@ impl Roaming {
             self.flushes
                 .extend(client.oldest_flush().map(|it| (it, client_id.clone())));
             client.due = exchange.due;
-            router.cx.spend(STEP);
+            router.store.spend(STEP);
             match client.due {
                 Some(due) => drop(self.timers.insert((due, client_id))),
                 None => drop(self.clients.remove(&client_id)),

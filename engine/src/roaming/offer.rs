@@ -24,7 +24,7 @@ const SUBSCRIPTIONS_MAX: usize = 1_000;
 
 /// Whether a session is persistent, has not expired, and is within the limit.
 pub(super) fn can_move(state: &State, session: &ClientSession, wall: u64) -> bool {
-    let mut subscriptions = state.client_sessions.subscriptions_by_filter(session.id);
+    let mut subscriptions = state.client_sessions().subscriptions_by_filter(session.id);
     session.kept
         && session.ends_at.is_none_or(|at| at > wall)
         && subscriptions.nth(SUBSCRIPTIONS_MAX).is_none()
@@ -35,7 +35,7 @@ pub(super) fn queue_of<'a>(
     state: &'a State,
     subscription: &SubscriptionRecord,
 ) -> Option<&'a Queue> {
-    let queue = state.queues.named(&subscription.queue);
+    let queue = state.queues().named(&subscription.queue);
     queue.filter(|it| it.is_durable() && it.routing() == RoutingType::Multicast)
 }
 
@@ -47,10 +47,10 @@ pub(super) fn records(state: &State, session: &ClientSession) -> Vec<Record> {
         (flight.queue, flight.message, flight.place) = (QueueId(0), MessageId(0), None);
     }
     let mut all = vec![Record::ClientSession(record)];
-    for subscription in state.client_sessions.subscriptions_of(session.id) {
+    for subscription in state.client_sessions().subscriptions_of(session.id) {
         all.push(Record::Subscription(subscription.clone()));
         if let Some(queue) = queue_of(state, subscription)
-            && let Some(address) = state.addresses.get(queue.address_id())
+            && let Some(address) = state.addresses().get(queue.address_id())
         {
             all.extend([
                 Record::Address(address.record.clone()),
@@ -90,7 +90,7 @@ impl<'a> Offer<'a> {
         let mut queues = subscriptions.iter().filter_map(|it| it.1);
         let fits = queues.all(|(address, queue)| {
             state
-                .queues
+                .queues()
                 .named(&queue.name)
                 .is_none_or(|it| *it.address_name() == address.name)
         });
@@ -106,21 +106,27 @@ impl<'a> Offer<'a> {
         session: ClientSessionId,
         exchange: &mut Exchange<'_, '_>,
     ) -> bool {
-        let (cx, mut has_added) = (&mut *exchange.router.cx, false);
+        let mut has_added = false;
         for (record, _) in &self.subscriptions {
-            if cx
-                .state
-                .client_sessions
+            if exchange
+                .router
+                .store
+                .client_sessions()
                 .subscription(session, &record.subscription.filter)
                 .is_none()
             {
                 let record = SubscriptionRecord {
-                    id: SubscriptionId(cx.new_id(exchange.turn)),
+                    id: SubscriptionId(exchange.router.store.new_id(exchange.turn)),
                     session,
                     owed: None,
                     ..SubscriptionRecord::clone(record)
                 };
-                cx.commit(None, &[Record::Subscription(record)], true, exchange.turn);
+                exchange.router.store.commit(
+                    None,
+                    &[Record::Subscription(record)],
+                    true,
+                    exchange.turn,
+                );
                 has_added = true;
             }
         }
@@ -135,7 +141,7 @@ impl<'a> Offer<'a> {
             };
             let (router, types) = (&mut exchange.router, [RoutingType::Multicast]);
             let address = ensure_address(
-                router.cx,
+                router.store,
                 None,
                 &address.name,
                 &types,
@@ -163,7 +169,7 @@ impl<'a> Offer<'a> {
 /// The durable queue with the record's name, which is created if it is missing.
 pub(super) fn ensure_queue(record: &QueueRecord, exchange: &mut Exchange<'_, '_>) -> QueueId {
     let router = &mut exchange.router;
-    if let Some(id) = router.cx.state.queues.named(&record.name).map(Queue::id) {
+    if let Some(id) = router.store.queues().named(&record.name).map(Queue::id) {
         make_queue_durable(router, ConnectionId::default(), id, exchange.turn);
         return id;
     }
@@ -177,8 +183,8 @@ pub(super) fn ensure_queue(record: &QueueRecord, exchange: &mut Exchange<'_, '_>
         durable: true,
         auto_created: false,
     };
-    let id = create_queue(router.cx, None, new, exchange.turn);
+    let id = create_queue(router.store, None, new, exchange.turn);
     // The subscription is not new, and has had those messages.
-    router.cx.facts.mark_moved();
+    router.store.mark_moved();
     id
 }

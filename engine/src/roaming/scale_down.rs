@@ -64,7 +64,7 @@ impl SessionHandOver {
                     .abandon(&mut exchange);
             }
         }
-        self.send_sessions(target, &mut exchange) && exchange.router.cx.staging.is_empty()
+        self.send_sessions(target, &mut exchange) && exchange.router.store.staging().is_empty()
     }
 
     /// Makes the exchange one for the next session; `None` after the last.
@@ -72,13 +72,12 @@ impl SessionHandOver {
         let from = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let next = exchange
             .router
-            .cx
-            .state
-            .client_sessions
+            .store
+            .client_sessions()
             .by_client_from(from)
             .next()?;
         exchange.client_id = after.insert(next.client_id.clone()).clone();
-        exchange.router.cx.spend(super::STEP);
+        exchange.router.store.spend(super::STEP);
         Some(())
     }
 
@@ -92,7 +91,7 @@ impl SessionHandOver {
         let (now, moving) = (exchange.now(), self.moving.get_or_insert_default());
         let before = moving.len();
         moving.retain(|id| roaming.clients.get(id).is_some_and(|it| it.is_busy()));
-        let state = &exchange.router.cx.state;
+        let state = exchange.router.store.state();
         let retired = exchange.router.cluster.mqtt.retired.keys();
         let waiting = retired.map(|id| state.message_count(*id)).sum();
         if std::mem::replace(&mut self.waiting, waiting) > waiting || moving.len() < before {
@@ -114,7 +113,7 @@ impl SessionHandOver {
                 .wake(&exchange.client_id, now)
                 .claim(Some(target.clone()), u64::MAX, now);
             moving.push(exchange.client_id.clone());
-            if exchange.router.cx.is_exhausted() {
+            if exchange.router.store.is_exhausted() {
                 break;
             }
         }
@@ -127,7 +126,7 @@ impl SessionHandOver {
             return true;
         }
         while Self::advance(&mut self.after, exchange).is_some() {
-            let (state, time) = (&exchange.router.cx.state, exchange.cluster_time());
+            let (state, time) = (exchange.router.store.state(), exchange.cluster_time());
             if let Some(session) = exchange
                 .session()
                 .filter(|it| can_move(state, it, exchange.turn.now.wall))
@@ -142,7 +141,7 @@ impl SessionHandOver {
                 );
             }
             self.progress_at = exchange.now();
-            if exchange.router.cx.is_exhausted() {
+            if exchange.router.store.is_exhausted() {
                 return false;
             }
         }

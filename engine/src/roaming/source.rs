@@ -53,11 +53,11 @@ impl Source {
         time: u64,
         exchange: &mut Exchange<'_, '_>,
     ) -> Self {
-        let state = &exchange.router.cx.state;
-        let subscriptions = state.client_sessions.subscriptions_by_filter(session);
+        let state = exchange.router.store.state();
+        let subscriptions = state.client_sessions().subscriptions_by_filter(session);
         let queues = subscriptions.filter_map(|it| offer::queue_of(state, it));
         let own = queues.filter(|it| {
-            it.consumers().is_empty() && state.client_sessions.sharing(it.name()) <= 1
+            it.consumers().is_empty() && state.client_sessions().sharing(it.name()) <= 1
         });
         let queues = Vec::from_iter(OrderedSet::from_iter(own.map(|it| it.id())));
         let stored = Move {
@@ -74,10 +74,8 @@ impl Source {
     pub fn resume(stored: Move, ids: &[QueueId], exchange: &mut Exchange<'_, '_>) -> Self {
         exchange
             .router
-            .cx
-            .state
-            .client_sessions
-            .set_times(stored.session, None, None);
+            .store
+            .set_session_times(stored.session, None, None);
         let mut queues = Vec::new();
         for id in ids {
             if let Some(queue) = exchange.queue_mut(*id) {
@@ -166,7 +164,7 @@ impl Source {
         for (id, names) in std::mem::take(&mut self.queues) {
             release(id, &names.1, exchange);
         }
-        set_session_timers(&mut exchange.router.cx.state, self.stored.session);
+        set_session_timers(exchange.router.store, self.stored.session);
     }
 
     /// Deletes the retired queues that only this client reads, with their messages.
@@ -175,26 +173,35 @@ impl Source {
             if exchange.queue(*id).is_some_and(|it| {
                 QueueOptions::from_record(&it.record().options).max_consumers == Some(1)
             }) {
-                delete_queue(exchange.router.cx, None, *id, exchange.turn);
+                delete_queue(
+                    exchange.router.store,
+                    exchange.router.clients,
+                    None,
+                    *id,
+                    exchange.turn,
+                );
             }
         }
     }
 
     /// Gives up the queues that were deleted, or that a subscription on this node reads again.
     pub fn release_used(&mut self, exchange: &mut Exchange<'_, '_>) {
-        let (state, own) = (&exchange.router.cx.state, usize::from(self.has_session()));
+        let (state, own) = (
+            exchange.router.store.state(),
+            usize::from(self.has_session()),
+        );
         let later = exchange
             .session()
             .filter(|it| it.id != self.stored.session)
             .into_iter();
-        let later = later.flat_map(|it| state.client_sessions.subscriptions_by_filter(it.id));
+        let later = later.flat_map(|it| state.client_sessions().subscriptions_by_filter(it.id));
         let later = OrderedSet::from_iter(later.map(|it| &it.queue));
         let mut used = Vec::new();
         self.queues.retain(|(id, (_, name))| {
-            let is_stored = later.contains(&name) || state.client_sessions.sharing(name) > own;
+            let is_stored = later.contains(&name) || state.client_sessions().sharing(name) > own;
             let is_retired = !is_stored
                 && state
-                    .queues
+                    .queues()
                     .get(*id)
                     .is_some_and(|it| it.consumers().is_empty());
             used.extend((!is_retired).then(|| (*id, name.clone(), is_stored)));
@@ -229,7 +236,7 @@ impl Source {
     fn offer(&self, exchange: &mut Exchange<'_, '_>) {
         if let Some(session) = exchange.session() {
             self.tell_target(
-                Control::Offer(offer::records(&exchange.router.cx.state, session)),
+                Control::Offer(offer::records(exchange.router.store.state(), session)),
                 exchange,
             );
         }
@@ -246,7 +253,7 @@ impl Source {
         exchange: &'a Exchange<'_, '_>,
     ) -> impl Iterator<Item = &'a QueueName> {
         let names = self.queues.iter().map(|(_, names)| names);
-        names.filter(|(address, _)| is_shared_address(&exchange.router.cx.settings, address))
+        names.filter(|(address, _)| is_shared_address(exchange.router.store.settings(), address))
     }
 
     fn successor(
@@ -254,7 +261,7 @@ impl Source {
         (address, name): &QueueName,
         exchange: &Exchange<'_, '_>,
     ) -> Option<QueueId> {
-        let state = &exchange.router.cx.state;
+        let state = exchange.router.store.state();
         exchange
             .router
             .cluster
@@ -330,7 +337,7 @@ impl Source {
             .map(|it| it.packets.all_sent())
             .unwrap_or_default()
         {
-            let sessions = &exchange.router.cx.state.client_sessions;
+            let sessions = exchange.router.store.client_sessions();
             let is_waiting =
                 sessions.owner_of(flight.queue, flight.message) == Some(self.stored.session);
             let Some(queue) = exchange.queue(flight.queue).filter(|_| is_waiting) else {
@@ -346,7 +353,8 @@ impl Source {
             {
                 let router = &mut exchange.router;
                 Routed::replace(
-                    router.cx,
+                    router.store,
+                    router.clients,
                     router.pages,
                     (flight.queue, message.id),
                     [copy].into(),
@@ -363,11 +371,11 @@ impl Source {
         let mut spare = BEYOND_WINDOW;
         self.queues.iter().all(|(id, _)| {
             exchange.drain(*id, |exchange, message| {
-                if !exchange
-                    .router
-                    .cluster
-                    .is_below_window(&exchange.router.cx.state, member?, 1)
-                {
+                if !exchange.router.cluster.is_below_window(
+                    exchange.router.store.state(),
+                    member?,
+                    1,
+                ) {
                     spare = spare.checked_sub(1)?;
                 }
                 self.route(*id, message, exchange)
@@ -383,9 +391,8 @@ impl Source {
     ) -> Option<Routed> {
         let sent = exchange
             .router
-            .cx
-            .state
-            .client_sessions
+            .store
+            .client_sessions()
             .sent_before(id, message.id);
         let sent = sent.filter(|(session, _)| session.id == self.stored.session);
         let queue = exchange.queue(id)?;
@@ -425,7 +432,13 @@ impl Source {
                 None => is_current,
             };
             if is_over {
-                delete_queue(exchange.router.cx, None, id, exchange.turn);
+                delete_queue(
+                    exchange.router.store,
+                    exchange.router.clients,
+                    None,
+                    id,
+                    exchange.turn,
+                );
                 release(id, &names.1, exchange);
             } else {
                 self.queues.push((id, names));

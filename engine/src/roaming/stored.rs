@@ -26,16 +26,23 @@ impl Move {
             state: self.clone(),
             retired: retired.to_vec(),
         };
-        let cx = &mut *exchange.router.cx;
-        let entry = cx.row_record(row, self.time, exchange.turn);
+        let entry = exchange
+            .router
+            .store
+            .row_record(row, self.time, exchange.turn);
         let unit = Vec::from_iter([entry].into_iter().chain(with));
-        cx.commit(None, &unit, true, exchange.turn);
+        exchange
+            .router
+            .store
+            .commit(None, &unit, true, exchange.turn);
     }
 
     pub(super) fn remove(&self, exchange: &mut Exchange<'_, '_>) {
-        let cx = &mut *exchange.router.cx;
         let key = RowKey::SessionMove(self, &exchange.client_id);
-        let removal = cx.state.cluster_entries().removal(key);
-        cx.commit(None, removal.as_slice(), true, exchange.turn);
+        let removal = exchange.router.store.cluster_entries().removal(key);
+        exchange
+            .router
+            .store
+            .commit(None, removal.as_slice(), true, exchange.turn);
     }
 }

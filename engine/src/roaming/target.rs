@@ -63,7 +63,7 @@ impl Target {
             Some(session) => (Stage::Merging, session.id),
             None => (
                 Stage::Creating,
-                ClientSessionId(exchange.router.cx.new_id(exchange.turn)),
+                ClientSessionId(exchange.router.store.new_id(exchange.turn)),
             ),
         };
         let stored = Move {
@@ -85,8 +85,7 @@ impl Target {
 
     /// Continues a stored move.
     pub fn resume(stored: Move, exchange: &mut Exchange<'_, '_>) -> Self {
-        let sessions = &mut exchange.router.cx.state.client_sessions;
-        if let Some(session) = sessions.get_mut(stored.session) {
+        if let Some(session) = exchange.router.store.client_session_mut(stored.session) {
             session.claimed_at = session.claimed_at.max(stored.time);
         }
         let mut target = Self {
@@ -99,7 +98,10 @@ impl Target {
             catching_up: None,
         };
         if target.is_incomplete() {
-            (exchange.router.cx.state.client_sessions).set_times(target.stored.session, None, None);
+            exchange
+                .router
+                .store
+                .set_session_times(target.stored.session, None, None);
             target.announce_arrival(exchange);
             target.begin_staging(exchange);
         }
@@ -114,7 +116,8 @@ impl Target {
         } else if has_added && exchange.session().is_some_and(|it| it.connection.is_some()) {
             // A connection opens the subscriptions of its session only at its start.
             exchange.router.cluster.give_way(
-                exchange.router.cx,
+                exchange.router.store,
+                exchange.router.clients,
                 &exchange.client_id,
                 exchange.turn,
             );
@@ -134,9 +137,8 @@ impl Target {
     fn announce_arrival(&mut self, exchange: &mut Exchange<'_, '_>) {
         let all = exchange
             .router
-            .cx
-            .state
-            .client_sessions
+            .store
+            .client_sessions()
             .subscriptions_by_filter(self.stored.session);
         self.names = all
             .filter(|it| !it.shared && !it.queue.is_empty())
@@ -149,12 +151,12 @@ impl Target {
 
     fn begin_staging(&mut self, exchange: &mut Exchange<'_, '_>) {
         for name in &self.names {
-            let cx = &*exchange.router.cx;
-            let Some(queue) = cx
-                .state
-                .queues
+            let Some(queue) = exchange
+                .router
+                .store
+                .queues()
                 .named(name)
-                .filter(|it| !cx.staging.contains_key(&it.id()))
+                .filter(|it| !exchange.router.store.staging().contains_key(&it.id()))
             else {
                 continue;
             };
@@ -174,7 +176,7 @@ impl Target {
                 queue.close_to_routing();
                 queue.begin_hand_over();
             }
-            exchange.router.cx.staging.insert(record.id, staging);
+            exchange.router.store.set_staging(record.id, Some(staging));
             self.staging.push((record.id, staging));
         }
     }
@@ -217,9 +219,9 @@ impl Target {
         });
         if was_incomplete && exchange.session().is_some_and(|it| it.connection.is_none()) {
             self.catching_up = Some(exchange.now());
-            set_session_timers(&mut exchange.router.cx.state, self.stored.session);
+            set_session_timers(exchange.router.store, self.stored.session);
             if *control == (Control::End { is_discarded: true }) {
-                mark_expired(exchange.router.cx, self.stored.session, exchange.turn);
+                mark_expired(exchange.router.store, self.stored.session, exchange.turn);
             }
         }
     }
@@ -249,8 +251,14 @@ impl Target {
                 return true;
             }
             self.staging.pop();
-            exchange.router.cx.staging.remove(&queue);
-            delete_queue(exchange.router.cx, None, staging, exchange.turn);
+            exchange.router.store.set_staging(queue, None);
+            delete_queue(
+                exchange.router.store,
+                exchange.router.clients,
+                None,
+                staging,
+                exchange.turn,
+            );
         }
         if self.catching_up.is_some() {
             return true;
@@ -277,9 +285,9 @@ impl Queued {
             it.is_incomplete() && exchange.session().is_some_and(|it| it.connection.is_none())
         });
         let (router, turn) = (&mut exchange.router, &mut *exchange.turn);
-        let (state, cluster) = (&router.cx.state, &*router.cluster);
+        let (state, cluster) = (router.store.state(), &*router.cluster);
         let local = state
-            .queues
+            .queues()
             .named(&destination.queue)
             .filter(|it| *it.address_name() == destination.address);
         let local = local
@@ -303,12 +311,12 @@ impl Queued {
                 .or_else(remote)
                 .and_then(|id| Routed::to_binding(router, &message, id, turn));
             routed.iter().for_each(|it| it.records(&mut unit));
-            router.cx.commit(Some(from), &unit, true, turn);
-            return routed
-                .into_iter()
-                .for_each(|it| it.enqueue(router.cx, router.pages, Some(from), turn));
+            router.store.commit(Some(from), &unit, true, turn);
+            return routed.into_iter().for_each(|it| {
+                it.enqueue(router.store, router.clients, router.pages, Some(from), turn)
+            });
         };
-        message.id = MessageId(router.cx.new_id(turn));
+        message.id = MessageId(router.store.new_id(turn));
         let (session, is_logged) = (target.stored.session, message.durable);
         let flight = Flight {
             queue,
@@ -323,19 +331,17 @@ impl Queued {
             packet,
             flight,
         });
-        router.cx.commit(Some(from), &unit, true, turn);
-        let state = &mut router.cx.state;
-        state
-            .client_sessions
-            .away
-            .insert((queue, flight.message), (session, packet));
-        match state
-            .queues
-            .get_mut(queue)
+        router.store.commit(Some(from), &unit, true, turn);
+        router
+            .store
+            .set_away((queue, flight.message), (session, packet));
+        match router
+            .store
+            .queue_mut(queue)
             .filter(|it| is_logged && is_reserved(it, flight))
         {
             Some(queue) => queue.reserve(flight.message),
-            None => routed.enqueue(router.cx, router.pages, Some(from), turn),
+            None => routed.enqueue(router.store, router.clients, router.pages, Some(from), turn),
         }
     }
 }

@@ -12,9 +12,10 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::properties::{ROUTE_TO, SCALE_DOWN_TO};
 use hind_model::message::{BrokerValue, Message};
 
+use crate::clients::Clients;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
-use crate::context::Context;
-use crate::flow_control::address_full::is_cluster_link;
+use crate::session::role::Role;
+use crate::store::Store;
 
 /// What is known about the sender of a message.
 #[derive(Debug, Default)]
@@ -25,8 +26,8 @@ struct Producer<'a> {
 
 impl<'a> Producer<'a> {
     /// The client of a connection. The host has already replaced a proxy's address by the one that the proxy reported.
-    fn on(cx: &'a Context, connection: ConnectionId) -> Self {
-        let client = cx.clients.get(connection);
+    fn on(clients: &'a Clients, connection: ConnectionId) -> Self {
+        let client = clients.get(connection);
         let remote = client.and_then(|client| client.facts.remote);
         Self {
             client_id: client.and_then(|client| client.client_id()),
@@ -37,86 +38,94 @@ impl<'a> Producer<'a> {
     /// The value of a stamp; `None` if it is off or unknown.
     fn value(
         &'a self,
-        cx: &'a Context,
+        store: &'a Store,
         (stamps, stamp): (Stamps, Stamp),
         wall: u64,
     ) -> Option<BrokerValue<'a>> {
         match stamp {
             _ if !stamps.has(stamp) => None,
             Stamp::ArrivalTime => Some(BrokerValue::Time(wall)),
-            Stamp::NodeId => Some(BrokerValue::Text(&cx.node_id)),
+            Stamp::NodeId => Some(BrokerValue::Text(store.node_id())),
             Stamp::ClientId => self.client_id.map(BrokerValue::Text),
             Stamp::SourceAddress => self.source.as_deref().map(BrokerValue::Text),
         }
     }
 
-    fn stamp(&self, cx: &Context, stamps: Stamps, message: &mut Message, wall: u64) {
-        let changes = Stamp::ALL.map(|it| (it.property(), self.value(cx, (stamps, it), wall)));
+    fn stamp(&self, store: &Store, stamps: Stamps, message: &mut Message, wall: u64) {
+        let changes = Stamp::ALL.map(|it| (it.property(), self.value(store, (stamps, it), wall)));
         message.set_broker_properties(&changes);
     }
 }
 
 /// The stamps of an address or FQQN, if it has any.
-fn stamps_of(cx: &Context, name: &str) -> Option<Stamps> {
-    let matches = &cx.settings.address_settings;
+fn stamps_of(store: &Store, name: &str) -> Option<Stamps> {
+    let matches = &store.settings().address_settings;
     if !matches.has_stamps() {
         return None;
     }
-    let stamps = matches.stamps_for(&cx.settings.lookup_name(split_fqqn(name).0));
+    let stamps = matches.stamps_for(&store.settings().lookup_name(split_fqqn(name).0));
     stamps.has_any().then_some(stamps)
 }
 
 /// Stamps a message that a client sends.
 #[inline]
 pub(crate) fn stamp_sent(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     (from, session): (ConnectionId, SessionId),
     message: &mut Arc<Message>,
     wall: u64,
 ) {
-    if cx.settings.address_settings.has_stamps() {
-        stamp_unless_forwarded(cx, (from, session), message, wall);
+    if store.settings().address_settings.has_stamps() {
+        stamp_unless_forwarded(store, clients, (from, session), message, wall);
     }
 }
 
 #[inline(never)]
 fn stamp_unless_forwarded(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     (from, session): (ConnectionId, SessionId),
     message: &mut Arc<Message>,
     wall: u64,
 ) {
-    if let Some(stamps) = stamps_of(cx, &message.address)
-        && !is_from_other_node(cx, (from, session), message)
+    if let Some(stamps) = stamps_of(store, &message.address)
+        && !is_from_other_node(store, clients, (from, session), message)
     {
-        Producer::on(cx, from).stamp(cx, stamps, Arc::make_mut(message), wall);
+        Producer::on(clients, from).stamp(store, stamps, Arc::make_mut(message), wall);
     }
 }
 
 /// Whether another node of the cluster has taken the message first. Without security, only its headers show that.
 fn is_from_other_node(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     (from, session): (ConnectionId, SessionId),
     message: &Message,
 ) -> bool {
     let names_queues = |name: &[u8]| [ROUTE_TO, SCALE_DOWN_TO].map(str::as_bytes).contains(&name);
-    is_cluster_link(cx, from)
-        || is_shared_mqtt(cx, from, session, message)
-        || !cx.settings.security_enabled && message.properties.has_name(names_queues)
+    clients.role(from) == Role::Node
+        || is_shared_mqtt(store, clients, from, session, message)
+        || !store.settings().security_enabled && message.properties.has_name(names_queues)
 }
 
 /// Stores the client's address in its will, which is published when the connection is gone.
-pub(crate) fn prepare_will(cx: &Context, from: ConnectionId, will: &mut Message) {
-    if stamps_of(cx, &will.address).is_some_and(|it| it.has(Stamp::SourceAddress)) {
-        let source = Producer::on(cx, from).source;
+pub(crate) fn prepare_will(
+    store: &Store,
+    clients: &Clients,
+    from: ConnectionId,
+    will: &mut Message,
+) {
+    if stamps_of(store, &will.address).is_some_and(|it| it.has(Stamp::SourceAddress)) {
+        let source = Producer::on(clients, from).source;
         let source = source.as_deref().map(BrokerValue::Text);
         will.set_broker_properties(&[(Stamp::SourceAddress.property(), source)]);
     }
 }
 
 /// Stamps a will that has passed [`prepare_will`], as it is published.
-pub(crate) fn stamp_will(cx: &Context, will: &mut Message, wall: u64) {
-    let Some(stamps) = stamps_of(cx, &will.address) else {
+pub(crate) fn stamp_will(store: &Store, will: &mut Message, wall: u64) {
+    let Some(stamps) = stamps_of(store, &will.address) else {
         return;
     };
     let client_id = will.published.as_ref().map(|it| it.client_id.clone());
@@ -126,30 +135,33 @@ pub(crate) fn stamp_will(cx: &Context, will: &mut Message, wall: u64) {
         client_id: client_id.as_deref(),
         source: source.map(str::to_owned),
     };
-    producer.stamp(cx, stamps, will, wall);
+    producer.stamp(store, stamps, will, wall);
 }
 
 /// Stamps a diverted, dead-lettered or expired copy of a message of the address `origin`. It keeps the stamps that it has got
 /// there. `from` is the producer, if it is sending the message now.
 pub(super) fn stamp_copy(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     origin: &str,
     from: Option<ConnectionId>,
     copy: &mut Message,
     wall: u64,
 ) {
-    let Some(stamps) = stamps_of(cx, &copy.address) else {
+    let Some(stamps) = stamps_of(store, &copy.address) else {
         return;
     };
-    let from = from.filter(|from| !is_cluster_link(cx, *from));
-    let producer = from.map(|from| Producer::on(cx, from)).unwrap_or_default();
-    if stamps_of(cx, origin).is_none() {
-        return producer.stamp(cx, stamps, copy, wall);
+    let from = from.filter(|from| clients.role(*from) != Role::Node);
+    let producer = from
+        .map(|from| Producer::on(clients, from))
+        .unwrap_or_default();
+    if stamps_of(store, origin).is_none() {
+        return producer.stamp(store, stamps, copy, wall);
     }
     let missing = Stamp::ALL
         .into_iter()
         .filter(|it| copy.properties.get(it.property()).is_none())
-        .map(|it| (it.property(), producer.value(cx, (stamps, it), wall)))
+        .map(|it| (it.property(), producer.value(store, (stamps, it), wall)))
         .filter(|(_, value)| value.is_some());
     let missing = Vec::from_iter(missing);
     if !missing.is_empty() {

@@ -18,15 +18,16 @@ use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use super::presence::{Presences, Subject};
 use super::retroactive::is_retroactive;
 use super::temporary_watch::TemporaryWatch;
+use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
-use crate::context::facts::Binding;
 use crate::flow_control::address_full::note_dropped;
 use crate::paging::PageStore;
 use crate::routed::route_onto;
 use crate::state::State;
 use crate::storage::record::AddressRecord;
 use crate::storage::record::QueueRecord;
+use crate::store::Store;
+use crate::store::facts::Binding;
 use crate::turn::{Turn, Unit};
 
 /// A queue with this many messages gets no more advisories. No producer could be slowed down instead.
@@ -43,7 +44,8 @@ impl Advisories {
     /// Handles a connection's command about advisories.
     pub(crate) fn handle(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
         from: ConnectionId,
         command: AdvisoryCommand,
@@ -51,26 +53,26 @@ impl Advisories {
     ) {
         match command {
             AdvisoryCommand::Connection(id, presence) => {
-                self.announce(cx, pages, (from, None), presence, turn);
+                self.announce(store, clients, pages, (from, None), presence, turn);
                 self.presences.name_connection(from, id);
             }
             AdvisoryCommand::Consumer(id, presence) => {
-                if cx.queue_of((from, id)).is_some() {
-                    self.announce(cx, pages, (from, Some(id)), presence, turn);
+                if clients.queue_of((from, id)).is_some() {
+                    self.announce(store, clients, pages, (from, Some(id)), presence, turn);
                 }
             }
-            AdvisoryCommand::MarkInternal(id) => mark_internal(cx, (from, id)),
+            AdvisoryCommand::MarkInternal(id) => mark_internal(store, clients, (from, id)),
             AdvisoryCommand::MarkTemporary(name) => {
-                let queue = cx.state.queues.named(&name);
+                let queue = store.queues().named(&name);
                 if let Some(queue) = queue.filter(|queue| queue.record().auto_created) {
-                    self.advise_of_temporary(cx, pages, queue.id(), turn);
+                    self.advise_of_temporary(store, clients, pages, queue.id(), turn);
                 }
             }
             AdvisoryCommand::Watch(name) => self.temporary.watch(from, name, turn.events),
             AdvisoryCommand::Unwatch(name) => self.temporary.unwatch(from, &name),
             AdvisoryCommand::WatchAll(ticket) => {
                 self.temporary.watch_all(from, turn.events);
-                cx.answer(from, ticket, Ok(()), turn);
+                clients.answer(store, from, ticket, Ok(()), turn);
             }
             AdvisoryCommand::Confirm(count) => self.temporary.confirm(from, count),
         }
@@ -79,37 +81,40 @@ impl Advisories {
     /// Publishes the end of a closed connection, and ends its watches.
     pub(crate) fn advise_of_disconnection(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         client: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
         self.temporary.forget(client);
-        self.withdraw(cx, pages, (client, None), turn);
+        self.withdraw(store, clients, pages, (client, None), turn);
     }
 
     /// Publishes the end of a consumer, if it was announced.
     pub(crate) fn advise_of_closed_consumer(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
     ) {
-        self.withdraw(cx, pages, (key.0, Some(key.1)), turn);
+        self.withdraw(store, clients, pages, (key.0, Some(key.1)), turn);
     }
 
     /// Publishes that a consumer is slow, if it was announced.
     pub(crate) fn advise_of_slow_consumer(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
     ) {
         let presence = self.presences.get((key.0, Some(key.1)));
         if let Some(slow) = presence.and_then(|presence| presence.slow.clone()) {
-            publish(cx, pages, slow, Some(key.0), turn);
+            publish(store, clients, pages, slow, Some(key.0), turn);
         }
     }
 
@@ -117,12 +122,13 @@ impl Advisories {
     /// exist, as ActiveMQ Classic does.
     pub(crate) fn replay(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
     ) {
-        let queue = cx.state.queues.get(id).filter(|queue| {
+        let queue = store.queue(id).filter(|queue| {
             queue.address_name().starts_with(PREFIX)
                 && !queue.is_durable()
                 && queue.consumers().len() == 1
@@ -130,34 +136,35 @@ impl Advisories {
         let Some(queue) = queue.filter(|_| !self.presences.is_empty()) else {
             return;
         };
-        let syntax = &cx.settings.wildcard;
+        let syntax = &store.settings().wildcard;
         let matches = |topic: &str| syntax.matches(queue.address_name(), topic);
         let present = self.presences.on(matches);
         let present = present.map(|(subject, presence)| {
             let advisory = self.counted(subject, presence.opened.clone());
             (advisory, Some(subject.0))
         });
-        let existing = self.destinations(&cx.state, |kind| matches(destination_topic(kind)));
+        let existing = self.destinations(store.state(), |kind| matches(destination_topic(kind)));
         let existing = existing.map(|(kind, name)| {
-            let owner = cx.state.queues.named(&name).and_then(|it| it.owner());
+            let owner = store.queues().named(&name).and_then(|it| it.owner());
             (self.destination_advisory(kind, &name, false, owner), owner)
         });
         // One more than fits, so that the loss is logged.
         let all = present.chain(existing).take(BACKLOG_MAX as usize + 1);
         for (advisory, origin) in Vec::from_iter(all) {
-            publish_to(cx, pages, &[id], advisory, origin, turn);
+            publish_to(store, clients, pages, &[id], advisory, origin, turn);
         }
     }
 
     /// Records and publishes the creation of a queue that is a temporary destination.
     pub(super) fn advise_of_temporary(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
     ) {
-        let queue = cx.state.queues.get(id);
+        let queue = store.queue(id);
         let Some(queue) = queue.filter(|queue| *queue.name() == *queue.address_name()) else {
             return;
         };
@@ -167,14 +174,15 @@ impl Advisories {
         };
         let (name, owner) = (queue.name().clone(), queue.owner());
         if self.temporary.add(kind, &name, turn.events) {
-            self.advise_of_destination(cx, pages, (kind, &name), false, owner, turn);
+            self.advise_of_destination(store, clients, pages, (kind, &name), false, owner, turn);
         }
     }
 
     /// Publishes that a queue was created or deleted, if it is a destination.
     pub(super) fn advise_of_queue(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         queue: &Binding,
@@ -183,13 +191,14 @@ impl Advisories {
     ) {
         let name = &queue.record.name;
         if is_deleted && let Some(kind) = self.temporary.remove(name, turn.events) {
-            self.advise_of_destination(cx, pages, (kind, name), true, from, turn);
+            self.advise_of_destination(store, clients, pages, (kind, name), true, from, turn);
         } else if !self.presences.is_empty()
             && let Some(name) =
                 queue_destination(&queue.record, &queue.address).filter(|_| queue.is_durable)
         {
             self.advise_of_destination(
-                cx,
+                store,
+                clients,
                 pages,
                 (ReplyKind::Queue, &name),
                 is_deleted,
@@ -202,7 +211,8 @@ impl Advisories {
     /// Publishes that an address was created or deleted, if it is a topic.
     pub(super) fn advise_of_address(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         address: &AddressRecord,
@@ -211,7 +221,8 @@ impl Advisories {
     ) {
         if is_topic(address) {
             self.advise_of_destination(
-                cx,
+                store,
+                clients,
                 pages,
                 (ReplyKind::Topic, &address.name),
                 is_deleted,
@@ -223,17 +234,18 @@ impl Advisories {
 
     fn advise_of_destination(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         (kind, name): (ReplyKind, &str),
         is_deleted: bool,
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) {
-        let addresses = &cx.state.addresses;
+        let addresses = store.addresses();
         if !self.presences.is_empty() && addresses.has_queues_for(destination_topic(kind)) {
             let advisory = self.destination_advisory(kind, name, is_deleted, from);
-            publish(cx, pages, advisory, from, turn);
+            publish(store, clients, pages, advisory, from, turn);
         }
     }
 
@@ -263,10 +275,10 @@ impl Advisories {
         state: &State,
         is_wanted: impl Fn(ReplyKind) -> bool,
     ) -> impl Iterator<Item = (ReplyKind, Arc<str>)> {
-        let queues = is_wanted(ReplyKind::Queue).then(|| state.queues.iter());
+        let queues = is_wanted(ReplyKind::Queue).then(|| state.queues().iter());
         let queues = queues.into_iter().flatten().filter(|it| it.is_durable());
         let queues = queues.filter_map(|it| queue_destination(it.record(), it.address_name()));
-        let topics = is_wanted(ReplyKind::Topic).then(|| state.addresses.iter());
+        let topics = is_wanted(ReplyKind::Topic).then(|| state.addresses().iter());
         let topics = topics.into_iter().flatten().map(|address| &address.record);
         let topics = topics.filter(|address| is_topic(address));
         let kinds = [ReplyKind::TemporaryQueue, ReplyKind::TemporaryTopic];
@@ -280,17 +292,19 @@ impl Advisories {
 
     fn announce(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         subject: Subject,
         presence: Box<Presence>,
         turn: &mut Turn<'_>,
     ) {
-        self.withdraw(cx, pages, subject, turn);
+        self.withdraw(store, clients, pages, subject, turn);
         let opened = presence.opened.clone();
         self.presences.insert(subject, presence);
         publish(
-            cx,
+            store,
+            clients,
             pages,
             self.counted(subject, opened),
             Some(subject.0),
@@ -300,14 +314,15 @@ impl Advisories {
 
     fn withdraw(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         subject: Subject,
         turn: &mut Turn<'_>,
     ) {
         if let Some(presence) = self.presences.remove(subject) {
             let closed = self.counted(subject, presence.closed);
-            publish(cx, pages, closed, Some(subject.0), turn);
+            publish(store, clients, pages, closed, Some(subject.0), turn);
         }
     }
 
@@ -325,21 +340,23 @@ impl Advisories {
 }
 
 fn publish(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     pages: &mut PageStore,
     advisory: Message,
     origin: Option<ConnectionId>,
     turn: &mut Turn<'_>,
 ) {
-    let addresses = cx.state.addresses.matching(&advisory.address);
+    let addresses = store.addresses().matching(&advisory.address);
     let addresses = addresses.filter(|address| address.record.name.starts_with(PREFIX));
     let queues = Vec::from_iter(addresses.flat_map(|address| &address.queues).copied());
-    publish_to(cx, pages, &queues, advisory, origin, turn);
+    publish_to(store, clients, pages, &queues, advisory, origin, turn);
 }
 
 /// Puts an advisory on those of the queues that accept it and have room.
 fn publish_to(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     pages: &mut PageStore,
     queues: &[QueueId],
     mut advisory: Message,
@@ -350,7 +367,7 @@ fn publish_to(
     advisory.timestamp = turn.now.wall;
     let mut chosen = Vec::new();
     for id in queues {
-        let Some(queue) = cx.state.queues.get(*id) else {
+        let Some(queue) = store.queue(*id) else {
             continue;
         };
         let is_local = origin.is_some() && queue.no_local_of() == origin;
@@ -359,30 +376,31 @@ fn publish_to(
             continue;
         }
         let address = queue.address_id();
-        if cx.state.message_count(*id) < BACKLOG_MAX {
+        if store.message_count(*id) < BACKLOG_MAX {
             chosen.push(*id);
         } else {
-            note_dropped(cx, address, None, turn);
+            note_dropped(store, address, None, turn);
         }
     }
     if chosen.is_empty() {
         return;
     }
-    let routed = route_onto(cx, advisory, &chosen, 0, turn);
+    let routed = route_onto(store, advisory, &chosen, 0, turn);
     let mut unit = Unit::new();
     routed.records(&mut unit);
-    cx.commit(None, &unit, false, turn);
-    routed.enqueue(cx, pages, None, turn);
+    store.commit(None, &unit, false, turn);
+    routed.enqueue(store, clients, pages, None, turn);
 }
 
-fn mark_internal(cx: &mut Context, key: ConsumerKey) {
-    let queue = cx.queue_of(key);
-    let queue = queue.and_then(|id| cx.state.queues.get_mut(id));
+fn mark_internal(store: &mut Store, clients: &Clients, key: ConsumerKey) {
+    let queue = clients.queue_of(key);
+    let queue = queue.and_then(|id| store.queue_mut(id));
     let Some(queue) = queue.filter(|queue| queue.address_name().starts_with(PREFIX)) else {
         return;
     };
     queue.mark_internal();
-    if let Some(address) = cx.state.addresses.get_mut(queue.address_id()) {
+    let address = queue.address_id();
+    if let Some(address) = store.address_mut(address) {
         address.internal = true;
     }
 }

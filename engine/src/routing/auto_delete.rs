@@ -15,6 +15,7 @@ use crate::bindings::queue_json::is_auto_delete;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most deletions that [`AutoDeleted`] remembers.
@@ -69,30 +70,30 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) -> Option<ScanPosition> {
         let wall = turn.now.wall;
-        while !self.cx.is_exhausted() {
-            position = next_binding(&mut self.cx.state, position)?;
+        while !self.store.is_exhausted() {
+            position = next_binding(self.store, position)?;
             match position {
                 ScanPosition::AfterQueue(id) => {
                     // The next messages of a mirror's source would find no queue.
-                    let queue = self.cx.state.queues.get(id);
+                    let queue = self.store.queue(id);
                     let queue = queue.filter(|it| !it.has_had_mirrored());
                     if let Some(queue) =
-                        queue.filter(|it| queue_is_unused(&self.cx.state, it, wall))
+                        queue.filter(|it| queue_is_unused(self.store.state(), it, wall))
                     {
-                        let messages = self.cx.state.message_count(id);
+                        let messages = self.store.message_count(id);
                         self.own.auto_deleted.note(queue, messages, turn);
-                        delete_queue(self.cx, None, id, turn);
+                        delete_queue(self.store, self.clients, None, id, turn);
                     }
                 }
                 ScanPosition::AfterAddress(id) => {
-                    let address = self.cx.state.addresses.get(id);
+                    let address = self.store.address(id);
                     let unused = address.filter(|address| address_is_unused(address, wall));
                     if let Some(address) =
                         unused.filter(|it| !has_remote_queues(self.cluster, &it.record.name))
                     {
                         turn.notices
                             .push(Notice::AddressAutoDeleted(Arc::clone(&address.record.name)));
-                        delete_address(self.cx, None, id, turn);
+                        delete_address(self.store, None, id, turn);
                     }
                 }
             }
@@ -102,11 +103,11 @@ impl Router<'_> {
 }
 
 /// Advances a scan by one queue or address. `None` at its end.
-pub(super) fn next_binding(state: &mut State, position: ScanPosition) -> Option<ScanPosition> {
-    state.work.spend(1);
-    let address = |after| state.addresses.next_after(after).map(|it| it.record.id);
+pub(super) fn next_binding(store: &mut Store, position: ScanPosition) -> Option<ScanPosition> {
+    store.spend(1);
+    let address = |after| store.addresses().next_after(after).map(|it| it.record.id);
     match position {
-        ScanPosition::AfterQueue(after) => match state.queues.next_after(after) {
+        ScanPosition::AfterQueue(after) => match store.queues().next_after(after) {
             Some(queue) => Some(ScanPosition::AfterQueue(queue.id())),
             None => address(AddressId(0)).map(ScanPosition::AfterAddress),
         },
@@ -116,7 +117,7 @@ pub(super) fn next_binding(state: &mut State, position: ScanPosition) -> Option<
 
 fn queue_is_unused(state: &State, queue: &Queue, wall: u64) -> bool {
     let lasts = !queue.is_temporary() && queue.owner().is_none();
-    let Some(address) = state.addresses.get(queue.address_id()).filter(|_| lasts) else {
+    let Some(address) = state.addresses().get(queue.address_id()).filter(|_| lasts) else {
         return false;
     };
     let settings = &address.settings;

@@ -13,9 +13,10 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::properties::{BRIDGE_DUPLICATE_ID, ROUTE_TO};
 use hind_model::message::{Message, Value};
 
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::session::bridge_id_cache::{CACHES_MAX, Stream, owner_prefix};
 use crate::storage::record::{DuplicateIdRecord, Record};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// The records that remember the message's id, to be committed with it; none if it has no id. `None`: it is a duplicate.
@@ -23,7 +24,8 @@ use crate::turn::{Turn, Unit};
 /// # Errors
 /// The id is too long, the session is unknown, or an earlier message of a Hind bridge was refused on this connection.
 pub(crate) fn remember(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     session: SessionId,
     message: &Message,
@@ -33,7 +35,7 @@ pub(crate) fn remember(
     let Some(Value::Bytes(id)) = message.properties.get(BRIDGE_DUPLICATE_ID) else {
         return Ok(Some(unit));
     };
-    let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
+    let client = clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
     let session = client.sessions.get_mut(&session);
     let session = session.ok_or(Refusal::Unknown("session"))?;
     // An Artemis node has one bridge to this node for all addresses of the cluster.
@@ -54,7 +56,7 @@ pub(crate) fn remember(
             cache
         }
     };
-    let caches = cx.state.duplicates();
+    let caches = store.state().duplicates();
     if caches.contains(&cache, id) {
         return Ok(None);
     }
@@ -62,13 +64,13 @@ pub(crate) fn remember(
         let (count, oldest) = caches.least_recent(owner_prefix(&cache));
         let evicted = oldest.filter(|_| count >= CACHES_MAX).cloned();
         unit.extend(evicted.map(Record::DuplicateIdsCleared));
-        cx.spend(count as u64 / 16);
+        store.spend(count as u64 / 16);
     }
     unit.push(Record::DuplicateId(DuplicateIdRecord {
         address: cache,
         // The one allocation: a slice would keep the message's properties in memory.
         id: Bytes::copy_from_slice(id),
-        sequence: cx.new_id(turn),
+        sequence: store.new_id(turn),
     }));
     Ok(Some(unit))
 }

@@ -16,10 +16,11 @@ use crate::bindings::create_queue;
 use crate::bindings::ensure_address;
 use crate::bindings::temporary::{end_with_connection, end_with_last_consumer};
 use crate::bindings::{NewQueue, check_new_binding, check_queue_limit};
+use crate::clients::Clients;
 use crate::cluster::outbound::reserve_for_feed;
-use crate::context::Context;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, Record};
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl Router<'_> {
@@ -32,14 +33,14 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         let (address, name) = names_of(create);
-        let existing = self.cx.state.queues.named(&name);
+        let existing = self.store.queues().named(&name);
         let is_same = existing.is_some_and(|queue| {
             **queue.address_name() == *address && *queue.record().filter == *create.filter
         });
         let exists = existing.is_some();
         if create.shared && is_same {
             // Another client may have created it, and its record may not be durable yet.
-            self.cx.wait_for_everything(from, turn);
+            self.store.wait_for_everything(from, turn);
             return Ok(());
         }
         let permission = if create.durable {
@@ -47,45 +48,45 @@ impl Router<'_> {
         } else {
             Permission::CreateNonDurableQueue
         };
-        self.cx
-            .authorize_queue(from, session, permission, &address, &name)?;
-        self.cx
-            .check_not_private((from, session), permission, &address)?;
+        self.clients
+            .authorize_queue(self.store, from, session, permission, &address, &name)?;
+        self.clients
+            .check_not_private(self.store, (from, session), permission, &address)?;
         if exists {
             return Err(match create.shared {
                 true => Refusal::SubscriptionInUse(name),
                 false => Refusal::QueueExists(name),
             });
         }
-        check_new_binding(self.cx, &name)?;
-        check_queue_limit(self.cx, from, session)?;
+        check_new_binding(self.store, &name)?;
+        check_queue_limit(self.store, self.clients, from, session)?;
         Selector::parse(&create.filter)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         let (address, routing) = self.address_for_queue(from, session, &address, create, turn)?;
-        let settings = self.cx.state.addresses.get(address);
+        let settings = self.store.address(address);
         let settings = settings.map(|of| of.settings.clone()).unwrap_or_default();
         let new = NewQueue {
             name,
             address,
             routing,
             filter: create.filter.as_str().into(),
-            user: self.cx.user_of(from, session),
+            user: self.clients.user_of(from, session),
             options: create.options.clone().resolve(&settings),
             durable: create.durable && !create.temporary,
             auto_created: create.auto_created,
         };
         let is_lasting = new.durable;
-        let id = create_queue(self.cx, Some(from), new, turn);
+        let id = create_queue(self.store, Some(from), new, turn);
         if create.shared && !is_lasting {
-            end_with_last_consumer(self.cx, from, id);
+            end_with_last_consumer(self.store, self.clients, from, id);
         } else if create.temporary {
-            end_with_connection(self.cx, from, id);
+            end_with_connection(self.store, self.clients, from, id);
             self.own
                 .advisories
-                .advise_of_temporary(self.cx, self.pages, id, turn);
-            let opened = self.cx.session_mut(from, session);
+                .advise_of_temporary(self.store, self.clients, self.pages, id, turn);
+            let opened = self.clients.session_mut(from, session);
             if opened.is_some_and(|session| session.identity.is_member) {
-                reserve_for_feed(self.cx, id);
+                reserve_for_feed(self.store, id);
             }
         }
         Ok(())
@@ -104,15 +105,28 @@ impl Router<'_> {
         if !create.temporary {
             return self.address_for_use(from, session, name, create.routing, turn);
         }
-        if self.cx.state.addresses.named(name).is_none() {
-            return temporary_address(self.cx, from, session, name, create.routing, turn);
+        if self.store.addresses().named(name).is_none() {
+            return temporary_address(
+                self.store,
+                self.clients,
+                from,
+                session,
+                name,
+                create.routing,
+                turn,
+            );
         }
         let found = self.address_for_use(from, session, name, create.routing, turn);
         match (found, create.routing) {
             (Err(Refusal::RoutingTypeMismatch(_)), Some(routing)) => {
-                self.cx
-                    .authorize(from, session, Permission::CreateAddress, name)?;
-                let id = ensure_address(self.cx, Some(from), name, &[routing], true, turn);
+                self.clients.authorize(
+                    self.store,
+                    from,
+                    session,
+                    Permission::CreateAddress,
+                    name,
+                )?;
+                let id = ensure_address(self.store, Some(from), name, &[routing], true, turn);
                 Ok((id, routing))
             }
             (found, _) => found,
@@ -121,20 +135,21 @@ impl Router<'_> {
 }
 
 fn temporary_address(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     session: SessionId,
     name: &Arc<str>,
     routing: Option<RoutingType>,
     turn: &mut Turn<'_>,
 ) -> Result<(AddressId, RoutingType), Refusal> {
-    check_new_binding(cx, name)?;
-    let settings = State::merged_settings_of(&cx.settings, name);
+    check_new_binding(store, name)?;
+    let settings = State::merged_settings_of(store.settings(), name);
     if settings.auto_create_addresses {
-        cx.authorize(from, session, Permission::CreateAddress, name)?;
+        clients.authorize(store, from, session, Permission::CreateAddress, name)?;
     }
     let routing = routing.unwrap_or(settings.default_queue_routing_type);
-    let id = AddressId(cx.new_id(turn));
+    let id = AddressId(store.new_id(turn));
     let record = AddressRecord {
         id,
         name: name.clone(),
@@ -144,7 +159,7 @@ fn temporary_address(
         paused: false,
         temporary: true,
     };
-    cx.commit(Some(from), &[Record::Address(record)], true, turn);
+    store.commit(Some(from), &[Record::Address(record)], true, turn);
     Ok((id, routing))
 }
 

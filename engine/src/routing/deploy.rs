@@ -17,14 +17,15 @@ use crate::bindings::NewQueue;
 use crate::bindings::create_queue;
 use crate::bindings::delete_queue;
 use crate::bindings::ensure_address;
-use crate::context::Context;
-use crate::context::facts::Fact;
+use crate::clients::Clients;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::routing::retroactive::deploy_retroactive;
 use crate::settings::QueueDeployment;
 use crate::state::State;
 use crate::storage::record::Record;
+use crate::store::Store;
+use crate::store::facts::Fact;
 use crate::turn::Turn;
 
 /// The addresses and queues that are marked as configured.
@@ -56,7 +57,7 @@ enum Step {
 impl Router<'_> {
     /// Creates the configured diverts, addresses and queues that do not exist yet.
     fn deploy(&mut self, turn: &mut Turn<'_>) {
-        let settings = self.cx.settings.clone();
+        let settings = self.store.settings().clone();
         for divert in &settings.diverts {
             if let Err(refusal) = self.own.diverts.create(divert.clone()) {
                 turn.notices.push(Notice::BadFilter {
@@ -74,9 +75,9 @@ impl Router<'_> {
                         .default_address_routing_type,
                 );
             }
-            let address = ensure_address(self.cx, None, &deployment.name, &routing, false, turn);
+            let address = ensure_address(self.store, None, &deployment.name, &routing, false, turn);
             self.own.configured.addresses.insert(address);
-            if let Some(address) = self.cx.state.addresses.get_mut(address) {
+            if let Some(address) = self.store.address_mut(address) {
                 address.configured = true;
                 let notice = Notice::AddressDeployed {
                     address: deployment.name.clone(),
@@ -103,14 +104,14 @@ impl Router<'_> {
                 why: error.to_string(),
             });
         }
-        let id = match self.cx.state.queues.named(&queue.name) {
+        let id = match self.store.queues().named(&queue.name) {
             Some(existing) => {
                 let id = existing.id();
-                redeploy(self.cx, id, queue, turn);
+                redeploy(self.store, id, queue, turn);
                 id
             }
             None => create_queue(
-                self.cx,
+                self.store,
                 None,
                 NewQueue {
                     name: queue.name.clone(),
@@ -126,7 +127,7 @@ impl Router<'_> {
             ),
         };
         self.own.configured.queues.insert(id);
-        if let Some(queue) = self.cx.state.queues.get_mut(id) {
+        if let Some(queue) = self.store.queue_mut(id) {
             queue.set_configured(true);
         }
         let (routing, queue, address) = (queue.routing, queue.name.clone(), address_name.clone());
@@ -140,27 +141,27 @@ impl Router<'_> {
     /// Deletes the next queue or address, with its messages, if it has left the configuration. As in Artemis, that
     /// includes addresses that an operator or client created explicitly. `None` after the last.
     fn undeploy_next(&mut self, after: ScanPosition, turn: &mut Turn<'_>) -> Option<ScanPosition> {
-        let position = next_binding(&mut self.cx.state, after)?;
-        let state = &self.cx.state;
+        let position = next_binding(self.store, after)?;
+        let state = self.store.state();
         match position {
             ScanPosition::AfterQueue(id) => {
-                let queue = state.queues.get(id)?;
-                let address = state.addresses.get(queue.address_id());
+                let queue = state.queues().get(id)?;
+                let address = state.addresses().get(queue.address_id());
                 if address.is_some_and(|address| is_gone(address) || has_left(queue, address)) {
                     let queue = queue.name().clone();
                     turn.notices.push(Notice::QueueUndeployed { queue });
-                    delete_queue(self.cx, None, id, turn);
+                    delete_queue(self.store, self.clients, None, id, turn);
                 }
             }
             ScanPosition::AfterAddress(id) => {
-                let address = state.addresses.get(id)?;
+                let address = state.addresses().get(id)?;
                 // A client may have added a queue since the pass deleted the others.
                 if is_gone(address) && address.queues.is_empty() {
                     let record = address.record.clone();
                     let removed = [Record::AddressRemoved(id)];
-                    self.cx.commit(None, &removed, false, turn);
+                    self.store.commit(None, &removed, false, turn);
                     let (address, from) = (record.name.clone(), None);
-                    self.cx.note(Fact::AddressDeleted { record, from });
+                    self.store.note(Fact::AddressDeleted { record, from });
                     turn.notices.push(Notice::AddressUndeployed { address });
                 }
             }
@@ -174,7 +175,7 @@ impl Deployment {
     /// configuration.
     pub(crate) fn deploy_all(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         router.deploy(turn);
-        router.own.diverts.restore(&router.cx.state, turn);
+        router.own.diverts.restore(router.store.state(), turn);
         self.undeploys = true;
         self.apply_to_addresses(router, None, turn);
     }
@@ -184,15 +185,15 @@ impl Deployment {
         // Deployment creates all diverts again.
         let former = std::mem::replace(
             &mut router.own.diverts,
-            Diverts::new(router.cx.settings.wildcard),
+            Diverts::new(router.store.settings().wildcard),
         );
         for id in std::mem::take(&mut router.own.configured.addresses) {
-            if let Some(address) = router.cx.state.addresses.get_mut(id) {
+            if let Some(address) = router.store.address_mut(id) {
                 address.configured = false;
             }
         }
         for id in std::mem::take(&mut router.own.configured.queues) {
-            if let Some(queue) = router.cx.state.queues.get_mut(id) {
+            if let Some(queue) = router.store.queue_mut(id) {
                 queue.set_configured(false);
             }
         }
@@ -203,8 +204,8 @@ impl Deployment {
         }
         // A retroactive address must not miss messages until the pass reaches it.
         for divert in former.iter() {
-            if let Some(id) = router.cx.state.addresses.id(&divert.deployment.address) {
-                router.cx.state.refresh_settings_of(id);
+            if let Some(id) = router.store.addresses().id(&divert.deployment.address) {
+                router.store.refresh_settings_of(id);
                 deploy_retroactive(router, id, turn);
             }
         }
@@ -217,7 +218,7 @@ impl Deployment {
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) {
-        router.cx.begin_job(from);
+        router.clients.begin_job(from);
         self.waiting.extend(from);
         router.cluster.note_new_settings();
         self.step = Some(Step::Retroactive(AddressId(0)));
@@ -225,9 +226,9 @@ impl Deployment {
     }
 
     /// Makes a client wait for the end of the pass, if one is in progress.
-    pub(crate) fn await_deployment(&mut self, cx: &mut Context, client: ConnectionId) {
+    pub(crate) fn await_deployment(&mut self, clients: &mut Clients, client: ConnectionId) {
         if self.is_deploying() {
-            cx.begin_job(Some(client));
+            clients.begin_job(Some(client));
             self.waiting.push(client);
         }
     }
@@ -240,7 +241,7 @@ impl Deployment {
     /// Continues the pass until it or the work budget ends.
     pub(crate) fn continue_deployment(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         while let Some(step) = self.step {
-            if !router.cx.state.refresh_address_settings() || router.cx.is_exhausted() {
+            if !router.store.refresh_address_settings() || router.store.is_exhausted() {
                 return;
             }
             self.step = match step {
@@ -255,7 +256,7 @@ impl Deployment {
             turn.notices.push(Notice::Reconfigured);
         }
         for client in std::mem::take(&mut self.waiting) {
-            router.cx.end_job(Some(client), turn);
+            router.clients.end_job(router.store, Some(client), turn);
         }
     }
 
@@ -265,11 +266,10 @@ impl Deployment {
         after: AddressId,
         turn: &mut Turn<'_>,
     ) -> Option<Step> {
-        router.cx.spend(1);
+        router.store.spend(1);
         let Some(id) = router
-            .cx
-            .state
-            .addresses
+            .store
+            .addresses()
             .next_after(after)
             .map(|it| it.record.id)
         else {
@@ -282,8 +282,8 @@ impl Deployment {
 }
 
 /// Overwrites the journalled filter and options of a queue with the configured ones.
-fn redeploy(cx: &mut Context, id: QueueId, queue: &QueueDeployment, turn: &mut Turn<'_>) {
-    let Some(existing) = cx.state.queues.get(id) else {
+fn redeploy(store: &mut Store, id: QueueId, queue: &QueueDeployment, turn: &mut Turn<'_>) {
+    let Some(existing) = store.queue(id) else {
         return;
     };
     let mut record = existing.record().clone();
@@ -291,8 +291,8 @@ fn redeploy(cx: &mut Context, id: QueueId, queue: &QueueDeployment, turn: &mut T
     record.options = managed(queue).to_record();
     record.auto_created = false;
     if record != *existing.record() && existing.is_durable() {
-        cx.commit(None, &[Record::Queue(record)], true, turn);
-        cx.note(Fact::QueueChanged(id));
+        store.commit(None, &[Record::Queue(record)], true, turn);
+        store.note(Fact::QueueChanged(id));
     }
 }
 

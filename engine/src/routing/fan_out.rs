@@ -21,12 +21,13 @@ use smallvec::IntoIter;
 
 use super::plan::limit_expiration;
 use super::stamp::stamp_with;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::id_map::IdMap;
 use crate::queue_operation::purge::purge_returned;
 use crate::routed::{Chosen, Routed, deliver_directly};
 use crate::state::State;
 use crate::storage::Position;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The extra [work](crate::work) for a queue that is not in the processor's cache, and may have to allocate.
@@ -116,22 +117,23 @@ impl FanOuts {
     /// which the caller carries out and follows with [`FanOuts::end_matching`].
     pub(crate) fn continue_matching(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         wall: u64,
     ) -> Option<(ConnectionId, SessionId, Send)> {
         let job = self.matching.front_mut()?;
         let from = job.matches.from;
         while let Some(&id) = job.queues.get(job.next) {
-            if cx.is_exhausted() {
+            if store.is_exhausted() {
                 return None;
             }
-            cx.spend(1);
+            store.spend(1);
             job.next += 1;
-            let queue = cx.state.queues.get_mut(id);
+            let queue = store.queue_mut(id);
             let Some(queue) = queue.filter(|it| it.routing() == RoutingType::Multicast) else {
                 continue;
             };
-            let publisher = || cx.clients.get(from)?.client_id();
+            let publisher = || clients.get(from)?.client_id();
             let exclusion = queue.exclusion(&job.stamped, job.send.routing, Some(from), publisher);
             if let Some(has_matched) = queue.filter_result(exclusion) {
                 queue.count_filtered(has_matched, wall);
@@ -144,7 +146,7 @@ impl FanOuts {
         }
         let job = self.matching.pop_front()?;
         // Storing the message touches no queue, but lists each a few times.
-        cx.state.work.spend_each(job.queues.len() / 16);
+        store.spend_each(job.queues.len() / 16);
         self.matched = Some(job.matches);
         Some((from, job.session, job.send))
     }
@@ -153,28 +155,29 @@ impl FanOuts {
     /// duplicate.
     pub(crate) fn end_matching(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
         self.matched = None;
         match self.enqueuing.back_mut() {
             Some(last) => last.waiting.push(from),
-            None => cx.end_job(Some(from), turn),
+            None => clients.end_job(store, Some(from), turn),
         }
     }
 
     /// Takes over the queues of a message whose arrival has begun and whose records were committed.
     pub(super) fn begin_enqueuing(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         from: ConnectionId,
         routed: &mut Routed,
         now: Now,
     ) {
-        let position = cx.last_position(from);
-        if let Some(tracer) = &mut cx.tracer {
-            routed.trace(tracer, &cx.gate, position, now);
+        let position = store.last_position(from);
+        if let Some((tracer, _, gate)) = store.tracer() {
+            routed.trace(tracer, gate, position, now);
         }
         self.enqueuing.push_back(Enqueuing {
             from,
@@ -211,34 +214,37 @@ impl Matches {
 /// The most queues that one turn routes this message to. Without a journal record, a queue costs much less.
 fn queues_at_once(state: &State, message: &Message) -> usize {
     let portions = if message.durable { 2 } else { 16 };
-    state.work.portion().saturating_mul(portions)
+    state.work().portion().saturating_mul(portions)
 }
 
 /// The queues that a send may reach, if they are too many for one turn.
 pub(crate) fn wide_reach(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     from: ConnectionId,
     send: &Send,
 ) -> Option<Arc<[QueueId]>> {
     let (name, most) = (
         &send.message.address,
-        queues_at_once(&cx.state, &send.message),
+        queues_at_once(store.state(), &send.message),
     );
-    if cx.state.queues.count() <= most
+    if store.queues().count() <= most
         || send.transaction.is_some()
-        || *name == cx.settings.management.address
+        || *name == store.settings().management.address
     {
         return None;
     }
-    let last = cx.clients.get(from)?.last_address.as_ref();
-    let addresses = &mut cx.state.addresses;
-    let last = last.filter(|(last, id)| last == name && addresses.get(*id).is_some());
-    let reach = match last.map(|(_, id)| *id).or_else(|| addresses.id(name)) {
-        Some(address) => addresses.reach(address),
+    let last = clients.get(from)?.last_address.as_ref();
+    let last = last.filter(|(last, id)| last == name && store.addresses().get(*id).is_some());
+    let reach = match last
+        .map(|(_, id)| *id)
+        .or_else(|| store.addresses().id(name))
+    {
+        Some(address) => store.reach(address),
         None if split_fqqn(name).1.is_some() => return None,
         // The send will create its address.
         None => {
-            let wildcards = addresses.matching(name);
+            let wildcards = store.addresses().matching(name);
             wildcards.flat_map(|it| &it.queues).copied().collect()
         }
     };
@@ -255,7 +261,8 @@ impl FanOuts {
     /// Postpones a send until `queues` are matched. Its connection waits until [`FanOuts::end_matching`].
     pub(crate) fn begin_matching(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         from: ConnectionId,
         session: SessionId,
         send: Send,
@@ -263,14 +270,14 @@ impl FanOuts {
         wall: u64,
     ) {
         let address = send.message.address.clone();
-        let settings = cx.settings_for(&address);
+        let settings = store.settings_for(&address);
         let arrival = settings.enable_ingress_timestamp.then_some(wall);
-        let mut stamped = stamp_with(cx, send.message.clone(), from, session, arrival);
+        let mut stamped = stamp_with(store, clients, send.message.clone(), from, session, arrival);
         let own = Arc::make_mut(&mut stamped);
         // Its id will be higher than that at which any queue became durable.
         own.id = MessageId(u64::MAX);
         limit_expiration(own, &settings, wall);
-        cx.begin_job(Some(from));
+        clients.begin_job(Some(from));
         self.matching.push_back(Matching {
             session,
             send,
@@ -286,18 +293,23 @@ impl FanOuts {
     }
 
     /// Puts stored messages on their queues until the work budget ends.
-    pub(crate) fn continue_enqueuing(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    pub(crate) fn continue_enqueuing(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        turn: &mut Turn<'_>,
+    ) {
         while let Some(mut job) = self.enqueuing.pop_front() {
-            if !job.enqueue_portion(cx, turn) {
+            if !job.enqueue_portion(store, turn) {
                 return self.enqueuing.push_front(job);
             }
-            cx.state.end_arrival(job.message.id);
+            store.end_arrival(job.message.id);
             for client in job.waiting {
                 if client != job.from {
                     // Some queues may still wait at the gate, which that client's next messages must not pass.
-                    cx.wait_for_everything(client, turn);
+                    store.wait_for_everything(client, turn);
                 }
-                cx.end_job(Some(client), turn);
+                clients.end_job(store, Some(client), turn);
             }
         }
     }
@@ -305,18 +317,18 @@ impl FanOuts {
 
 impl Enqueuing {
     /// Returns whether the message has reached its last queue.
-    fn enqueue_portion(&mut self, cx: &mut Context, turn: &mut Turn<'_>) -> bool {
-        while !cx.is_exhausted() {
-            cx.spend(COLD_QUEUE);
+    fn enqueue_portion(&mut self, store: &mut Store, turn: &mut Turn<'_>) -> bool {
+        while !store.is_exhausted() {
+            store.spend(COLD_QUEUE);
             if let Some(queue) = self.logged.next() {
-                if !self.enqueue_on(cx, queue, turn) {
+                if !self.enqueue_on(store, queue, turn) {
                     let id = self.message.id;
-                    cx.state.unlog(queue, id, turn.storage.live());
+                    store.unlog(queue, id, turn.storage.live());
                 }
             } else if let Some(queue) = self.volatile.next() {
-                let is_due = self.scheduled == 0 && cx.gate.is_open(self.position);
-                if !is_due || !deliver_directly(cx, queue, &self.message, turn) {
-                    self.enqueue_on(cx, queue, turn);
+                let is_due = self.scheduled == 0 && store.gate().is_open(self.position);
+                if !is_due || !deliver_directly(store, queue, &self.message, turn) {
+                    self.enqueue_on(store, queue, turn);
                 }
             } else {
                 return true;
@@ -326,16 +338,16 @@ impl Enqueuing {
     }
 
     /// Puts the message on one queue. Returns false if the queue has been deleted.
-    fn enqueue_on(&self, cx: &mut Context, queue: QueueId, turn: &mut Turn<'_>) -> bool {
+    fn enqueue_on(&self, store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) -> bool {
         let id = self.message.id;
-        cx.state.put_on(queue, &self.message, 0, self.scheduled);
-        let found = cx.state.queues.get_mut(queue);
+        store.put_on(queue, &self.message, 0, self.scheduled);
+        let found = store.queue_mut(queue);
         if !found.is_some_and(|queue| queue.set_origin(id, self.from)) {
             return false;
         }
-        cx.enqueue(Some(self.from), queue, id, self.position, turn.now);
+        store.enqueue(Some(self.from), queue, id, self.position, turn.now);
         // The queue may have lost its last consumer since it was matched.
-        purge_returned(cx, queue, &[id], turn);
+        purge_returned(store, queue, &[id], turn);
         true
     }
 }

@@ -29,14 +29,14 @@ use super::{Router, Target, bridge_id};
 use crate::address::full_policy::Verdict;
 use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::fate::DeadReason;
 use crate::flow_control::FlowControl;
-use crate::flow_control::address_full::is_cluster_link;
 use crate::incident::Incident;
 use crate::notice::Notice;
 use crate::paging::admission::drops;
+use crate::session::role::Role;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// Whether a message must pass through this module.
@@ -61,16 +61,22 @@ pub(crate) fn receive(
     mut send: Send,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    check_sender(router.cx, from, session, &send)?;
-    let cx = &mut *router.cx;
-    let Some(unit) = bridge_id::remember(cx, from, session, &send.message, turn)? else {
-        cx.wait_for_everything(from, turn);
+    check_sender(router.store, router.clients, from, session, &send)?;
+    let Some(unit) = bridge_id::remember(
+        router.store,
+        router.clients,
+        from,
+        session,
+        &send.message,
+        turn,
+    )?
+    else {
+        router.store.wait_for_everything(from, turn);
         return Ok(());
     };
-    let cx = &*router.cx;
     let has_name = |name| send.message.properties.get(name).is_some();
-    let mut sender = Sender::of(cx, from, session);
-    if !is_cluster_link(cx, from)
+    let mut sender = Sender::of(router.clients, from, session);
+    if router.clients.role(from) != Role::Node
         && is_bridged(&send.message)
         && !has_name(ROUTE_TO)
         && !has_name(SCALE_DOWN_TO)
@@ -78,11 +84,11 @@ pub(crate) fn receive(
         check_routing_type(router, &send)?;
         sender.origin = Origin::Bridge;
     }
-    if !cx.acts_as_member(from, session) {
-        restrict(&cx.state, &mut send.message, true);
+    if !router.clients.acts_as_member(router.store, from, session) {
+        restrict(router.store.state(), &mut send.message, true);
         return router.send_with(flow, sender, send, unit, turn);
     }
-    if let Some(source) = relayed_from(&cx.settings, &send.message) {
+    if let Some(source) = relayed_from(router.store.settings(), &send.message) {
         relay(router, from, (&send.message, source), unit, turn);
         return Ok(());
     }
@@ -92,8 +98,8 @@ pub(crate) fn receive(
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
         Resolved::Unwanted => {
-            count_unrouted(&mut router.cx.state, &send.message, turn.now.wall);
-            router.cx.commit(Some(from), &unit, true, turn);
+            count_unrouted(router.store, &send.message, turn.now.wall);
+            router.store.commit(Some(from), &unit, true, turn);
             return Ok(());
         }
         Resolved::Nowhere => {
@@ -101,12 +107,26 @@ pub(crate) fn receive(
             return Ok(());
         }
     };
-    if drops(router.cx, router.pages, address) {
+    if drops(router.store, router.pages, address) {
         let named = ids_in(&send.message, ROUTE_TO).unwrap_or_default();
-        (router.cluster).announce_dropping(router.cx, router.pages, &named, turn);
+        (router.cluster).announce_dropping(
+            router.store,
+            router.clients,
+            router.pages,
+            &named,
+            turn,
+        );
     }
-    match flow.admit_message(router.cx, router.pages, from, &send.message, address, turn)? {
-        Verdict::Drop => router.cx.commit(Some(from), &unit, true, turn),
+    match flow.admit_message(
+        router.store,
+        router.clients,
+        router.pages,
+        from,
+        &send.message,
+        address,
+        turn,
+    )? {
+        Verdict::Drop => router.store.commit(Some(from), &unit, true, turn),
         Verdict::Accept => router.accept(sender, send, Target::address(address), unit, turn)?,
     }
     Ok(())
@@ -114,7 +134,7 @@ pub(crate) fn receive(
 
 /// Refuses a link's multicast message for an anycast address. It would add that routing type to the address, and reach no queue.
 fn check_routing_type(router: &Router<'_>, send: &Send) -> Result<(), Refusal> {
-    let address = router.cx.state.addresses.named(&send.message.address);
+    let address = router.store.addresses().named(&send.message.address);
     let anycast = address.filter(|it| it.record.anycast && !it.record.multicast);
     let Some(address) = anycast.filter(|_| send.routing == Some(RoutingType::Multicast)) else {
         return Ok(());
@@ -138,8 +158,8 @@ pub(crate) fn prepare_for_transaction(
     send: &mut Send,
     turn: &mut Turn<'_>,
 ) -> (Named, bool) {
-    if !router.cx.acts_as_member(from, session) {
-        restrict(&router.cx.state, &mut send.message, false);
+    if !router.clients.acts_as_member(router.store, from, session) {
+        restrict(router.store.state(), &mut send.message, false);
         return (Named::new(), true);
     }
     let mut acknowledged = ids_in(&send.message, ACKNOWLEDGE_ON).unwrap_or_default();
@@ -150,7 +170,7 @@ pub(crate) fn prepare_for_transaction(
             .as_ref()
             .is_some_and(|it| it.binary_search(id).is_ok())
     };
-    acknowledged.retain(|id| is_named(id) && router.cx.state.queues.get(*id).is_some());
+    acknowledged.retain(|id| is_named(id) && router.store.queue(*id).is_some());
     if let Some(named) = &mut named {
         named.retain(|id| acknowledged.binary_search(id).is_err());
     }
@@ -171,7 +191,7 @@ fn restrict(state: &State, message: &mut Arc<Message>, keeps_id: bool) {
         let address = split_fqqn(&message.address).0;
         named.retain(|id| {
             state
-                .queues
+                .queues()
                 .get(*id)
                 .is_some_and(|it| **it.address_name() == *address)
         });
@@ -215,10 +235,10 @@ fn resolve(
     let (mut found, is_complete) = match ids_in(message, ROUTE_TO) {
         Some(mut named) => {
             let count = named.len();
-            router.cx.state.work.spend_each(count);
-            named.retain(|id| routing_of(router.cx, router.cluster, message, *id).is_some());
+            router.store.spend_each(count);
+            named.retain(|id| routing_of(router.store, router.cluster, message, *id).is_some());
             if named.len() == count && count > 0 {
-                if is_outdated(&router.cx.state, message, &named) {
+                if is_outdated(router.store.state(), message, &named) {
                     return Some(Resolved::Unwanted);
                 }
                 return Some(Resolved::Queues);
@@ -228,10 +248,10 @@ fn resolve(
         None => bindings_of_third_node(router.cluster, message, &ids_in(message, SCALE_DOWN_TO)?),
     };
     let is_anycast = |id: &QueueId| {
-        routing_of(router.cx, router.cluster, message, *id) == Some(RoutingType::Anycast)
+        routing_of(router.store, router.cluster, message, *id) == Some(RoutingType::Anycast)
     };
     let needs_queue =
-        !is_complete && !found.iter().any(is_anycast) && was_anycast(&router.cx.state, send);
+        !is_complete && !found.iter().any(is_anycast) && was_anycast(router.store.state(), send);
     if needs_queue {
         found.extend(substitute(router, from, session, send, turn));
     }
@@ -250,7 +270,7 @@ fn is_outdated(state: &State, message: &Message, queues: &[QueueId]) -> bool {
         (0, _) | (_, 0) => message.properties.get(ROUTED_ANYCAST).is_none(),
         (here, moved) => here > moved,
     };
-    let current = |id: &QueueId| state.queues.get(*id)?.last_value_of(message);
+    let current = |id: &QueueId| state.queues().get(*id)?.last_value_of(message);
     let has_newer = |id| current(id).is_some_and(is_newer);
     queues.iter().all(has_newer) && message.properties.get(MOVED).is_some()
 }
@@ -258,12 +278,12 @@ fn is_outdated(state: &State, message: &Message, queues: &[QueueId]) -> bool {
 /// The routing type of the local or remote queue with this id, if the message's address reaches it. Artemis does not
 /// announce that of its queues; they count as anycast, so that the message gets no second queue.
 fn routing_of(
-    cx: &Context,
+    store: &Store,
     cluster: &Cluster,
     message: &Message,
     id: QueueId,
 ) -> Option<RoutingType> {
-    let local = cx.state.queues.get(id);
+    let local = store.queue(id);
     // Other nodes do not know that a subscription takes no messages at present.
     let local = local.filter(|it| it.is_open() || it.routing() == RoutingType::Anycast);
     let (address, routing) = local
@@ -272,7 +292,7 @@ fn routing_of(
             let announced = &cluster.bindings.get(id)?.announced;
             Some((&announced.address, announced.routing))
         })?;
-    reaches(&cx.settings, message, address).then(|| routing.unwrap_or(RoutingType::Anycast))
+    reaches(store.settings(), message, address).then(|| routing.unwrap_or(RoutingType::Anycast))
 }
 
 /// The remote bindings for the ids that a third node has given its queues, and whether each id has one. Artemis does
@@ -296,7 +316,7 @@ fn was_anycast(state: &State, send: &Send) -> bool {
     if let Some(Value::Boolean(is_anycast)) = message.properties.get(ROUTED_ANYCAST) {
         return is_anycast;
     }
-    let address = state.addresses.named(split_fqqn(&message.address).0);
+    let address = state.addresses().named(split_fqqn(&message.address).0);
     match send.routing {
         Some(routing) => routing == RoutingType::Anycast,
         None => address.map_or(message.published.is_none(), |it| it.record.anycast),
@@ -317,11 +337,10 @@ fn substitute(
         ..send.clone()
     };
     let target = router.locate(from, session, &send, turn).ok()?;
-    let cx = &*router.cx;
-    let queues = cx.state.addresses.get(target.address)?.queues.iter();
+    let queues = router.store.address(target.address)?.queues.iter();
     let queues = queues.filter(|id| target.queue.is_none_or(|only| only == **id));
-    let queues = queues.filter_map(|id| cx.state.queues.get(*id));
-    let queues = queues.filter(|queue| takes(cx, queue, &send.message, routing, None));
+    let queues = queues.filter_map(|id| router.store.queue(*id));
+    let queues = queues.filter(|queue| takes(router.clients, queue, &send.message, routing, None));
     Some(queues.min_by_key(|it| it.consumers().is_empty())?.id())
 }
 
@@ -332,7 +351,7 @@ fn address_of(router: &mut Router<'_>, message: &Message, turn: &mut Turn<'_>) -
         .decide(turn, |view| view.bound_address(name))
         .unwrap_or_else(|| {
             ensure_address(
-                router.cx,
+                router.store,
                 None,
                 &name.into(),
                 &[RoutingType::Multicast],
@@ -355,37 +374,31 @@ fn dead_letter(
         properties: send.message.properties.without_forwarding_headers(),
         ..Message::clone(&send.message)
     };
-    let settings = router.cx.settings_for(name);
+    let settings = router.store.settings_for(name);
     let target = router.undelivered_target(&settings, &message, name, Cause::Dead, turn);
     let plan = target.map(|(target, address)| {
         let copy = dead_copy_of(&message, None, DeadReason::Unroutable, turn.now.wall);
         router.plan_undelivered(copy, target, address, turn)
     });
-    count_unrouted(&mut router.cx.state, &message, turn.now.wall);
+    count_unrouted(router.store, &message, turn.now.wall);
     let Some(plan) = plan.filter(|it| it.first.has_destination()) else {
-        router.cx.dropped.dead += 1;
-        let last = router
-            .cx
-            .clients
-            .get_mut(from)
-            .map(|it| &mut it.last_dropped);
+        router.store.count_dropped(|it| &mut it.dead);
+        let last = router.clients.get_mut(from).map(|it| &mut it.last_dropped);
         if let Some(last) = last.filter(|last| last.as_deref() != Some(name)) {
             let address = last.insert(name.into()).clone();
             turn.notices.push(Notice::Unrouted { address });
         }
-        return router.cx.commit(Some(from), &unit, true, turn);
+        return router.store.commit(Some(from), &unit, true, turn);
     };
     let routed = router.place(plan, turn);
     routed.records(&mut unit);
-    router.cx.commit(Some(from), &unit, true, turn);
-    routed.enqueue(router.cx, router.pages, Some(from), turn);
+    router.store.commit(Some(from), &unit, true, turn);
+    routed.enqueue(router.store, router.clients, router.pages, Some(from), turn);
 }
 
 /// Counts a forwarded message whose queues are gone or no longer take it.
-fn count_unrouted(state: &mut State, message: &Message, wall: u64) {
-    if let Some(address) = state.addresses.id(split_fqqn(&message.address).0) {
-        state
-            .addresses
-            .count_incident(address, Incident::Unrouted, wall);
+fn count_unrouted(store: &mut Store, message: &Message, wall: u64) {
+    if let Some(address) = store.addresses().id(split_fqqn(&message.address).0) {
+        store.count_incident(address, Incident::Unrouted, wall);
     }
 }

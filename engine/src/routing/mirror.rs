@@ -12,8 +12,9 @@ use smallvec::SmallVec;
 
 use super::plan::{Hop, InHistory};
 use crate::bindings::mirror::announce_binding;
+use crate::clients::Clients;
+use crate::store::Store;
 
-use crate::context::Context;
 use crate::paging::PageStore;
 use crate::routed::{Chosen, Routed};
 use crate::storage::record::Record;
@@ -21,7 +22,7 @@ use crate::turn::{Turn, Unit};
 
 /// The event for a message that has its id, and for these queues or, without any, for those of its address.
 pub(crate) fn send_event<'a>(
-    cx: &'a Context,
+    store: &'a Store,
     message: &'a Message,
     queues: SmallVec<[&'a str; 1]>,
     wall: u64,
@@ -30,7 +31,7 @@ pub(crate) fn send_event<'a>(
     let event = MirrorEvent {
         origin: identity.map_or("", |it| it.origin),
         id: identity.map_or(message.id.0, |it| it.id),
-        via: cx.mirrors.via.as_deref().unwrap_or_default(),
+        via: store.mirrors().via.as_deref().unwrap_or_default(),
         queues,
         ..MirrorEvent::new(Action::Send, wall)
     };
@@ -39,7 +40,8 @@ pub(crate) fn send_event<'a>(
 
 /// Appends to `copies` the events of a message for its queues on this node, or for the stream of its address.
 pub(super) fn mirror_message(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     pages: &mut PageStore,
     hop: &Hop,
     copies: &mut Vec<Routed>,
@@ -47,25 +49,28 @@ pub(super) fn mirror_message(
 ) {
     let (message, chosen) = (&*hop.message, &hop.queues);
     let (address, from) = (hop.arrival.target.address, hop.arrival.from);
-    if chosen.is_empty() && hop.history != InHistory::Stream || !cx.is_mirrored_address(address) {
+    if chosen.is_empty() && hop.history != InHistory::Stream || !store.is_mirrored_address(address)
+    {
         return;
     }
-    release_events(cx, pages, turn);
+    release_events(store, clients, pages, turn);
     // Which of several anycast queues gets a message depends on the site.
-    let reach = cx.state.addresses.reach(address);
-    let routing = |id: &QueueId| Some(cx.state.queues.get(*id)?.routing());
+    let reach = store.reach(address);
+    let routing = |id: &QueueId| Some(store.queue(*id)?.routing());
     let is_exact = hop.is_exact
         || reach.len() > 1
             && reach
                 .iter()
                 .any(|it| routing(it) == Some(RoutingType::Anycast));
     let (name, origin) = (split_fqqn(&message.address).0, MirrorId::of(message));
-    for index in 0..cx.mirrors.sources.len() {
-        let (watch, source) = (&cx.mirrors, &cx.mirrors.sources[index]);
+    for index in 0..store.mirrors().sources.len() {
+        let (watch, source) = (store.mirrors(), &store.mirrors().sources[index]);
         let is_copied_there = (watch.expiring.as_ref())
             .is_some_and(|it| source.backlog.is_none() && source.settings.selects(it));
         let is_from_there = origin.is_some_and(|it| Some(it.origin) == source.target.as_deref());
-        if is_copied_there || is_from_there || !source.takes(&cx.state, name, watch.via.as_deref())
+        if is_copied_there
+            || is_from_there
+            || !source.takes(store.state(), name, watch.via.as_deref())
         {
             continue;
         }
@@ -74,68 +79,74 @@ pub(super) fn mirror_message(
         if !chosen.is_empty() && (is_exact || source.backlog.is_some() || watch.expiring.is_some())
         {
             let all = chosen.logged.iter().chain(&chosen.volatile);
-            let all = all.filter_map(|id| cx.state.queues.get(*id));
-            let sent = all
-                .filter(|it| cx.is_mirrored(it) && source.has_passed(it.address_id(), message.id));
+            let all = all.filter_map(|id| store.queue(*id));
+            let sent = all.filter(|it| {
+                store.is_mirrored(it) && source.has_passed(it.address_id(), message.id)
+            });
             queues.extend(sent.map(|it| &**it.name()));
             if queues.is_empty() {
                 continue;
             }
         }
         let (event, barrier) = (
-            send_event(cx, message, queues, turn.now.wall),
+            send_event(store, message, queues, turn.now.wall),
             source.barrier,
         );
-        if let Some(routed) = Routed::moved(cx, event, (source.queue, 0), turn) {
-            from.into_iter().for_each(|it| cx.wait_for(it, barrier));
-            cx.mirrors.await_event(index, routed.message.id);
+        if let Some(routed) = Routed::moved(store, event, (source.queue, 0), turn) {
+            from.into_iter().for_each(|it| store.wait_for(it, barrier));
+            store.mirrors_mut().await_event(index, routed.message.id);
             copies.push(routed);
         }
     }
 }
 
 /// Announces the new addresses and queues, and passes on the staged events whose records are committed, in order.
-pub(crate) fn release_events(cx: &mut Context, pages: &mut PageStore, turn: &mut Turn<'_>) {
-    while let Some((subject, via)) = cx.mirrors.created.pop_front() {
-        for source in 0..cx.mirrors.sources.len() {
-            announce_binding(cx, (source, via.as_deref()), subject, turn);
+pub(crate) fn release_events(
+    store: &mut Store,
+    clients: &Clients,
+    pages: &mut PageStore,
+    turn: &mut Turn<'_>,
+) {
+    while let Some((subject, via)) = store.mirrors_mut().created.pop_front() {
+        for source in 0..store.mirrors().sources.len() {
+            announce_binding(store, (source, via.as_deref()), subject, turn);
         }
     }
-    while let Some(&(queue, id)) = cx.mirrors.staged.front() {
-        let of = cx.state.queues.get(queue);
+    while let Some(&(queue, id)) = store.mirrors().staged.front() {
+        let of = store.queue(queue);
         let event = of
             .and_then(|it| it.entry(id))
             .map(|it| Arc::clone(&it.message));
         if of.is_some() && event.is_none() {
             return;
         }
-        cx.mirrors.staged.pop_front();
+        store.mirrors_mut().staged.pop_front();
         if let Some(event) = event {
-            release_event(cx, pages, queue, &event, turn);
+            release_event(store, clients, pages, queue, &event, turn);
         }
     }
 }
 
 /// Makes a staged event deliverable, or moves it to a page if the mirror's queue is paging.
 fn release_event(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     pages: &mut PageStore,
     queue: QueueId,
     event: &Message,
     turn: &mut Turn<'_>,
 ) {
     let mut chosen = Chosen::default();
-    cx.state
-        .queues
-        .get(queue)
+    store
+        .queue(queue)
         .into_iter()
         .for_each(|it| chosen.add(it, event));
     let is_logged = !chosen.logged.is_empty();
-    let paged = chosen.take_paged(cx, turn);
+    let paged = chosen.take_paged(store, turn);
     if paged.is_empty() {
-        cx.enqueue(None, queue, event.id, turn.storage.appended(), turn.now);
+        store.enqueue(None, queue, event.id, turn.storage.appended(), turn.now);
     } else {
-        let (id, mut unit) = (MessageId(cx.new_id(turn)), Unit::new());
+        let (id, mut unit) = (MessageId(store.new_id(turn)), Unit::new());
         let mut routed = Routed::in_memory(
             Message {
                 id,
@@ -152,17 +163,23 @@ fn release_event(
                 queue,
                 message: event.id,
             }),
-            false => drop(cx.state.take_off(queue, event.id)),
+            false => drop(store.take_off(queue, event.id)),
         }
-        cx.commit(None, &unit, false, turn);
-        routed.enqueue(cx, pages, None, turn);
-        if let Some(queue) = cx.state.queues.get_mut(queue) {
+        store.commit(None, &unit, false, turn);
+        routed.enqueue(store, clients, pages, None, turn);
+        if let Some(queue) = store.queue_mut(queue) {
             // It has only moved into a page.
             queue.uncount_added();
         }
     }
     let is_binding = !event.body.is_empty();
-    if is_binding && let Some(source) = cx.mirrors.sources.iter_mut().find(|it| it.queue == queue) {
+    if is_binding
+        && let Some(source) = store
+            .mirrors_mut()
+            .sources
+            .iter_mut()
+            .find(|it| it.queue == queue)
+    {
         source.barrier = turn.storage.appended();
     }
 }

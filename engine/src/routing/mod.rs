@@ -37,9 +37,10 @@ use hind_model::address::name::WildcardSyntax;
 use hind_model::id::{AddressId, QueueId};
 
 use crate::address::divert::Diverts;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::paging::PageStore;
+use crate::store::Store;
 use advisory::Advisories;
 use deploy::Configured;
 use fan_out::FanOuts;
@@ -53,7 +54,8 @@ pub use crate::compat::routing::*;
 /// The engine lends it, for one call, what a routed message may change. Code that routes nothing takes only the parts that it uses.
 #[derive(Debug)]
 pub(crate) struct Router<'a> {
-    pub cx: &'a mut Context,
+    pub store: &'a mut Store,
+    pub clients: &'a mut Clients,
     pub pages: &'a mut PageStore,
     pub cluster: &'a mut Cluster,
     pub own: &'a mut RoutingState,
@@ -109,7 +111,8 @@ impl Router<'_> {
     /// The same router for a shorter time, to be kept in a struct.
     pub(crate) fn reborrow(&mut self) -> Router<'_> {
         Router {
-            cx: self.cx,
+            store: self.store,
+            clients: self.clients,
             pages: self.pages,
             cluster: self.cluster,
             own: self.own,

@@ -10,14 +10,16 @@ use hind_model::security::permissions::Permission;
 
 use super::{Router, Target};
 use crate::audit::AuditLogger;
+use crate::audit_log::audit;
+use crate::clients::Clients;
 use crate::cluster::notification::{CONSUMER_CREATED, TYPE};
 use crate::cluster::outbound::cluster_name;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
-use crate::context::facts::{Binding, Subscriber};
 use crate::notice::Notice;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
+use crate::store::Store;
+use crate::store::facts::{Binding, Subscriber};
 use crate::turn::{Turn, Unit};
 
 /// The acceptor factory class by which management consoles recognise a TCP acceptor.
@@ -28,10 +30,10 @@ const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
 impl Router<'_> {
     /// Sends `BINDING_ADDED` or `BINDING_REMOVED`.
     pub(super) fn notify_of_binding(&mut self, queue: &Binding, added: bool, turn: &mut Turn<'_>) {
-        let Some(to) = self.cx.notification_address() else {
+        let Some(to) = self.store.notification_address() else {
             return;
         };
-        let mut properties = queue_properties(self.cx, queue, &queue.record.filter);
+        let mut properties = queue_properties(self.store, queue, &queue.record.filter);
         let number = i64::try_from(queue.record.id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_Binding_ID", Value::Long(number));
         if added {
@@ -55,15 +57,15 @@ impl Router<'_> {
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
-        let Some(to) = self.cx.notification_address() else {
+        let Some(to) = self.store.notification_address() else {
             return;
         };
-        let mut properties = queue_properties(self.cx, &consumer.queue, &consumer.selector);
+        let mut properties = queue_properties(self.store, &consumer.queue, &consumer.selector);
         let count = i32::try_from(consumer.consumers).unwrap_or(i32::MAX);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_ConsumerCount", Value::Int(count));
         properties.push("_AMQ_ConsumerName", Value::Long(number));
-        add_client_properties(self.cx, client, consumer.session, &mut properties);
+        add_client_properties(self.clients, client, consumer.session, &mut properties);
         if kind == CONSUMER_CREATED {
             properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
         }
@@ -78,19 +80,19 @@ impl Router<'_> {
         opened: bool,
         turn: &mut Turn<'_>,
     ) {
-        let to = self.cx.notification_address();
-        let Some(to) = to.filter(|_| !self.cx.is_outgoing(client)) else {
+        let to = self.store.notification_address();
+        let Some(to) = to.filter(|_| !self.clients.role(client).is_outgoing()) else {
             return;
         };
         let mut properties = PropertiesBuilder::default();
-        let address = &self.cx.settings.management.notification_address;
+        let address = &self.store.settings().management.notification_address;
         properties.push("_AMQ_Address", Value::Text(address));
         properties.push("_AMQ_Distance", Value::Int(0));
         properties.push("_AMQ_ConnectionName", Value::Text(&client.to_string()));
-        let connection = self.cx.clients.get(client);
+        let connection = self.clients.get(client);
         let protocol = connection.map_or("", |it| it.facts.protocol);
         properties.push("_AMQ_Protocol_Name", Value::Text(protocol));
-        add_client_properties(self.cx, client, session, &mut properties);
+        add_client_properties(self.clients, client, session, &mut properties);
         let kind = if opened {
             "SESSION_CREATED"
         } else {
@@ -107,14 +109,14 @@ impl Router<'_> {
         address: &str,
         turn: &mut Turn<'_>,
     ) {
-        if self.cx.settings.audit.base {
+        if self.store.settings().audit.base {
             let text = format!(
                 "AMQ601264: User {user} gets security check failure, reason = AMQ229032: User: {user} does not have \
                  permission='{permission}' on address {address}"
             );
             turn.notices.push(Notice::Audit(AuditLogger::Base, text));
         }
-        let Some(to) = self.cx.notification_address() else {
+        let Some(to) = self.store.notification_address() else {
             return;
         };
         let mut properties = PropertiesBuilder::default();
@@ -138,12 +140,19 @@ impl Router<'_> {
             };
             format!("failed authentication on connection {client}, reason: {refusal}")
         };
-        self.cx
-            .audit(AuditLogger::Resource, 601_716, client, what, turn);
-        let Some(to) = self.cx.notification_address() else {
+        audit(
+            self.store,
+            self.clients,
+            AuditLogger::Resource,
+            601_716,
+            client,
+            what,
+            turn,
+        );
+        let Some(to) = self.store.notification_address() else {
             return;
         };
-        let remote = self.cx.clients.get(client).map(|of| of.facts.remote());
+        let remote = self.clients.get(client).map(|of| of.facts.remote());
         let mut properties = PropertiesBuilder::default();
         properties.push("_AMQ_User", user.map_or(Value::Null, Value::Text));
         properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
@@ -154,8 +163,8 @@ impl Router<'_> {
 
     /// Sends `ACCEPTOR_STARTED` or `ACCEPTOR_STOPPED` for the configured acceptor with index `place`.
     pub(crate) fn notify_of_acceptor(&mut self, place: usize, started: bool, turn: &mut Turn<'_>) {
-        let acceptors = &self.cx.settings.management.acceptors;
-        let (Some(to), Some(acceptor)) = (self.cx.notification_address(), acceptors.get(place))
+        let acceptors = &self.store.settings().management.acceptors;
+        let (Some(to), Some(acceptor)) = (self.store.notification_address(), acceptors.get(place))
         else {
             return;
         };
@@ -175,7 +184,7 @@ impl Router<'_> {
 
     /// Sends a notification about the start or stop of a bridge, cluster connection or broadcast group.
     pub(crate) fn notify_of_component(&mut self, kind: &str, name: &str, turn: &mut Turn<'_>) {
-        if let Some(to) = self.cx.notification_address() {
+        if let Some(to) = self.store.notification_address() {
             let mut properties = PropertiesBuilder::default();
             properties.push("name", Value::Text(name));
             self.notify(to, kind, properties, turn);
@@ -189,10 +198,8 @@ impl Router<'_> {
         queue: QueueId,
         turn: &mut Turn<'_>,
     ) {
-        let (Some(to), Some(queue)) = (
-            self.cx.notification_address(),
-            self.cx.state.queues.get(queue),
-        ) else {
+        let (Some(to), Some(queue)) = (self.store.notification_address(), self.store.queue(queue))
+        else {
             return;
         };
         let Some(consumer) = queue.consumers().get(&(client, id)) else {
@@ -205,7 +212,7 @@ impl Router<'_> {
         properties.push("_AMQ_Address", Value::Text(queue.address_name()));
         properties.push("_AMQ_ConnectionName", Value::Text(&client.to_string()));
         properties.push("_AMQ_ConsumerName", Value::Long(number));
-        add_client_properties(self.cx, client, consumer.session, &mut properties);
+        add_client_properties(self.clients, client, consumer.session, &mut properties);
         self.notify(to, "CONSUMER_SLOW", properties, turn);
     }
 
@@ -220,7 +227,12 @@ impl Router<'_> {
         properties.push(TYPE, Value::Text(kind));
         let now = i64::try_from(wall).unwrap_or(i64::MAX);
         properties.push(TIMESTAMP, Value::Long(now));
-        let name = self.cx.settings.management.notification_address.clone();
+        let name = self
+            .store
+            .settings()
+            .management
+            .notification_address
+            .clone();
         let mut message = Message::new(name, Kind::Default, Bytes::from_static(&[0; 4]));
         message.priority = 0;
         message.timestamp = wall;
@@ -232,15 +244,15 @@ impl Router<'_> {
         );
         let mut unit = Unit::new();
         routed.records(&mut unit);
-        self.cx.commit(None, &unit, false, turn);
-        routed.enqueue(self.cx, self.pages, None, turn);
+        self.store.commit(None, &unit, false, turn);
+        routed.enqueue(self.store, self.clients, self.pages, None, turn);
     }
 }
 
 /// The properties that notifications about a queue have in common. `filter` is the queue's, or a consumer's selector.
-fn queue_properties(cx: &Context, queue: &Binding, filter: &str) -> PropertiesBuilder {
+fn queue_properties(store: &Store, queue: &Binding, filter: &str) -> PropertiesBuilder {
     let mut properties = PropertiesBuilder::default();
-    let cluster_name = cluster_name(cx, &queue.record.name);
+    let cluster_name = cluster_name(store, &queue.record.name);
     properties.push("_AMQ_Address", Value::Text(&queue.address));
     properties.push("_AMQ_RoutingName", Value::Text(queue.routing_name()));
     properties.push("_AMQ_ClusterName", Value::Text(&cluster_name));
@@ -252,12 +264,12 @@ fn queue_properties(cx: &Context, queue: &Binding, filter: &str) -> PropertiesBu
 }
 
 fn add_client_properties(
-    cx: &Context,
+    clients: &Clients,
     client: ConnectionId,
     id: SessionId,
     properties: &mut PropertiesBuilder,
 ) {
-    let Some(of) = cx.clients.get(client) else {
+    let Some(of) = clients.get(client) else {
         return;
     };
     let name = format!("{client}-{id}");

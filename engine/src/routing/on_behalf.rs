@@ -18,10 +18,10 @@ impl Router<'_> {
     ) -> T {
         let mut client = Client::default();
         client.sessions.insert(SESSION, Box::new(session));
-        self.cx.clients.insert(EXECUTOR, Box::new(client));
+        self.clients.insert(self.store, EXECUTOR, Box::new(client));
         let result = act(self, EXECUTOR, SESSION);
-        self.cx.clients.remove(EXECUTOR);
-        self.cx.blocks.forget(EXECUTOR);
+        self.clients.remove(self.store, EXECUTOR);
+
         result
     }
 }

@@ -21,18 +21,26 @@ use super::plan::{
 use crate::bindings::auto_create_queue;
 use crate::bindings::create_broker_queue;
 use crate::bindings::ensure_address;
-use crate::context::Context;
-use crate::flow_control::address_full::{is_cluster_link, note_dropped};
+use crate::flow_control::address_full::note_dropped;
 use crate::incident::Incident;
 use crate::notice::Notice;
+use crate::plugin_log::log_routed;
 use crate::routed::{Routed, duplicate_record};
 use crate::routing::mirror::mirror_message;
+use crate::session::role::Role;
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl Router<'_> {
     #[inline]
     pub(crate) fn view(&self) -> View<'_> {
-        View::new(self.cx, self.pages, self.cluster, &self.own.diverts)
+        View::new(
+            self.store,
+            self.clients,
+            self.pages,
+            self.cluster,
+            &self.own.diverts,
+        )
     }
 
     /// The result of `decide`, after all addresses and queues that it needs have been created.
@@ -116,9 +124,14 @@ impl Router<'_> {
                 routing,
                 creator: Creator::Client,
             } => {
-                self.cx
-                    .authorize(from, session, Permission::CreateAddress, &name)?;
-                ensure_address(self.cx, Some(from), &name, &[routing], true, turn);
+                self.clients.authorize(
+                    self.store,
+                    from,
+                    session,
+                    Permission::CreateAddress,
+                    &name,
+                )?;
+                ensure_address(self.store, Some(from), &name, &[routing], true, turn);
             }
             Creation::Queue {
                 address,
@@ -128,12 +141,20 @@ impl Router<'_> {
                 creator: Creator::Client,
             } => {
                 let id = self
-                    .cx
-                    .state
-                    .addresses
+                    .store
+                    .addresses()
                     .id(&address)
                     .ok_or(Refusal::AddressMissing(address))?;
-                auto_create_queue(self.cx, from, session, name, (id, routing), &filter, turn)?;
+                auto_create_queue(
+                    self.store,
+                    self.clients,
+                    from,
+                    session,
+                    name,
+                    (id, routing),
+                    &filter,
+                    turn,
+                )?;
             }
             creation => self.create(creation, turn),
         }
@@ -144,13 +165,19 @@ impl Router<'_> {
     fn create(&mut self, creation: Creation, turn: &mut Turn<'_>) {
         match creation {
             Creation::Address { name, routing, .. } => {
-                ensure_address(self.cx, None, &name, &[routing], true, turn);
+                ensure_address(self.store, None, &name, &[routing], true, turn);
             }
-            Creation::Remote(name) => self.cluster.adopt_address(self.cx, &name, turn),
+            Creation::Remote(name) => self.cluster.adopt_address(self.store, &name, turn),
             Creation::Bound(name) => {
-                let id =
-                    ensure_address(self.cx, None, &name, &[RoutingType::Multicast], true, turn);
-                if let Some(address) = self.cx.state.addresses.get_mut(id) {
+                let id = ensure_address(
+                    self.store,
+                    None,
+                    &name,
+                    &[RoutingType::Multicast],
+                    true,
+                    turn,
+                );
+                if let Some(address) = self.store.address_mut(id) {
                     address.unused_since = Some(turn.now.wall);
                 }
             }
@@ -162,11 +189,11 @@ impl Router<'_> {
                 ..
             } => {
                 // An earlier creation may have caused this one, through a divert of notifications or a retroactive address.
-                let address = self.cx.state.addresses.id(&address);
+                let address = self.store.addresses().id(&address);
                 if let Some(address) =
-                    address.filter(|_| self.cx.state.queues.named(&name).is_none())
+                    address.filter(|_| self.store.queues().named(&name).is_none())
                 {
-                    create_broker_queue(self.cx, address, &name, routing, &filter, turn);
+                    create_broker_queue(self.store, address, &name, routing, &filter, turn);
                 }
             }
         }
@@ -193,28 +220,26 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) -> Plan {
         let matches = self.own.fan_outs.take_matches(arrival.from, &message);
-        let id = MessageId(self.cx.new_id(turn));
+        let id = MessageId(self.store.new_id(turn));
         let settings = self
-            .cx
-            .state
-            .addresses
-            .get(arrival.target.address)
+            .store
+            .address(arrival.target.address)
             .map(|it| &*it.settings);
         let own = Arc::make_mut(&mut message);
         own.id = id;
         // Before a bridge's header is removed, because the producer's id does not count beside that.
-        let duplicate = duplicate_record(&self.cx.settings, own)
+        let duplicate = duplicate_record(self.store.settings(), own)
             .filter(|_| arrival.origin.leaves_duplicate_id());
         let named = prepare(own, id, settings, arrival, turn.now.wall);
         if (named.is_some() || !self.cluster.members.is_empty())
             && matches!(arrival.origin, Origin::Client | Origin::Federation)
             && arrival
                 .from
-                .is_some_and(|from| is_cluster_link(self.cx, from))
+                .is_some_and(|from| self.clients.role(from) == Role::Node)
         {
             arrival.origin = Origin::Node;
         }
-        if is_grouped(&self.cx.settings, &message) {
+        if is_grouped(self.store.settings(), &message) {
             self.cluster.check_decider();
         }
         loop {
@@ -229,7 +254,7 @@ impl Router<'_> {
             let has_missed_cache = view.has_missed_cache.get();
             let Some(creations) = view.into_creations() else {
                 if has_missed_cache {
-                    cache_reach(self.cx, &first);
+                    cache_reach(self.store, &first);
                 }
                 return Plan {
                     first,
@@ -266,25 +291,29 @@ impl Router<'_> {
     #[inline]
     fn advance(&mut self, advances: &Advances, turn: &mut Turn<'_>) {
         for _ in 0..advances.ids {
-            self.cx.new_id(turn);
+            self.store.new_id(turn);
         }
-        let state = &mut self.cx.state;
-        state.work.spend_each(advances.work);
+        self.store.spend_each(advances.work);
         self.own.diverts.next = advances.divert;
         for (id, position) in &advances.anycast {
-            if let Some(address) = state.addresses.get_mut(*id) {
+            if let Some(address) = self.store.address_mut(*id) {
                 address.next_anycast = *position;
             }
         }
         for (id, has_matched) in &advances.filters {
-            if let Some(queue) = state.queues.get_mut(*id) {
+            if let Some(queue) = self.store.queue_mut(*id) {
                 queue.count_filtered(*has_matched, turn.now.wall);
             }
         }
         if !advances.namesakes.is_empty() || !advances.groups.is_empty() {
             self.cluster.advance_namesakes(&advances.namesakes);
-            self.cluster
-                .assign_groups(self.cx, self.pages, &advances.groups, turn);
+            self.cluster.assign_groups(
+                self.store,
+                self.clients,
+                self.pages,
+                &advances.groups,
+                turn,
+            );
         }
     }
 
@@ -298,9 +327,10 @@ impl Router<'_> {
             },
             mut others,
         ) = (hop.arrival, Vec::new());
-        if origin.is_sent() && !self.cx.plugins.is_empty() {
+        if origin.is_sent() && !self.store.plugins().is_empty() {
             let is_dead_letter = hop.copies.last().is_some_and(|it| it.divert.is_none());
-            self.cx.log_routed(
+            log_routed(
+                self.store,
                 hop.message.id,
                 !is_dead_letter && hop.has_destination(),
                 turn,
@@ -324,19 +354,26 @@ impl Router<'_> {
             InHistory::No => None,
             InHistory::Archived | InHistory::Stream => {
                 self.pages
-                    .history_place(self.cx, target.address, &hop.message, turn)
+                    .history_place(self.store, target.address, &hop.message, turn)
             }
         };
-        count(self.cx, &hop, history.is_some(), turn);
-        if self.cx.mirrors.is_on() && origin.is_mirrored() {
-            mirror_message(self.cx, self.pages, &hop, &mut others, turn);
+        count(self.store, &hop, history.is_some(), turn);
+        if self.store.mirrors().is_on() && origin.is_mirrored() {
+            mirror_message(
+                self.store,
+                self.clients,
+                self.pages,
+                &hop,
+                &mut others,
+                turn,
+            );
         }
         let mut chosen = hop.queues;
         chosen.is_moved = origin.when_full() == WhenFull::Page;
-        chosen.leave_out_settled(&self.cx.state.queues);
-        chosen.stage(self.cx);
+        chosen.leave_out_settled(self.store.queues());
+        chosen.stage(self.store);
         Routed {
-            paged: chosen.take_paged(self.cx, turn),
+            paged: chosen.take_paged(self.store, turn),
             message: hop.message,
             logged: chosen.logged,
             volatile: chosen.volatile,
@@ -351,12 +388,12 @@ impl Router<'_> {
         match copy.hop {
             Ok(hop) => return Some(self.place_hop(hop, turn)),
             Err(NotCopied::Missing(routing)) => {
-                let address = self.cx.state.addresses.id(split_fqqn(&copy.to).0)?;
-                note_unrouted(self.cx, address, routing, false, turn);
+                let address = self.store.addresses().id(split_fqqn(&copy.to).0)?;
+                note_unrouted(self.store, address, routing, false, turn);
             }
             Err(NotCopied::Passed) => {}
             Err(NotCopied::Full(address)) => {
-                note_dropped(self.cx, address, Some(self.cx.fill(address)), turn)
+                note_dropped(self.store, address, Some(self.store.fill(address)), turn)
             }
         }
         None
@@ -365,33 +402,29 @@ impl Router<'_> {
 
 /// Lets the next plans for these addresses find their queues at once.
 #[cold]
-fn cache_reach(cx: &mut Context, hop: &Hop) {
-    cx.state.addresses.reach(hop.arrival.target.address);
+fn cache_reach(store: &mut Store, hop: &Hop) {
+    store.reach(hop.arrival.target.address);
     for copy in hop.copies.iter().filter_map(|it| it.hop.as_ref().ok()) {
-        cache_reach(cx, copy);
+        cache_reach(store, copy);
     }
 }
 
 /// Counts a message at its address. `is_kept`: a history has it.
 #[inline]
-fn count(cx: &mut Context, hop: &Hop, is_kept: bool, turn: &mut Turn<'_>) {
+fn count(store: &mut Store, hop: &Hop, is_kept: bool, turn: &mut Turn<'_>) {
     let id = hop.arrival.target.address;
     if hop.is_taken {
-        cx.state
-            .addresses
-            .count_incident(id, Incident::Diverted, turn.now.wall);
+        store.count_incident(id, Incident::Diverted, turn.now.wall);
     }
     match hop.outcome {
-        Outcome::Placed => cx
-            .state
-            .addresses
-            .get_mut(id)
+        Outcome::Placed => store
+            .address_mut(id)
             .into_iter()
             .for_each(|it| it.routed += 1),
-        Outcome::Dropped => note_dropped(cx, id, Some(cx.fill(id)), turn),
+        Outcome::Dropped => note_dropped(store, id, Some(store.fill(id)), turn),
         Outcome::NoDestination => {
             let is_expected = is_kept || hop.message.published.is_some();
-            note_unrouted(cx, id, hop.arrival.routing, is_expected, turn);
+            note_unrouted(store, id, hop.arrival.routing, is_expected, turn);
         }
     }
 }
@@ -400,21 +433,24 @@ fn count(cx: &mut Context, hop: &Hop, is_kept: bool, turn: &mut Turn<'_>) {
 /// on temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a deleted temporary
 /// topic is among the last. `is_expected`: the message is from MQTT, or a history keeps it.
 pub(crate) fn note_unrouted(
-    cx: &mut Context,
+    store: &mut Store,
     id: AddressId,
     routing: Option<RoutingType>,
     is_expected: bool,
     turn: &mut Turn<'_>,
 ) {
-    let (addresses, settings) = (&mut cx.state.addresses, &cx.settings);
-    addresses.count_incident(id, Incident::Unrouted, turn.now.wall);
-    let Some(address) = addresses.get_mut(id) else {
+    store.count_incident(id, Incident::Unrouted, turn.now.wall);
+    let notifications = &store.settings().management.notification_address;
+    let is_notification = store
+        .address(id)
+        .is_some_and(|it| it.record.name == *notifications);
+    let Some(address) = store.address_mut(id) else {
         return;
     };
     address.unrouted += 1;
     address.last_unrouted = Some((turn.now.wall, routing));
     let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
-    let is_notification = address.record.name == settings.management.notification_address;
+
     let is_expected = is_expected || is_topic || is_notification || address.record.temporary;
     if address.unrouted == 1 && !is_expected {
         turn.notices.push(Notice::Unrouted {

@@ -13,9 +13,12 @@ use super::Router;
 use super::undelivered::{Cause, undelivered_settings};
 use crate::cluster::notification::TYPE;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
+use crate::plugin_log::log_connection;
+use crate::plugin_log::log_delivered;
+use crate::plugin_log::log_expired;
 use crate::queue::Queue;
 use crate::storage::record::AddressRecord;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The units of work for reporting one message.
@@ -28,13 +31,13 @@ pub(crate) fn report_connection(
     opened: bool,
     turn: &mut Turn<'_>,
 ) {
-    if router.cx.is_outgoing(id) {
+    if router.clients.role(id).is_outgoing() {
         return;
     }
-    router.cx.log_connection(id, opened, turn);
+    log_connection(router.store, router.clients, id, opened, turn);
     let (Some(to), Some(client)) = (
-        notified(router.cx, NotifyConnections),
-        router.cx.clients.get(id),
+        notified(router.store, NotifyConnections),
+        router.clients.get(id),
     ) else {
         return;
     };
@@ -57,7 +60,7 @@ pub(super) fn report_address(
     added: bool,
     turn: &mut Turn<'_>,
 ) {
-    let Some(to) = notified(router.cx, NotifyAddresses) else {
+    let Some(to) = notified(router.store, NotifyAddresses) else {
         return;
     };
     let mut properties = PropertiesBuilder::default();
@@ -79,14 +82,14 @@ pub(crate) fn report_delivery(
     message: &Message,
     turn: &mut Turn<'_>,
 ) {
-    router.cx.spend(REPORTING);
-    let queue = router.cx.state.queues.get(queue);
-    let Some(queue) = queue.filter(|_| !router.cx.is_outgoing(to.0)) else {
+    router.store.spend(REPORTING);
+    let queue = router.store.queue(queue);
+    let Some(queue) = queue.filter(|_| !router.clients.role(to.0).is_outgoing()) else {
         return;
     };
-    router.cx.log_delivered(queue, to, message.id, turn);
+    log_delivered(router.store, queue, to, message.id, turn);
     if let Some((address, mut properties)) =
-        message_notification(router.cx, NotifyDelivered, queue, message)
+        message_notification(router.store, NotifyDelivered, queue, message)
     {
         properties.push("_AMQ_ConsumerName", Value::Long(to.1.0.cast_signed()));
         router.notify(address, "MESSAGE_DELIVERED", properties, turn);
@@ -100,36 +103,39 @@ pub(crate) fn report_expiry(
     id: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    let queue = router.cx.state.queues.get(queue);
+    let queue = router.store.queue(queue);
     let Some((queue, entry)) = queue.and_then(|queue| Some((queue, queue.entry(id)?))) else {
         return;
     };
-    let settings = undelivered_settings(router.cx, queue, &entry.message, Cause::Expired);
-    router
-        .cx
-        .log_expired(&entry.message, Cause::Expired.address(&settings), turn);
+    let settings = undelivered_settings(router.store, queue, &entry.message, Cause::Expired);
+    log_expired(
+        router.store,
+        &entry.message,
+        Cause::Expired.address(&settings),
+        turn,
+    );
     if let Some((address, properties)) =
-        message_notification(router.cx, NotifyExpired, queue, &entry.message)
+        message_notification(router.store, NotifyExpired, queue, &entry.message)
     {
         router.notify(address, "MESSAGE_EXPIRED", properties, turn);
     }
 }
 
 /// The notification address, if the option is on and the address has a queue.
-fn notified(cx: &Context, option: PluginOption) -> Option<AddressId> {
-    let is_on = cx.plugins.has(option);
-    is_on.then(|| cx.notification_address()).flatten()
+fn notified(store: &Store, option: PluginOption) -> Option<AddressId> {
+    let is_on = store.plugins().has(option);
+    is_on.then(|| store.notification_address()).flatten()
 }
 
 /// The address and common properties of a notification about a message. `None` for a message that is a notification
 /// itself, wherever a divert or wildcard has taken it: each one would cause the next.
 fn message_notification(
-    cx: &Context,
+    store: &Store,
     option: PluginOption,
     queue: &Queue,
     message: &Message,
 ) -> Option<(AddressId, PropertiesBuilder)> {
-    let to = notified(cx, option)?;
+    let to = notified(store, option)?;
     if queue.address_id() == to || message.properties.get(TYPE).is_some() {
         return None;
     }

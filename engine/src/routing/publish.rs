@@ -9,15 +9,15 @@ use super::retroactive::{deploy_retroactive, start_copy, undeploy_retroactive};
 use crate::cluster::notification::{
     BINDING_ADDED, BINDING_UPDATED, CONSUMER_CLOSED, CONSUMER_CREATED,
 };
-use crate::context::facts::{Fact, Subscriber};
 use crate::queue::consumer::ConsumerKey;
+use crate::store::facts::{Fact, Subscriber};
 use crate::turn::Turn;
 
 impl Router<'_> {
     /// Sets up and removes what retroactive addresses need for the new facts. A message that has created its address or queue
     /// needs that before it is planned.
     pub(crate) fn follow_retroactive(&mut self, turn: &mut Turn<'_>) {
-        while let Some(fact) = self.cx.facts.preview() {
+        while let Some(fact) = self.store.preview_fact() {
             match fact {
                 Fact::AddressPut {
                     record,
@@ -53,9 +53,15 @@ impl Router<'_> {
                 from,
             } => {
                 if !before.as_ref().is_some_and(|it| it.multicast) {
-                    self.own
-                        .advisories
-                        .advise_of_address(self.cx, self.pages, from, &record, false, turn);
+                    self.own.advisories.advise_of_address(
+                        self.store,
+                        self.clients,
+                        self.pages,
+                        from,
+                        &record,
+                        false,
+                        turn,
+                    );
                 }
                 if before.is_none() {
                     report_address(self, &record, true, turn);
@@ -63,46 +69,82 @@ impl Router<'_> {
             }
             Fact::AddressDeleted { record, from } => {
                 report_address(self, &record, false, turn);
-                self.own
-                    .advisories
-                    .advise_of_address(self.cx, self.pages, from, &record, true, turn);
+                self.own.advisories.advise_of_address(
+                    self.store,
+                    self.clients,
+                    self.pages,
+                    from,
+                    &record,
+                    true,
+                    turn,
+                );
             }
             Fact::QueueCreated { queue, from, .. } => {
                 self.notify_of_binding(&queue, true, turn);
-                self.cluster
-                    .announce_binding(self.cx, self.pages, &queue, BINDING_ADDED, turn);
+                self.cluster.announce_binding(
+                    self.store,
+                    self.clients,
+                    self.pages,
+                    &queue,
+                    BINDING_ADDED,
+                    turn,
+                );
                 self.cluster.note_local_change(queue.record.id, false);
-                self.own
-                    .advisories
-                    .advise_of_queue(self.cx, self.pages, from, &queue, false, turn);
+                self.own.advisories.advise_of_queue(
+                    self.store,
+                    self.clients,
+                    self.pages,
+                    from,
+                    &queue,
+                    false,
+                    turn,
+                );
             }
             Fact::QueueChanged(id) => {
                 self.cluster.note_local_change(id, false);
-                self.cluster
-                    .announce_queue(self.cx, self.pages, id, BINDING_UPDATED, turn);
+                self.cluster.announce_queue(
+                    self.store,
+                    self.clients,
+                    self.pages,
+                    id,
+                    BINDING_UPDATED,
+                    turn,
+                );
             }
             Fact::QueueDeleted { queue, from } => {
                 self.notify_of_binding(&queue, false, turn);
-                self.own
-                    .advisories
-                    .advise_of_queue(self.cx, self.pages, from, &queue, true, turn);
+                self.own.advisories.advise_of_queue(
+                    self.store,
+                    self.clients,
+                    self.pages,
+                    from,
+                    &queue,
+                    true,
+                    turn,
+                );
                 self.cluster
-                    .announce_removal(self.cx, self.pages, &queue, turn);
+                    .announce_removal(self.store, self.clients, self.pages, &queue, turn);
                 self.cluster
-                    .note_deleted_local_queue(self.cx, &queue.record.name);
+                    .note_deleted_local_queue(self.store, &queue.record.name);
                 self.cluster.forget_member_of(queue.record.id);
             }
             Fact::ConsumerOpened(key, queue, subscriber) => {
-                self.cluster.cancel_drain(self.cx, queue);
+                self.cluster.cancel_drain(self.store, queue);
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CREATED, turn);
                 }
-                self.own.advisories.replay(self.cx, self.pages, queue, turn);
-            }
-            Fact::ConsumerClosed(key, subscriber) => {
                 self.own
                     .advisories
-                    .advise_of_closed_consumer(self.cx, self.pages, key, turn);
+                    .replay(self.store, self.clients, self.pages, queue, turn);
+            }
+            Fact::ConsumerClosed(key, subscriber) => {
+                self.own.advisories.advise_of_closed_consumer(
+                    self.store,
+                    self.clients,
+                    self.pages,
+                    key,
+                    turn,
+                );
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CLOSED, turn);
                 }
@@ -125,8 +167,14 @@ impl Router<'_> {
         let queue = subscriber.queue.record.id;
         self.cluster
             .note_local_change(queue, kind == CONSUMER_CLOSED);
-        self.cluster
-            .announce_consumer(self.cx, self.pages, subscriber, kind, turn);
+        self.cluster.announce_consumer(
+            self.store,
+            self.clients,
+            self.pages,
+            subscriber,
+            kind,
+            turn,
+        );
         self.notify_of_consumer(key, subscriber, kind, turn);
     }
 }

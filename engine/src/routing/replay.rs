@@ -16,12 +16,12 @@ use super::plan::Arrival;
 use super::{Router, Target};
 use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
-use crate::context::Context;
-use crate::context::audit_messages::audit_sent;
+use crate::audit_log::messages::audit_sent;
 use crate::failure::Failure;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
 use crate::routed::address_of;
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// Where the messages of a replay come from and go to.
@@ -44,8 +44,8 @@ pub(crate) enum Replayed {
 }
 
 /// Whether an address would block a producer, or refuse or drop its message.
-pub(crate) fn is_full(cx: &Context, pages: &PageStore, address: &Address) -> bool {
-    address.shut || admission_of(cx, pages, address) != Admission::Accept
+pub(crate) fn is_full(store: &Store, pages: &PageStore, address: &Address) -> bool {
+    address.shut || admission_of(store, pages, address) != Admission::Accept
 }
 
 impl ReplayRoute {
@@ -68,15 +68,22 @@ impl ReplayRoute {
         };
         let (address, queue) = split_fqqn(name);
         let is_own = *address == *self.source;
-        router.cluster.adopt_address(router.cx, name, turn);
+        router.cluster.adopt_address(router.store, name, turn);
         let is_bound = |router: &Router<'_>| router.view().has_bindings(address);
         let was_bound = is_bound(router);
-        let routing = self.routing(router.cx, name, original, was_bound);
+        let routing = self.routing(router.store, name, original, was_bound);
         if !was_bound && queue.is_none() && routing == Some(Multicast) {
             return Err(no_queue(address));
         }
         let mut copy = copy_of(original, name, routing);
-        stamp_copy(router.cx, &self.source, None, &mut copy, turn.now.wall);
+        stamp_copy(
+            router.store,
+            router.clients,
+            &self.source,
+            None,
+            &mut copy,
+            turn.now.wall,
+        );
         let send = Send {
             message: copy.into(),
             retain: false,
@@ -116,11 +123,11 @@ impl ReplayRoute {
         let (mut unit, is_queued) = (Unit::new(), plan.first.has_destination());
         let routed = router.place(plan, turn);
         routed.records(&mut unit);
-        router.cx.commit(None, &unit, true, turn);
-        if router.cx.settings.audit.message {
-            audit_sent(router.cx, from, &routed.message, turn);
+        router.store.commit(None, &unit, true, turn);
+        if router.store.settings().audit.message {
+            audit_sent(router.store, router.clients, from, &routed.message, turn);
         }
-        routed.enqueue(router.cx, router.pages, None, turn);
+        routed.enqueue(router.store, router.clients, router.pages, None, turn);
         Ok(match is_queued {
             true => Replayed::Queued,
             false => Replayed::Unrouted,
@@ -130,17 +137,17 @@ impl ReplayRoute {
     /// The routing type that the producer has asked for, if the target has it. A new target becomes a queue.
     fn routing(
         &self,
-        cx: &Context,
+        store: &Store,
         name: &str,
         original: &Message,
         is_bound: bool,
     ) -> Option<RoutingType> {
         let (address, queue) = split_fqqn(name);
-        if let Some(queue) = queue.and_then(|it| cx.state.queues.named(it)) {
+        if let Some(queue) = queue.and_then(|it| store.queues().named(it)) {
             return Some(queue.routing());
         }
         let asked = asked_routing(original);
-        match cx.state.addresses.named(address) {
+        match store.addresses().named(address) {
             Some(address) => asked.map(|asked| match asked {
                 _ if address.has(asked) => asked,
                 Anycast => Multicast,
@@ -165,11 +172,9 @@ fn full_address(
     let mut all = std::iter::once(target.address).chain(judges.unwrap_or_default().forwarding);
     all.find(|id| {
         router
-            .cx
-            .state
-            .addresses
-            .get(*id)
-            .is_some_and(|it| is_full(router.cx, router.pages, it))
+            .store
+            .address(*id)
+            .is_some_and(|it| is_full(router.store, router.pages, it))
     })
 }
 

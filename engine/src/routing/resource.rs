@@ -22,8 +22,8 @@ use crate::bindings::delete_address_of;
 use crate::bindings::delete_queue_of;
 use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::queue::Queue;
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl Router<'_> {
@@ -50,23 +50,30 @@ impl Router<'_> {
                 self.make_target(from, session, address, *routing, turn)
             }
             ResourceCommand::DeleteQueue { queue } => {
-                delete_queue_of(self.cx, from, session, queue, turn)
+                delete_queue_of(self.store, self.clients, from, session, queue, turn)
             }
-            ResourceCommand::DeleteAddress { address } => {
-                delete_address_of(self.cx, deletions, from, session, address, turn)
-            }
+            ResourceCommand::DeleteAddress { address } => delete_address_of(
+                self.store,
+                self.clients,
+                deletions,
+                from,
+                session,
+                address,
+                turn,
+            ),
             ResourceCommand::QueryQueue { queue } => {
-                let answer = Answer::Queue(queue_facts(self.cx, self.cluster, queue));
+                let answer = Answer::Queue(queue_facts(self.store, self.cluster, queue));
                 let event = Event::Answer(ticket, Box::new(answer));
-                return self.cx.send_event(from, event, turn);
+                return self.clients.send_event(self.store, from, event, turn);
             }
             ResourceCommand::QueryAddress { address } => {
-                let answer = Answer::Address(address_facts(self.cx, self.cluster, address));
+                let answer = Answer::Address(address_facts(self.store, self.cluster, address));
                 let event = Event::Answer(ticket, Box::new(answer));
-                return self.cx.send_event(from, event, turn);
+                return self.clients.send_event(self.store, from, event, turn);
             }
         };
-        self.cx.answer(from, Some(ticket), result, turn);
+        self.clients
+            .answer(self.store, from, Some(ticket), result, turn);
     }
 
     fn make_target(
@@ -86,7 +93,7 @@ impl Router<'_> {
             upload: None,
             ticket: None,
         };
-        if is_management_request(&self.cx.settings, &probe) {
+        if is_management_request(self.store.settings(), &probe) {
             // The management address stores no messages, so it needs no queue.
             return Ok(());
         }
@@ -107,37 +114,37 @@ impl Router<'_> {
         auto_created: bool,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        self.cx
-            .authorize(from, session, Permission::CreateAddress, name)?;
-        check_new_binding(self.cx, name)?;
-        let exists = self.cx.state.addresses.named(name).is_some();
-        let default = [self.cx.settings_for(name).default_address_routing_type];
+        self.clients
+            .authorize(self.store, from, session, Permission::CreateAddress, name)?;
+        check_new_binding(self.store, name)?;
+        let exists = self.store.addresses().named(name).is_some();
+        let default = [self.store.settings_for(name).default_address_routing_type];
         let routing = match routing {
             [] if !exists => &default,
             asked => asked,
         };
-        ensure_address(self.cx, Some(from), name, routing, auto_created, turn);
-        if exists && !(auto_created && self.cx.gate.is_stalled()) {
+        ensure_address(self.store, Some(from), name, routing, auto_created, turn);
+        if exists && !(auto_created && self.store.gate().is_stalled()) {
             // Another client may have created it, and its record may not be durable yet.
-            self.cx.wait_for_everything(from, turn);
+            self.store.wait_for_everything(from, turn);
         }
         Ok(())
     }
 }
 
-fn queue_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> QueueFacts {
+fn queue_facts(store: &Store, cluster: &Cluster, asked: &Arc<str>) -> QueueFacts {
     let (address, name) = split_fqqn(asked);
-    if let Some(queue) = cx.state.queues.named(name.unwrap_or(address)) {
-        return facts_of(cx, queue);
+    if let Some(queue) = store.queues().named(name.unwrap_or(address)) {
+        return facts_of(store, queue);
     }
-    let stream = cx.state.stream_in(asked).map(|(address, _)| address);
+    let stream = store.state().stream_in(asked).map(|(address, _)| address);
     let (address, is_stream) = (stream.unwrap_or(address), stream.is_some());
-    let settings = cx.settings_for(address);
+    let settings = store.settings_for(address);
     // A JMS client that replies to a temporary queue of another node would otherwise create one of that name here.
     let remote = remote_temporary(cluster, asked).filter(|it| cluster.is_reachable(it));
     let remote = remote.and_then(|it| it.announced.routing);
     // A JMS producer of management requests would otherwise create a queue, for which it may lack the permission.
-    let is_management = *asked == cx.settings.management.address;
+    let is_management = *asked == store.settings().management.address;
     QueueFacts {
         exists: remote.is_some() || is_management || is_stream,
         name: name.map_or_else(|| asked.clone(), Into::into),
@@ -157,7 +164,7 @@ fn queue_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> QueueFacts 
     }
 }
 
-fn facts_of(cx: &Context, queue: &Queue) -> QueueFacts {
+fn facts_of(store: &Store, queue: &Queue) -> QueueFacts {
     QueueFacts {
         exists: true,
         name: queue.name().clone(),
@@ -169,33 +176,34 @@ fn facts_of(cx: &Context, queue: &Queue) -> QueueFacts {
         auto_created: queue.record().auto_created,
         configured: queue.is_configured(),
         consumers: queue.consumers().len() as u64,
-        messages: cx.state.message_count(queue.id()),
+        messages: store.message_count(queue.id()),
         options: queue.options().clone(),
-        settings: cx.settings_for(queue.address_name()),
+        settings: store.settings_for(queue.address_name()),
     }
 }
 
-fn address_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> AddressFacts {
+fn address_facts(store: &Store, cluster: &Cluster, asked: &Arc<str>) -> AddressFacts {
     let (name, _) = split_fqqn(asked);
-    let address = cx.state.addresses.named(name);
+    let address = store.addresses().named(name);
     let mut queues: OrderedSet<QueueId> = OrderedSet::new();
     queues.extend(address.into_iter().flat_map(|address| &address.queues));
-    if cx.settings.wildcard.is_wildcard(name) {
-        let matching = cx.state.addresses.iter();
-        let matching = matching.filter(|one| cx.settings.wildcard.matches(name, &one.record.name));
+    if store.settings().wildcard.is_wildcard(name) {
+        let matching = store.addresses().iter();
+        let matching =
+            matching.filter(|one| store.settings().wildcard.matches(name, &one.record.name));
         queues.extend(matching.flat_map(|address| &address.queues));
     }
-    let queues = queues.iter().filter_map(|id| cx.state.queues.get(*id));
+    let queues = queues.iter().filter_map(|id| store.queue(*id));
     // JMS clients query an address before they send to it. The management address accepts requests without existing.
-    let is_management = *name == *cx.settings.management.address;
+    let is_management = *name == *store.settings().management.address;
     // A JMS consumer of a stream would otherwise create a queue of its name.
-    let is_stream = cx.state.stream_in(asked).is_some();
+    let is_stream = store.state().stream_in(asked).is_some();
     let routing = match (is_management, address) {
         _ if is_stream => Some(vec![RoutingType::Anycast]),
         (true, _) => Some(vec![RoutingType::Multicast, RoutingType::Anycast]),
         (false, Some(address)) => Some(address.routing_types()),
         (false, None) => cluster
-            .remote_address(cx, asked)
+            .remote_address(store, asked)
             .map(|remote| remote.routing),
     };
     let mut queues = Vec::from_iter(queues.map(|queue| queue.name().clone()));
@@ -206,6 +214,6 @@ fn address_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> AddressFa
         exists: routing.is_some(),
         routing: routing.unwrap_or_default(),
         queues,
-        settings: cx.settings_for(name),
+        settings: store.settings_for(name),
     }
 }

@@ -71,7 +71,7 @@ impl Names {
 
 /// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive.
 pub(crate) fn deploy_retroactive(router: &mut Router<'_>, id: AddressId, turn: &mut Turn<'_>) {
-    let Some(address) = router.cx.state.addresses.get(id) else {
+    let Some(address) = router.store.address(id) else {
         return;
     };
     let count = address.settings.retroactive_message_count;
@@ -79,11 +79,11 @@ pub(crate) fn deploy_retroactive(router: &mut Router<'_>, id: AddressId, turn: &
     if count == 0 || name.starts_with(PREFIX) {
         return;
     }
-    let names = Names::of(&name, router.cx.settings.wildcard.delimiter);
+    let names = Names::of(&name, router.store.settings().wildcard.delimiter);
     let both = [RoutingType::Anycast, RoutingType::Multicast];
-    let address = ensure_address(router.cx, None, &names.address, &both, false, turn);
+    let address = ensure_address(router.store, None, &names.address, &both, false, turn);
     router.own.configured.addresses.insert(address);
-    if let Some(address) = router.cx.state.addresses.get_mut(address) {
+    if let Some(address) = router.store.address_mut(address) {
         address.configured = true;
     }
     for routing in both {
@@ -120,18 +120,18 @@ fn deploy_ring(
         purge_on_no_consumers: Some(false),
         ..QueueOptionsOverrides::default()
     };
-    let id = match router.cx.state.queues.named(name).map(|queue| queue.id()) {
+    let id = match router.store.queues().named(name).map(|queue| queue.id()) {
         Some(id) => {
             let update = QueueUpdate {
                 options,
                 ..QueueUpdate::default()
             };
             // The queue has no consumers, so the update cannot be refused.
-            let _ = update_queue(router.cx, id, update, turn);
+            let _ = update_queue(router.store, id, update, turn);
             id
         }
         None => {
-            let settings = State::merged_settings_of(&router.cx.settings, name);
+            let settings = State::merged_settings_of(router.store.settings(), name);
             let new = NewQueue {
                 name: name.clone(),
                 address,
@@ -142,28 +142,28 @@ fn deploy_ring(
                 durable: true,
                 auto_created: false,
             };
-            create_queue(router.cx, None, new, turn)
+            create_queue(router.store, None, new, turn)
         }
     };
     router.own.configured.queues.insert(id);
-    if let Some(queue) = router.cx.state.queues.get_mut(id) {
+    if let Some(queue) = router.store.queue_mut(id) {
         queue.set_configured(true);
     }
 }
 
 /// Starts to copy the messages of a retroactive address to a new queue.
 pub(super) fn start_copy(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
-    let Some(queue) = router.cx.state.queues.get(id) else {
+    let Some(queue) = router.store.queue(id) else {
         return;
     };
     let (address, name) = (queue.address_id(), queue.address_name().clone());
-    let settings = router.cx.state.addresses.get(address);
+    let settings = router.store.address(address);
     let keeps = settings.is_some_and(|of| of.settings.retroactive_message_count > 0);
     if !keeps || name.starts_with(PREFIX) {
         return;
     }
-    let names = Names::of(&name, router.cx.settings.wildcard.delimiter);
-    let kept = router.cx.state.queues.named(names.queue(queue.routing()));
+    let names = Names::of(&name, router.store.settings().wildcard.delimiter);
+    let kept = router.store.queues().named(names.queue(queue.routing()));
     let kept = kept.map_or_else(Vec::new, |kept| kept.sorted());
     if kept.is_empty() {
         return;
@@ -184,7 +184,7 @@ pub(crate) fn copy_retroactive(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     };
     let portion = kept.messages.len().min(PORTION);
     for message in kept.messages.drain(..portion) {
-        let Some(queue) = router.cx.state.queues.get(kept.queue) else {
+        let Some(queue) = router.store.queue(kept.queue) else {
             return;
         };
         let (address, message) = (queue.address_id(), as_sent(&message, queue.address_name()));
@@ -199,8 +199,8 @@ pub(crate) fn copy_retroactive(router: &mut Router<'_>, turn: &mut Turn<'_>) {
         );
         let mut unit = Unit::new();
         routed.records(&mut unit);
-        router.cx.commit(None, &unit, false, turn);
-        routed.enqueue(router.cx, router.pages, None, turn);
+        router.store.commit(None, &unit, false, turn);
+        routed.enqueue(router.store, router.clients, router.pages, None, turn);
     }
     if !kept.messages.is_empty() {
         router.own.retroactive.push_back(kept);
@@ -209,18 +209,18 @@ pub(crate) fn copy_retroactive(router: &mut Router<'_>, turn: &mut Turn<'_>) {
 
 /// Deletes the internal resources of a deleted retroactive address.
 pub(super) fn undeploy_retroactive(router: &mut Router<'_>, address: &str, turn: &mut Turn<'_>) {
-    let names = Names::of(address, router.cx.settings.wildcard.delimiter);
+    let names = Names::of(address, router.store.settings().wildcard.delimiter);
     if !router.own.diverts.destroy(&names.divert) {
         return;
     }
     for queue in [names.anycast, names.multicast] {
-        if let Some(id) = router.cx.state.queues.named(&queue).map(|queue| queue.id()) {
-            delete_queue(router.cx, None, id, turn);
+        if let Some(id) = router.store.queues().named(&queue).map(|queue| queue.id()) {
+            delete_queue(router.store, router.clients, None, id, turn);
         }
     }
-    if let Some(id) = router.cx.state.addresses.id(&names.address) {
+    if let Some(id) = router.store.addresses().id(&names.address) {
         let removed = Record::AddressRemoved(id);
-        router.cx.commit(None, &[removed], false, turn);
+        router.store.commit(None, &[removed], false, turn);
     }
 }
 

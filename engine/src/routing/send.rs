@@ -15,8 +15,8 @@ use super::retain::retain;
 use super::stamp::stamp;
 use super::{Router, Target};
 use crate::address::full_policy::Verdict;
-use crate::context::Context;
-use crate::context::audit_messages::audit_sent;
+use crate::audit_log::messages::audit_sent;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::incident::Incident;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
@@ -32,10 +32,10 @@ pub(crate) struct Sender {
 }
 
 impl Sender {
-    /// The sender of a command. Only a federation sends over a connection that this broker has made.
+    /// The sender of a command.
     #[inline]
-    pub fn of(cx: &Context, from: ConnectionId, session: SessionId) -> Self {
-        let origin = match cx.is_outgoing(from) || cx.is_site(from, session) {
+    pub fn of(clients: &Clients, from: ConnectionId, session: SessionId) -> Self {
+        let origin = match clients.role_of(from, session).is_link() {
             true => Origin::Federation,
             false => Origin::Client,
         };
@@ -71,38 +71,40 @@ impl Router<'_> {
             origin,
         } = sender;
         if let Some(packet) = send.packet
-            && is_duplicate_packet(self.cx, from, packet, turn)?
+            && is_duplicate_packet(self.store, self.clients, from, packet, turn)?
         {
             return Ok(());
         }
         let target = self.target(from, session, &send, turn)?;
         if send.retain {
-            self.cx
-                .state
+            self.store
                 .retained()
-                .admit(&send.message, self.cx.settings.limits.retained_bytes)?;
+                .admit(&send.message, self.store.settings().limits.retained_bytes)?;
         }
         // A link moves a queue's message, maybe back to the site that it was sent to, or once for each queue of its address.
-        let duplicate = is_duplicate(&self.cx.state, &send.message)
-            && !(target.queue.is_some() && self.cx.is_site(from, session));
+        let duplicate = is_duplicate(self.store.state(), &send.message)
+            && !(target.queue.is_some() && self.clients.role_of(from, session).moves_to_queues());
         let verdict = match duplicate {
             true => Verdict::Drop,
             // Its plan tells that it would be dropped.
-            false if origin == Origin::Bridge && self.view().drops(target.address) => {
+            false
+                if matches!(origin, Origin::Bridge | Origin::Federation)
+                    && self.view().drops(target.address) =>
+            {
                 Verdict::Accept
             }
             false => self.admit_send(flow, from, &send, target, turn)?,
         };
         if let Some(packet) = send.packet {
-            record_packet(self.cx, from, packet, &mut unit);
+            record_packet(self.store, self.clients, from, packet, &mut unit);
         }
         if verdict == Verdict::Drop {
             if duplicate {
-                let addresses = &mut self.cx.state.addresses;
-                addresses.count_incident(target.address, Incident::Duplicate, turn.now.wall);
-                self.cx.wait_for_everything(from, turn);
+                self.store
+                    .count_incident(target.address, Incident::Duplicate, turn.now.wall);
+                self.store.wait_for_everything(from, turn);
             }
-            self.cx.commit(Some(from), &unit, true, turn);
+            self.store.commit(Some(from), &unit, true, turn);
             return Ok(());
         }
         self.accept(sender, send, target, unit, turn)
@@ -127,7 +129,7 @@ impl Router<'_> {
             })?;
             for id in judges.forwarding {
                 if !self.view().drops(id) {
-                    flow.admit(self.cx, self.pages, from, id, turn)?;
+                    flow.admit(self.store, self.clients, self.pages, from, id, turn)?;
                 }
             }
             is_diverted = judges.is_diverted;
@@ -136,7 +138,8 @@ impl Router<'_> {
             return Ok(Verdict::Accept);
         }
         flow.admit_message(
-            self.cx,
+            self.store,
+            self.clients,
             self.pages,
             from,
             &send.message,
@@ -161,7 +164,15 @@ impl Router<'_> {
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let message = stamp(self.cx, send.message, from, session, target, turn.now.wall);
+        let message = stamp(
+            self.store,
+            self.clients,
+            send.message,
+            from,
+            session,
+            target,
+            turn.now.wall,
+        );
         let can_wait = self.own.fan_outs.has_matches();
         let arrival = Arrival {
             target,
@@ -174,53 +185,54 @@ impl Router<'_> {
             self.check_kept(&plan.first)?;
         }
         let mut routed = self.place(plan, turn);
-        if routed.duplicate.is_some() && target.queue.is_some() && self.cx.is_site(from, session) {
+        if routed.duplicate.is_some()
+            && target.queue.is_some()
+            && self.clients.role_of(from, session).moves_to_queues()
+        {
             // The copy for the other queues of the address may still come over another link.
             routed.duplicate = None;
         }
-        let is_fan_out = can_wait && is_wide(&self.cx.state, &routed);
+        let is_fan_out = can_wait && is_wide(self.store.state(), &routed);
         if is_fan_out {
-            self.cx
-                .state
-                .begin_arrival(&routed.message, routed.scheduled);
+            self.store.begin_arrival(&routed.message, routed.scheduled);
         }
         routed.records(&mut unit);
         if send.retain {
             retain(
-                self.cx,
+                self.store,
                 self.cluster,
                 Arc::clone(&routed.message),
                 &mut unit,
             );
         }
-        let sync = self.cx.settings.sync_non_transactional;
-        self.cx.commit(Some(from), &unit, sync, turn);
-        if self.cx.settings.audit.message {
-            audit_sent(self.cx, from, &routed.message, turn);
+        let sync = self.store.settings().sync_non_transactional;
+        self.store.commit(Some(from), &unit, sync, turn);
+        if self.store.settings().audit.message {
+            audit_sent(self.store, self.clients, from, &routed.message, turn);
         }
         if is_fan_out {
             self.own
                 .fan_outs
-                .begin_enqueuing(self.cx, from, &mut routed, turn.now);
+                .begin_enqueuing(self.store, from, &mut routed, turn.now);
         }
-        routed.enqueue(self.cx, self.pages, Some(from), turn);
+        routed.enqueue(self.store, self.clients, self.pages, Some(from), turn);
         Ok(())
     }
 
-    /// Refuses a link's message that no queue of an anycast destination takes, and a bridge's that a full address would drop. It
-    /// then stays at its source. A topic need not have a subscriber.
+    /// Refuses a link's message that no queue of an anycast destination takes, and any of a bridge that a full address would drop.
+    /// It then stays at its source. A topic need not have a subscriber.
     fn check_kept(&self, hop: &Hop) -> Result<(), Refusal> {
-        let (target, state) = (hop.arrival.target, &self.cx.state);
-        let Some(address) = state.addresses.get(target.address) else {
+        let (target, state) = (hop.arrival.target, self.store.state());
+        let Some(address) = state.addresses().get(target.address) else {
             return Ok(());
         };
-        let queue = target.queue.and_then(|id| state.queues.get(id));
+        let queue = target.queue.and_then(|id| state.queues().get(id));
         let is_anycast = match queue.map(|it| it.routing()).or(hop.arrival.routing) {
             Some(routing) => routing == RoutingType::Anycast,
             None => !address.record.multicast,
         };
         match hop.outcome {
-            Outcome::Dropped if hop.arrival.origin == Origin::Bridge => {
+            Outcome::Dropped if is_anycast || hop.arrival.origin == Origin::Bridge => {
                 Err(Refusal::AddressFull(Arc::clone(&address.record.name)))
             }
             Outcome::NoDestination if is_anycast && !hop.has_destination() => {

@@ -12,53 +12,64 @@ use smallvec::SmallVec;
 
 use super::Target;
 use super::forwarded::has_headers;
-use crate::context::Context;
+use crate::clients::Clients;
+use crate::store::Store;
 
 /// Whether the message will have a validated user: the broker adds the session's user, or the message already has one.
 pub(super) fn has_validated_user(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     session: SessionId,
     message: &Message,
 ) -> bool {
-    let populates = cx.settings.populate_validated_user;
-    populates && !cx.user_of(from, session).is_empty()
+    let populates = store.settings().populate_validated_user;
+    populates && !clients.user_of(from, session).is_empty()
         || message.properties.get(properties::VALIDATED_USER).is_some()
 }
 
 /// Adds the user (`populate-validated-user`) and the arrival time (`enable-ingress-timestamp`) to a message, replacing
 /// any values that the producer set.
 pub(crate) fn stamp(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     mut message: Arc<Message>,
     from: ConnectionId,
     session: SessionId,
     target: Target,
     wall: u64,
 ) -> Arc<Message> {
-    if target.queue.is_some() && cx.is_site(from, session) {
+    if target.queue.is_some() && clients.role_of(from, session).moves_to_queues() {
         // The link has named the queue. Consumers must see the address that the producer has used.
         Arc::make_mut(&mut message).address = split_fqqn(&message.address).0.into();
     }
-    let address = cx.state.addresses.get(target.address);
+    let address = store.address(target.address);
     let arrival = address.is_some_and(|address| address.settings.enable_ingress_timestamp);
-    stamp_with(cx, message, from, session, arrival.then_some(wall))
+    stamp_with(
+        store,
+        clients,
+        message,
+        from,
+        session,
+        arrival.then_some(wall),
+    )
 }
 
 /// [`stamp`] with this arrival time, or with none.
 pub(super) fn stamp_with(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     mut message: Arc<Message>,
     from: ConnectionId,
     session: SessionId,
     arrival: Option<u64>,
 ) -> Arc<Message> {
-    let user = cx.settings.populate_validated_user;
+    let user = store.settings().populate_validated_user;
     if arrival.is_none() && !user {
         return message;
     }
     // What the first node has stamped stays.
-    let is_forwarded = cx.is_member(from, session) && has_headers(&message);
+    let is_forwarded = clients.is_member(from, session) && has_headers(&message);
     let replaces = |name| !is_forwarded || message.properties.get(name).is_none();
     let user = user && replaces(properties::VALIDATED_USER);
     let arrival = arrival.filter(|_| replaces(properties::INGRESS_TIMESTAMP));
@@ -67,7 +78,7 @@ pub(super) fn stamp_with(
     replaced.extend(arrival.and(Some(properties::INGRESS_TIMESTAMP)));
     let mut stamped = message.properties.without(&replaced);
     let user = user
-        .then(|| cx.user_of(from, session))
+        .then(|| clients.user_of(from, session))
         .filter(|user| !user.is_empty());
     if let Some(user) = user {
         stamped.push(properties::VALIDATED_USER, Value::Text(&user));

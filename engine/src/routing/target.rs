@@ -10,10 +10,11 @@ use hind_model::security::permissions::Permission;
 
 use super::stamp::has_validated_user;
 use super::{Router, Target};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::session::reserved::poses_as_notification;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl Router<'_> {
@@ -29,12 +30,12 @@ impl Router<'_> {
         send: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<Target, Refusal> {
-        check_sender(self.cx, from, session, send)?;
+        check_sender(self.store, self.clients, from, session, send)?;
         let name = &send.message.address;
-        let last = self.cx.clients.get(from);
+        let last = self.clients.get(from);
         if let Some((last, address)) = last.and_then(|client| client.last_address.as_ref())
             && last == name
-            && serves(&self.cx.state, *address, send.routing)
+            && serves(self.store.state(), *address, send.routing)
         {
             let (address, queue) = (*address, None);
             return Ok(Target { address, queue });
@@ -44,7 +45,7 @@ impl Router<'_> {
             return Err(Refusal::AddressMissing(name.clone()));
         }
         if target.queue.is_none()
-            && let Some(client) = self.cx.clients.get_mut(from)
+            && let Some(client) = self.clients.get_mut(from)
         {
             client.last_address = Some((name.clone(), target.address));
         }
@@ -62,7 +63,7 @@ impl Router<'_> {
         send: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<Target, Refusal> {
-        check_sender(self.cx, from, session, send)?;
+        check_sender(self.store, self.clients, from, session, send)?;
         self.find_or_create(from, session, send, turn)
     }
 
@@ -76,13 +77,14 @@ impl Router<'_> {
         let name = &send.message.address;
         let (address, queue) = split_fqqn(name);
         // A will has no connection, and the probe for a large message has no MQTT header.
-        let is_mqtt = send.message.published.is_some() || self.cx.client_session_of(from).is_some();
+        let is_mqtt =
+            send.message.published.is_some() || self.clients.client_session_of(from).is_some();
         let routing = match send.routing {
-            None if is_mqtt => mqtt_routing(&self.cx.state, address),
+            None if is_mqtt => mqtt_routing(self.store.state(), address),
             asked => asked,
         };
-        if let Some(target) = queue.and_then(|queue| wildcard_target(self.cx, address, queue))
-            && self.cx.is_site(from, session)
+        if let Some(target) = queue.and_then(|queue| wildcard_target(self.store, address, queue))
+            && self.clients.role_of(from, session).moves_to_queues()
         {
             return Ok(target);
         }
@@ -99,17 +101,30 @@ pub(crate) fn is_management_request(settings: &ClusteredSettings, send: &Send) -
 
 /// Checks that the user may send this message.
 pub(super) fn check_sender(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     session: SessionId,
     send: &Send,
 ) -> Result<(), Refusal> {
-    cx.authorize(from, session, Permission::Send, &send.message.address)?;
-    if poses_as_notification(&cx.settings, &send.message) {
-        cx.authorize_member(from, session, Permission::Send, &send.message.address)?;
+    clients.authorize(
+        store,
+        from,
+        session,
+        Permission::Send,
+        &send.message.address,
+    )?;
+    if poses_as_notification(store.settings(), &send.message) {
+        clients.authorize_member(
+            store,
+            from,
+            session,
+            Permission::Send,
+            &send.message.address,
+        )?;
     }
-    if cx.settings.reject_empty_validated_user
-        && !has_validated_user(cx, from, session, &send.message)
+    if store.settings().reject_empty_validated_user
+        && !has_validated_user(store, clients, from, session, &send.message)
     {
         return Err(Refusal::NoValidatedUser);
     }
@@ -119,16 +134,16 @@ pub(super) fn check_sender(
 /// The routing type of an MQTT topic without a prefix: multicast, whatever the default routing types are, unless its address
 /// exists and is anycast only.
 pub(crate) fn mqtt_routing(state: &State, address: &str) -> Option<RoutingType> {
-    let address = state.addresses.named(address);
+    let address = state.addresses().named(address);
     let is_topic = address.is_none_or(|address| address.record.multicast);
     is_topic.then_some(RoutingType::Multicast)
 }
 
 /// The queue of that name, if it is on a wildcard address that matches `address`.
-fn wildcard_target(cx: &Context, address: &str, queue: &str) -> Option<Target> {
-    let queue = cx.state.queues.named(queue)?;
+fn wildcard_target(store: &Store, address: &str, queue: &str) -> Option<Target> {
+    let queue = store.queues().named(queue)?;
     let pattern = queue.address_name();
-    let is_within = **pattern != *address && cx.settings.wildcard.matches(pattern, address);
+    let is_within = **pattern != *address && store.settings().wildcard.matches(pattern, address);
     is_within.then(|| Target {
         address: queue.address_id(),
         queue: Some(queue.id()),
@@ -137,14 +152,14 @@ fn wildcard_target(cx: &Context, address: &str, queue: &str) -> Option<Target> {
 
 /// Whether an address takes a message of that routing type without anything being created.
 fn serves(state: &State, address: AddressId, routing: Option<RoutingType>) -> bool {
-    let Some(address) = state.addresses.get(address) else {
+    let Some(address) = state.addresses().get(address) else {
         return false;
     };
     match routing {
         Some(RoutingType::Multicast) => address.record.multicast,
         None if !address.record.anycast => true,
         Some(RoutingType::Anycast) | None => address.queues.iter().any(|queue| {
-            let queue = state.queues.get(*queue);
+            let queue = state.queues().get(*queue);
             queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
         }),
     }

@@ -12,10 +12,10 @@ use super::address_stamps::stamp_copy;
 use super::origin::Origin;
 use super::plan::{Arrival, Plan};
 use super::{Router, Target};
-use crate::context::Context;
 use crate::fate::DeadReason;
 use crate::queue::Queue;
 use crate::settings::store_and_forward::is_store_and_forward;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Why a message is copied to another address.
@@ -67,7 +67,14 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) -> Plan {
         let origin = std::mem::replace(&mut copy.address, name);
-        stamp_copy(self.cx, &origin, None, &mut copy, turn.now.wall);
+        stamp_copy(
+            self.store,
+            self.clients,
+            &origin,
+            None,
+            &mut copy,
+            turn.now.wall,
+        );
         self.plan(copy.into(), Arrival::of(target, Origin::DeadLetter), turn)
     }
 
@@ -96,20 +103,20 @@ pub(super) fn origin_filter(address: &str) -> String {
 /// The settings that name the dead-letter or expiry address. For a message that came through a wildcard, Artemis takes the
 /// expiry address from the address that it was sent to; if that has none, the queue's still saves the message.
 pub(crate) fn undelivered_settings(
-    cx: &Context,
+    store: &Store,
     queue: &Queue,
     message: &Message,
     cause: Cause,
 ) -> Arc<AddressSettings> {
     let sent_to = split_fqqn(&message.address).0;
-    let is_in_transit = is_store_and_forward(&cx.settings, queue.name());
+    let is_in_transit = is_store_and_forward(store.settings(), queue.name());
     if (cause == Cause::Expired || is_in_transit) && *sent_to != **queue.address_name() {
-        let settings = cx.settings_for(sent_to);
+        let settings = store.settings_for(sent_to);
         if cause.address(&settings).is_some() {
             return settings;
         }
     }
-    cx.settings_for(queue.address_name())
+    store.settings_for(queue.address_name())
 }
 
 /// The copy of a message that is dead-lettered, expired (at the time `expired`) or moved. It has properties that name its

@@ -9,9 +9,10 @@ use hind_model::id::ConnectionId;
 use hind_model::ordered::OrderedSet;
 
 use super::link::Target;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::session::Client;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The start of the name of a cluster bridge's notification queue. The id of the bridge's node ends it.
@@ -21,34 +22,35 @@ const NOTIFICATIONS: &str = "notif.";
 fn notification_queue<'a>(state: &'a State, client: &Client) -> Option<&'a str> {
     let is_member = client.sessions.values().any(|it| it.identity.is_member);
     let own = client.temporary.iter().filter(|_| is_member);
-    let mut names = own.filter_map(|id| Some(&**state.queues.get(*id)?.name()));
+    let mut names = own.filter_map(|id| Some(&**state.queues().get(*id)?.name()));
     names.find(|name| name.starts_with(NOTIFICATIONS))
 }
 
 /// The connections that have a session and are no cluster bridge.
-pub(super) fn clients(cx: &Context) -> impl Iterator<Item = ConnectionId> {
-    let accepted = cx.accepted(ConnectionId::default());
+pub(super) fn applications(store: &Store, clients: &Clients) -> impl Iterator<Item = ConnectionId> {
+    let accepted = clients.accepted(ConnectionId::default());
     let with_session = accepted.filter(|(_, client)| !client.sessions.is_empty());
     with_session.filter_map(|(id, client)| {
-        notification_queue(&cx.state, client)
+        notification_queue(store.state(), client)
             .is_none()
             .then_some(id)
     })
 }
 
-/// Whether any of the [`clients`] is left.
-pub(crate) fn has_clients(cx: &Context) -> bool {
-    clients(cx).next().is_some()
+/// Whether any of the [`applications`] is left.
+pub(crate) fn has_clients(store: &Store, clients: &Clients) -> bool {
+    applications(store, clients).next().is_some()
 }
 
 /// Tells the clients that are not in `told` to leave, and returns whether any client is left.
 pub(super) fn dismiss(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     told: &mut OrderedSet<ConnectionId>,
     turn: &mut Turn<'_>,
 ) -> bool {
     let mut is_any_left = false;
-    for client in clients(cx) {
+    for client in applications(store, clients) {
         is_any_left = true;
         if told.insert(client) {
             turn.events.push((client, Event::Stopping));
@@ -59,9 +61,9 @@ pub(super) fn dismiss(
 
 /// Names the target to the members. An Artemis target is not told: it would delete its store-and-forward queue for this node with
 /// the messages in it.
-pub(super) fn name_target(cx: &Context, target: &Target, turn: &mut Turn<'_>) {
-    for (id, client) in cx.accepted(ConnectionId::default()) {
-        let is_told = match notification_queue(&cx.state, client) {
+pub(super) fn name_target(store: &Store, clients: &Clients, target: &Target, turn: &mut Turn<'_>) {
+    for (id, client) in clients.accepted(ConnectionId::default()) {
+        let is_told = match notification_queue(store.state(), client) {
             Some(queue) => target.is_hind || !queue.ends_with(&*target.node_id),
             None => client.sessions.is_empty(),
         };

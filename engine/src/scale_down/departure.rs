@@ -17,8 +17,8 @@ use super::steps::{self, IdPosition};
 use super::stored;
 use super::{Parts, ScaleDownEnd, clients};
 use crate::bridge::Endpoint;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::queue::Queue;
@@ -27,6 +27,7 @@ use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
 use crate::storage::record::StoredTarget;
+use crate::store::Store;
 use crate::transaction::scaled_down::forget_handed_over;
 use crate::turn::Turn;
 
@@ -171,17 +172,17 @@ impl Departure {
             self.due = now.after(TICK);
             self.dismiss_clients(parts, stuck, turn);
         }
-        self.watch(parts.router.cx, turn);
+        self.watch(parts.router.store, parts.router.clients, turn);
         self.pass_stalled_queue(parts, now);
-        if let Some(reason) = self.failure(&parts.router.cx.settings, now) {
-            self.link.left_out.log(&parts.router.cx.state, turn);
+        if let Some(reason) = self.failure(parts.router.store.settings(), now) {
+            self.link.left_out.log(parts.router.store.state(), turn);
             self.fail(reason, parts.dialer, turn);
         } else if self.link.state == LinkState::Down {
             self.connect(parts, now);
         }
         while self.link.state == LinkState::Idle && self.advance(parts, turn) {
             self.progress.at = now;
-            if parts.router.cx.is_exhausted() {
+            if parts.router.store.is_exhausted() {
                 self.due = now;
                 break;
             }
@@ -190,16 +191,24 @@ impl Departure {
             return None;
         };
         if let Some(drain) = self.drain.take() {
-            drain.end(parts.router.cx);
+            drain.end(parts.router.store);
         }
         let stops = self.stops;
         Some(ScaleDownEnd { is_complete, stops })
     }
 
     /// The broker stops serving, after the scale-down or in the middle of it.
-    pub fn shut_down(&mut self, cx: &Context, dialer: &mut Dialer, turn: &mut Turn<'_>) {
+    pub fn shut_down(
+        &mut self,
+        store: &Store,
+        clients: &Clients,
+        dialer: &mut Dialer,
+        turn: &mut Turn<'_>,
+    ) {
         match (&self.stage, &self.link.target) {
-            (Stage::Ended { is_complete: true }, Some(it)) => clients::name_target(cx, it, turn),
+            (Stage::Ended { is_complete: true }, Some(it)) => {
+                clients::name_target(store, clients, it, turn)
+            }
             (Stage::Ended { .. }, _) => {}
             _ => self.fail("this broker is no longer active".to_owned(), dialer, turn),
         }
@@ -213,11 +222,12 @@ impl Departure {
     }
 
     /// Follows the step that is under way, and the loss of its connection.
-    fn watch(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    fn watch(&mut self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
         let (progress, now) = (&mut self.progress, turn.now.monotonic);
-        let moved = (self.drain.as_mut()).map_or(0, |it| it.proceed(cx, &self.link, turn));
+        let moved =
+            (self.drain.as_mut()).map_or(0, |it| it.proceed(store, clients, &self.link, turn));
         self.moved += moved;
-        let machine = self.link.connection.and_then(|it| cx.clients.get(it));
+        let machine = self.link.connection.and_then(|it| clients.get(it));
         let downloads = machine.into_iter().flat_map(|it| it.downloads.values());
         let chunk = downloads.map(|it| it.next).sum();
         if std::mem::replace(&mut progress.chunk, chunk) != chunk || moved > 0 {
@@ -235,7 +245,7 @@ impl Departure {
             log(ScaleDownEvent::Progress { moved: self.moved }, turn);
         }
         if let Some(drain) = self.drain.take_if(|_| self.link.state != LinkState::Busy) {
-            drain.end(cx);
+            drain.end(store);
         }
         let is_lost = std::mem::replace(&mut progress.losses, self.link.losses) != self.link.losses;
         if is_lost && !matches!(self.stage, Stage::Target | Stage::Clients | Stage::Sessions) {
@@ -247,7 +257,7 @@ impl Departure {
     fn pass_stalled_queue(&mut self, parts: &mut Parts<'_>, now: Instant) {
         let is_stalled = now.since(self.progress.at) >= STALL && !self.progress.has_stalled;
         let drain = self.drain.as_ref().filter(|_| is_stalled);
-        if let Some(queue) = drain.and_then(|it| parts.router.cx.state.queues.get(it.queue)) {
+        if let Some(queue) = drain.and_then(|it| parts.router.store.queue(it.queue)) {
             self.link
                 .left_out
                 .refused(Arc::clone(queue.name()), stall(), true);
@@ -277,8 +287,8 @@ impl Departure {
     }
 
     fn connect(&mut self, parts: &mut Parts<'_>, now: Instant) {
-        let (cx, bridges) = (&*parts.router.cx, &*parts.bridges);
-        let settings = cx.settings.cluster.scale_down.as_ref();
+        let bridges = &*parts.bridges;
+        let settings = parts.router.store.settings().cluster.scale_down.as_ref();
         let wanted = self.link.wanted.clone();
         let addresses = |target: Option<&Target>| {
             let first = target.map(|it| &it.endpoint).or(self.first.as_ref());
@@ -286,17 +296,18 @@ impl Departure {
             all.extend(
                 wanted
                     .iter()
-                    .flat_map(|it| bridges.endpoints_of_node(cx, it)),
+                    .flat_map(|it| bridges.endpoints_of_node(parts.router.store, it)),
             );
             if target.is_none() {
-                all.extend(bridges.scale_down_endpoints(&cx.settings));
+                all.extend(bridges.scale_down_endpoints(parts.router.store.settings()));
             }
             all
         };
         // The target's backup may have taken over, and need not name the group.
         let group = settings.and_then(|it| it.group_name.clone());
         let group = group.filter(|_| wanted.is_none());
-        self.link.connect((cx, parts.dialer), group, addresses, now);
+        self.link
+            .connect(parts.router.store, parts.dialer, group, addresses, now);
     }
 
     /// Dismisses the clients, also those that have opened a session late, and ends [`Stage::Clients`].
@@ -313,16 +324,26 @@ impl Departure {
             }
             return;
         }
-        let has_clients = clients::dismiss(parts.router.cx, &mut self.dismissed, turn);
+        let has_clients = clients::dismiss(
+            parts.router.store,
+            parts.router.clients,
+            &mut self.dismissed,
+            turn,
+        );
         if self.stage != Stage::Clients {
             return;
         }
         let has_bridges = parts.bridges.stop_all(&mut parts.router, false, turn);
-        let cx = &*parts.router.cx;
         let is_late = turn.now.monotonic.since(self.progress.at) >= GRACE;
         if has_clients && is_late {
-            stuck.extend(clients::clients(cx));
-        } else if !has_clients && (!has_bridges || is_late) && cx.settlements.is_empty() {
+            stuck.extend(clients::applications(
+                parts.router.store,
+                parts.router.clients,
+            ));
+        } else if !has_clients
+            && (!has_bridges || is_late)
+            && !parts.router.clients.has_settlements()
+        {
             self.stage = Stage::Sessions;
         }
     }
@@ -332,16 +353,20 @@ impl Departure {
         if self.stage == Stage::Sessions && !self.move_sessions(parts, turn) {
             return false;
         }
-        let (cx, start) = (&mut *parts.router.cx, IdPosition::default);
-        cx.spend(1);
+        let start = IdPosition::default;
+        parts.router.store.spend(1);
         self.stage = match self.stage.clone() {
-            Stage::Target => self.found_target(cx, turn),
+            Stage::Target => self.found_target(parts.router.store, turn),
             Stage::Clients | Stage::Ended { .. } => return false,
             Stage::Sessions => Stage::Queues(QueueId(0)),
-            Stage::Queues(after) => self.create_queues(cx, after, turn),
+            Stage::Queues(after) => {
+                self.create_queues(parts.router.store, parts.router.clients, after, turn)
+            }
             Stage::Branches(prepared) => self.prepare_branch(parts, prepared, turn),
-            Stage::ProducerIds(at) => (self.send_ids(cx, at, false, turn))
-                .map_or(Stage::Backlog(QueueId(0)), Stage::ProducerIds),
+            Stage::ProducerIds(at) => {
+                (self.send_ids(parts.router.store, parts.router.clients, at, false, turn))
+                    .map_or(Stage::Backlog(QueueId(0)), Stage::ProducerIds)
+            }
             Stage::Backlog(after) => match self.drain_next(parts, after, turn) {
                 Some((queue, _)) => Stage::Backlog(queue),
                 None => {
@@ -350,8 +375,8 @@ impl Departure {
                 }
             },
             Stage::Forwarding(before) => {
-                match parts.bridges.cluster_backlog(&cx.state)
-                    + redirect_backlog(&parts.router.cx.state, parts.router.cluster)
+                match parts.bridges.cluster_backlog(parts.router.store.state())
+                    + redirect_backlog(parts.router.store.state(), parts.router.cluster)
                 {
                     0 => Stage::Bridges,
                     left if left < before => Stage::Forwarding(left),
@@ -377,10 +402,12 @@ impl Departure {
                 }
                 None => Stage::BridgeIds(start()),
             },
-            Stage::BridgeIds(at) => match self.send_ids(cx, at, true, turn) {
-                Some(at) => Stage::BridgeIds(at),
-                None => self.announce(parts, turn),
-            },
+            Stage::BridgeIds(at) => {
+                match self.send_ids(parts.router.store, parts.router.clients, at, true, turn) {
+                    Some(at) => Stage::BridgeIds(at),
+                    None => self.announce(parts, turn),
+                }
+            }
             Stage::Announcement => self.complete(parts, turn),
         };
         true
@@ -393,7 +420,7 @@ impl Departure {
             .expect("an idle link has a target")
     }
 
-    fn found_target(&mut self, cx: &mut Context, turn: &mut Turn<'_>) -> Stage {
+    fn found_target(&mut self, store: &mut Store, turn: &mut Turn<'_>) -> Stage {
         let Target {
             node_id, endpoint, ..
         } = self.target();
@@ -403,8 +430,8 @@ impl Departure {
             address: Arc::clone(&address),
         };
         stored::put(
-            cx,
-            Arc::clone(&cx.node_id),
+            store,
+            Arc::clone(store.node_id()),
             stored,
             self.link.connection,
             turn,
@@ -422,15 +449,21 @@ impl Departure {
             .get_or_insert_with(|| SessionHandOver::begin(parts.roaming, now));
         let is_over = sessions.proceed(parts.roaming, &mut parts.router, &target, turn);
         self.progress.at = sessions.progress_at;
-        if parts.router.cx.is_exhausted() {
+        if parts.router.store.is_exhausted() {
             self.due = now;
         }
         is_over
     }
 
     /// Empty durable queues are created too: a subscription must go on collecting messages.
-    fn create_queues(&mut self, cx: &mut Context, after: QueueId, turn: &mut Turn<'_>) -> Stage {
-        let queues = &cx.state.queues;
+    fn create_queues(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        after: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Stage {
+        let queues = store.queues();
         let all = std::iter::successors(queues.next_after(after), |it| queues.next_after(it.id()));
         let portion = Vec::from_iter(all.take(QUEUES_MAX));
         let Some(last) = portion.last().map(|it| it.id()) else {
@@ -438,9 +471,9 @@ impl Departure {
         };
         let durable = portion
             .into_iter()
-            .filter(|it| it.is_durable() && steps::is_lasting(&cx.settings, it));
+            .filter(|it| it.is_durable() && steps::is_lasting(store.settings(), it));
         let step = Step::Create(durable.map(steps::definition).collect());
-        self.link.begin(cx, step, turn);
+        self.link.begin(store, clients, step, turn);
         Stage::Queues(last)
     }
 
@@ -454,24 +487,26 @@ impl Departure {
             forget_handed_over(&mut parts.router, branch, turn);
             self.branches += 1;
         }
-        let cx = &mut *parts.router.cx;
-        let in_doubt = cx
-            .state
+        let in_doubt = parts
+            .router
+            .store
             .prepared()
             .of_clients()
             .find(|(it, _)| it.heuristic.is_none());
         let Some((id, xid)) = in_doubt.map(|(it, _)| (it.id, it.xid.clone())) else {
             return Stage::ProducerIds(IdPosition::default());
         };
-        let step = Step::Prepare(xid, steps::branch_messages(cx, id));
-        self.link.begin(cx, step, turn);
+        let step = Step::Prepare(xid, steps::branch_messages(parts.router.store, id));
+        self.link
+            .begin(parts.router.store, parts.router.clients, step, turn);
         Stage::Branches(Some(id))
     }
 
     /// Sends the next duplicate ids, and returns their end. Artemis has no way to take those of bridges, which are binary.
     fn send_ids(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         mut position: IdPosition,
         of_bridges: bool,
         turn: &mut Turn<'_>,
@@ -479,8 +514,8 @@ impl Departure {
         if of_bridges && !self.target().is_hind {
             return None;
         }
-        let ids = steps::next_ids(&cx.state, &mut position, of_bridges)?;
-        self.link.begin(cx, Step::Remember(ids), turn);
+        let ids = steps::next_ids(store.state(), &mut position, of_bridges)?;
+        self.link.begin(store, clients, Step::Remember(ids), turn);
         Some(position)
     }
 
@@ -491,8 +526,8 @@ impl Departure {
         after: QueueId,
         turn: &mut Turn<'_>,
     ) -> Option<(QueueId, bool)> {
-        let state = &parts.router.cx.state;
-        let queue = state.queues.next_after(after)?;
+        let state = parts.router.store.state();
+        let queue = state.queues().next_after(after)?;
         let id = queue.id();
         let has_messages =
             state.message_count(id) > 0 && !self.link.left_out.contains(queue.name());
@@ -500,24 +535,30 @@ impl Departure {
             .then(|| self.destination(parts, queue))
             .flatten()
         {
-            self.drain = Drain::begin(parts.router.cx, &mut self.link, (id, destination), turn);
+            self.drain = Drain::begin(
+                parts.router.store,
+                parts.router.clients,
+                &mut self.link,
+                (id, destination),
+                turn,
+            );
         }
         Some((id, self.drain.is_some()))
     }
 
     fn destination(&self, parts: &Parts<'_>, queue: &Queue) -> Option<Destination> {
         let (router, target) = (&parts.router, self.target());
-        if steps::is_lasting(&router.cx.settings, queue) {
-            return Some(steps::namesake(&router.cx.settings, queue));
+        if steps::is_lasting(router.store.settings(), queue) {
+            return Some(steps::namesake(router.store.settings(), queue));
         }
         let node = queue.name().rsplit('.').next()?;
         if !matches!(self.stage, Stage::Rest { .. })
-            || !is_store_and_forward(&router.cx.settings, queue.name())
+            || !is_store_and_forward(router.store.settings(), queue.name())
         {
             None
         } else if *node == *target.node_id {
             Some(Destination::Target)
-        } else if target.is_hind && stored::target_of(&router.cx.state, node).is_none() {
+        } else if target.is_hind && stored::target_of(router.store.state(), node).is_none() {
             Some(Destination::ThirdNode)
         } else {
             // That node has scaled down, or the target is Artemis, which would pass a message on to only one of its queues.
@@ -532,7 +573,7 @@ impl Departure {
 
     /// A node that keeps a queue has not scaled down: the members must go on holding that queue's messages for it.
     fn announce(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> Stage {
-        let left_out = self.link.left_out.log(&parts.router.cx.state, turn);
+        let left_out = self.link.left_out.log(parts.router.store.state(), turn);
         if left_out > 0 {
             self.fail(
                 format!("the target does not take {left_out} of the queues (HIND5503)"),
@@ -541,13 +582,18 @@ impl Departure {
             );
             return self.stage.clone();
         }
-        self.link.begin(parts.router.cx, Step::Announce, turn);
+        self.link.begin(
+            parts.router.store,
+            parts.router.clients,
+            Step::Announce,
+            turn,
+        );
         Stage::Announcement
     }
 
     fn complete(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> Stage {
-        let state = &parts.router.cx.state;
-        let durable = state.queues.by_id().filter(|it| it.is_durable());
+        let state = parts.router.store.state();
+        let durable = state.queues().by_id().filter(|it| it.is_durable());
         let event = ScaleDownEvent::Done {
             target: Arc::clone(&self.target().node_id),
             moved: self.moved,
@@ -555,8 +601,11 @@ impl Departure {
             kept: durable.map(|it| state.message_count(it.id())).sum(),
         };
         log(event, turn);
-        let cx = &mut *parts.router.cx;
-        stored::remove(cx, &Arc::clone(&cx.node_id), turn);
+        stored::remove(
+            parts.router.store,
+            &Arc::clone(parts.router.store.node_id()),
+            turn,
+        );
         self.link.close(parts.dialer, turn);
         Stage::Ended { is_complete: true }
     }

@@ -8,8 +8,9 @@ use hind_model::outgoing::Order;
 use hind_model::scale_down::{Destination, Step};
 
 use super::link::TargetLink;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::paging::non_destructive::restart_depaging;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// A queue that the link's machine consumes from.
@@ -26,21 +27,22 @@ pub(super) struct Drain {
 impl Drain {
     /// Begins the step. It takes the messages that the queue has now, so that it ends even if more keep arriving.
     pub fn begin(
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         link: &mut TargetLink,
         (id, destination): (QueueId, Destination),
         turn: &mut Turn<'_>,
     ) -> Option<Self> {
         // The former consumers of a non-destructive queue have moved its cursor past messages that are still there.
-        restart_depaging(&mut cx.state, id);
-        let left = cx.state.message_count(id);
-        let queue = cx.state.queues.get_mut(id)?;
+        restart_depaging(store, id);
+        let left = store.message_count(id);
+        let queue = store.queue_mut(id)?;
 
         queue.begin_hand_over();
         let examined = queue.release_reserved();
         let (name, acknowledged) = (Arc::clone(queue.name()), queue.counters().acknowledged);
-        cx.state.work.spend_each(examined);
-        link.begin(cx, Step::Drain(name, destination), turn);
+        store.spend_each(examined);
+        link.begin(store, clients, Step::Drain(name, destination), turn);
         Some(Self {
             queue: id,
             acknowledged,
@@ -50,29 +52,35 @@ impl Drain {
     }
 
     /// Releases scheduled messages, and ends the step when its messages have left. Returns how many have since the last call.
-    pub fn proceed(&mut self, cx: &mut Context, link: &TargetLink, turn: &mut Turn<'_>) -> u64 {
-        let portion = cx.state.work.portion();
+    pub fn proceed(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        link: &TargetLink,
+        turn: &mut Turn<'_>,
+    ) -> u64 {
+        let portion = store.portion();
         let mut moved = 0;
-        if let Some(queue) = cx.state.queues.get_mut(self.queue) {
+        if let Some(queue) = store.queue_mut(self.queue) {
             let before = std::mem::replace(&mut self.acknowledged, queue.counters().acknowledged);
             moved = self.acknowledged.saturating_sub(before);
             let released = queue.release_due(turn.now.wall, portion);
             if released > 0 {
-                cx.state.work.spend_each(2 * released);
-                cx.mark_dirty(self.queue);
+                store.spend_each(2 * released);
+                store.mark_dirty(self.queue);
             }
         }
         self.left = self.left.saturating_sub(moved);
-        let is_over = self.left == 0 || cx.state.message_count(self.queue) == 0;
+        let is_over = self.left == 0 || store.message_count(self.queue) == 0;
         if is_over && !std::mem::replace(&mut self.is_finishing, true) {
-            link.order(cx, Order::Finish, turn);
+            link.order(store, clients, Order::Finish, turn);
         }
         moved
     }
 
     /// The step is done, or its connection is gone.
-    pub fn end(self, cx: &mut Context) {
-        if let Some(queue) = cx.state.queues.get_mut(self.queue) {
+    pub fn end(self, store: &mut Store) {
+        if let Some(queue) = store.queue_mut(self.queue) {
             queue.end_hand_over();
         }
     }

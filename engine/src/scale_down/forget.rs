@@ -47,12 +47,11 @@ pub(super) struct Forgetting {
 impl Forgetting {
     /// Begins with each store-and-forward queue of the node.
     pub fn begin(router: &mut Router<'_>, node: &str, turn: &mut Turn<'_>) -> Vec<Self> {
-        let settings = router.cx.settings.clone();
+        let settings = router.store.settings().clone();
         let begin = |connection| {
             router
-                .cx
-                .state
-                .queues
+                .store
+                .queues()
                 .named(&(name_prefix(&settings, connection) + node))?;
             router.add_member(connection, node, turn);
             let id = router.cluster.find_member(connection, node)?;
@@ -83,15 +82,15 @@ impl Forgetting {
             .get(&self.member)
             .filter(|it| it.is_forgotten);
         let Some((connection, node)) = member.map(|it| (it.connection, it.node_id.clone())) else {
-            if let Some(queue) = router.cx.state.queues.get_mut(self.queue) {
+            if let Some(queue) = router.store.queue_mut(self.queue) {
                 queue.end_hand_over();
             }
             return false;
         };
-        while !router.cx.is_exhausted() && self.move_oldest(router, turn).is_some() {}
-        if router.cx.state.message_count(self.queue) > 0 {
-            router.cx.to_depage.insert(self.queue);
-            let pause = if router.cx.is_exhausted() {
+        while !router.store.is_exhausted() && self.move_oldest(router, turn).is_some() {}
+        if router.store.message_count(self.queue) > 0 {
+            router.store.mark_to_depage(self.queue);
+            let pause = if router.store.is_exhausted() {
                 Duration::ZERO
             } else {
                 TICK
@@ -112,10 +111,8 @@ impl Forgetting {
     fn move_oldest(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) -> Option<()> {
         // The consumer of a bridge or a redirect may not have closed yet.
         let queue = router
-            .cx
-            .state
-            .queues
-            .get_mut(self.queue)
+            .store
+            .queue_mut(self.queue)
             .filter(|it| it.consumers().is_empty())?;
         if !queue.is_handed_over() {
             queue.begin_hand_over();
@@ -137,7 +134,8 @@ impl Forgetting {
                 .collect(),
         };
         Routed::replace(
-            router.cx,
+            router.store,
+            router.clients,
             router.pages,
             (self.queue, stored.id),
             copies,
@@ -155,14 +153,17 @@ impl Forgetting {
         gone: &Destination,
         turn: &mut Turn<'_>,
     ) -> Option<Routed> {
-        if let Some(other) = router.cluster.substitute(&router.cx.state, gone, message) {
+        if let Some(other) = router
+            .cluster
+            .substitute(router.store.state(), gone, message)
+        {
             return Routed::to_binding(router, message, other, turn);
         }
         if gone.is_volatile {
             return None;
         }
         let is_anycast = gone.routing == RoutingType::Anycast;
-        let is_taken = router.cx.state.queues.named(&gone.queue).is_some();
+        let is_taken = router.store.queues().named(&gone.queue).is_some();
         if (!is_anycast || is_taken)
             && let Some(dead) = self.dead_letter(router, message, Some(&gone.queue), turn)
         {
@@ -172,12 +173,12 @@ impl Forgetting {
             true => format!("{}.{}", gone.queue, gone.address).into(),
             false => gone.queue.clone(),
         };
-        let existing = router.cx.state.queues.named(&name).map(|it| it.id());
+        let existing = router.store.queues().named(&name).map(|it| it.id());
         let queue = existing.unwrap_or_else(|| {
             let new = NewQueue {
                 name,
                 address: ensure_address(
-                    router.cx,
+                    router.store,
                     None,
                     &gone.address,
                     &[gone.routing],
@@ -191,7 +192,7 @@ impl Forgetting {
                 durable: true,
                 auto_created: is_anycast,
             };
-            create_queue(router.cx, None, new, turn)
+            create_queue(router.store, None, new, turn)
         });
         Routed::to_binding(router, message, queue, turn)
     }
@@ -206,7 +207,7 @@ impl Forgetting {
         turn: &mut Turn<'_>,
     ) -> Option<Routed> {
         let sent_to = split_fqqn(&message.address).0;
-        let settings = router.cx.settings_for(sent_to);
+        let settings = router.store.settings_for(sent_to);
         let (target, address) =
             router.undelivered_target(&settings, message, sent_to, Cause::Dead, turn)?;
         let copy = Message {

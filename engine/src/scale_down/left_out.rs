@@ -45,7 +45,7 @@ impl LeftOut {
     pub fn log(&self, state: &State, turn: &mut Turn<'_>) -> usize {
         let events = Vec::from_iter(self.queues.iter().filter_map(|(queue, reason)| {
             Some(ScaleDownEvent::LeftOut {
-                messages: state.message_count(state.queues.named(queue)?.id()),
+                messages: state.message_count(state.queues().named(queue)?.id()),
                 queue: Arc::clone(queue),
                 reason: reason.clone(),
             })

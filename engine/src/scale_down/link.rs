@@ -16,7 +16,8 @@ use hind_model::time::Instant;
 
 use super::left_out::LeftOut;
 use crate::bridge::Endpoint;
-use crate::context::Context;
+use crate::clients::Clients;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The attempts of bridges have lower numbers.
@@ -121,7 +122,8 @@ impl TargetLink {
     /// Begins an attempt if one is due. `addresses` gives those of a new round.
     pub fn connect(
         &mut self,
-        (cx, dialer): (&Context, &mut Dialer),
+        store: &Store,
+        dialer: &mut Dialer,
         group_name: Option<Arc<str>>,
         addresses: impl FnOnce(Option<&Target>) -> Vec<Endpoint>,
         now: Instant,
@@ -148,7 +150,7 @@ impl TargetLink {
         };
         dialer.attempts += 1;
         let number = *self.attempt.insert(FIRST_ATTEMPT + dialer.attempts);
-        let user = cx.settings.cluster.user.as_ref();
+        let user = store.settings().cluster.user.as_ref();
         dialer.requests.push(Request::Dial(Box::new(Dial {
             id: OutgoingId::Engine(number),
             address: Arc::clone(&endpoint.address),
@@ -159,9 +161,9 @@ impl TargetLink {
             },
             timeouts: TIMEOUTS,
             task: Task::ScaleDown(Box::new(HandOver {
-                node_id: NodeId::named(&cx.node_id).unwrap_or(NodeId::NONE),
+                node_id: NodeId::named(store.node_id()).unwrap_or(NodeId::NONE),
                 group_name,
-                management_address: Arc::clone(&cx.settings.management.address),
+                management_address: Arc::clone(&store.settings().management.address),
                 in_flight_max: IN_FLIGHT_MAX,
             })),
         })));
@@ -169,7 +171,7 @@ impl TargetLink {
 
     pub fn report(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         from: ConnectionId,
         report: Report,
         turn: &mut Turn<'_>,
@@ -178,10 +180,10 @@ impl TargetLink {
             Report::Opened => {
                 self.connection = Some(from);
                 // As for a bridge: message ids become duplicate ids, and earlier acknowledgements must be durable.
-                cx.reserve_ids_ahead(turn);
-                cx.wait_for_everything(from, turn);
+                store.reserve_ids_ahead(turn);
+                store.wait_for_everything(from, turn);
             }
-            Report::Established { node_id, is_hind } => self.established(cx, node_id, is_hind),
+            Report::Established { node_id, is_hind } => self.established(store, node_id, is_hind),
             Report::StepDone => self.state = LinkState::Idle,
             Report::QueueRefused {
                 queue,
@@ -192,10 +194,10 @@ impl TargetLink {
         }
     }
 
-    fn established(&mut self, cx: &Context, node_id: Option<Arc<str>>, is_hind: bool) {
+    fn established(&mut self, store: &Store, node_id: Option<Arc<str>>, is_hind: bool) {
         let is_wanted = |node: &Arc<str>| match &self.wanted {
             Some(wanted) => node == wanted,
-            None => *node != cx.node_id,
+            None => node != store.node_id(),
         };
         let (Some(node_id), Some(endpoint)) = (node_id.filter(is_wanted), self.round.front())
         else {
@@ -229,15 +231,27 @@ impl TargetLink {
     }
 
     /// Orders a step. The link must be idle.
-    pub fn begin(&mut self, cx: &mut Context, step: Step, turn: &mut Turn<'_>) {
+    pub fn begin(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        step: Step,
+        turn: &mut Turn<'_>,
+    ) {
         debug_assert_eq!(self.state, LinkState::Idle);
         self.state = LinkState::Busy;
-        self.order(cx, Order::Step(step), turn);
+        self.order(store, clients, Order::Step(step), turn);
     }
 
-    pub fn order(&self, cx: &mut Context, order: Order, turn: &mut Turn<'_>) {
+    pub fn order(
+        &self,
+        store: &mut Store,
+        clients: &mut Clients,
+        order: Order,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some(connection) = self.connection {
-            cx.send_event(connection, Event::Outgoing(Box::new(order)), turn);
+            clients.send_event(store, connection, Event::Outgoing(Box::new(order)), turn);
         }
     }
 

@@ -24,11 +24,12 @@ use hind_model::outgoing::Report;
 use hind_model::time::{Instant, Now};
 
 use crate::bridge::{Bridges, Departed, Endpoint, announced};
+use crate::clients::Clients;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::management::facts::ScaleDownEnd;
 use crate::roaming::Roaming;
 use crate::routing::Router;
+use crate::store::Store;
 use crate::turn::Turn;
 pub(crate) use clients::has_clients;
 use departure::Departure;
@@ -62,14 +63,14 @@ impl ScaleDowns {
     }
 
     /// Continues the hand-overs that the journal lists as unfinished.
-    pub fn restore(&mut self, cx: &Context, cluster: &Cluster, turn: &mut Turn<'_>) {
-        if let Some(target) = stored::target_of(&cx.state, &cx.node_id) {
-            let first = Some(announced(&cx.settings, &target.address));
+    pub fn restore(&mut self, store: &Store, cluster: &Cluster, turn: &mut Turn<'_>) {
+        if let Some(target) = stored::target_of(store.state(), store.node_id()) {
+            let first = Some(announced(store.settings(), &target.address));
             let new = || Box::new(Departure::new(first, Some(target.node_id), turn));
             self.departure.get_or_insert_with(new);
         }
         for member in cluster.members.values() {
-            if let Some(target) = stored::target_of(&cx.state, &member.node_id) {
+            if let Some(target) = stored::target_of(store.state(), &member.node_id) {
                 let departed = Departed {
                     connection: member.connection,
                     node: Arc::clone(&member.node_id),
@@ -141,7 +142,7 @@ impl ScaleDowns {
         for departed in bridges.take_departed_members() {
             if !self.has_redirect(&departed) {
                 self.redirects
-                    .push(Redirect::new(departed, router.cx, router.cluster, turn));
+                    .push(Redirect::new(departed, router.store, router.cluster, turn));
             }
         }
         router.cluster.redistribution.is_suspended = self.departure.is_some();
@@ -159,7 +160,7 @@ impl ScaleDowns {
             let node = &redirect.departed.node;
             // The last pass takes over the queue, and must know that its member has left.
             if !is_last_pass && self.redirects.iter().all(|it| it.departed.node != *node) {
-                stored::remove(parts.router.cx, node, turn);
+                stored::remove(parts.router.store, node, turn);
             }
         }
         self.forgettings
@@ -170,36 +171,36 @@ impl ScaleDowns {
     /// Forgets a scale-down that has ended, so that the node can serve.
     pub fn resume(&mut self, router: &mut Router<'_>, bridges: &mut Bridges, turn: &mut Turn<'_>) {
         if self.departure.take_if(|it| it.has_ended()).is_some() {
-            let own = Arc::clone(&router.cx.node_id);
-            stored::remove(router.cx, &own, turn);
+            let own = Arc::clone(router.store.node_id());
+            stored::remove(router.store, &own, turn);
             router.cluster.redistribution.is_suspended = false;
             router.cluster.note_new_settings();
             bridges.start_all(router, turn);
-            self.restore(router.cx, router.cluster, turn);
+            self.restore(router.store, router.cluster, turn);
         }
     }
 
     /// The broker stops serving. After a complete scale-down, the members are told the target.
-    pub fn shut_down(&mut self, cx: &Context, turn: &mut Turn<'_>) {
+    pub fn shut_down(&mut self, store: &Store, clients: &Clients, turn: &mut Turn<'_>) {
         self.forgettings.clear();
         for mut redirect in self.redirects.drain(..) {
             redirect.link.hang_up(&mut self.dialer);
         }
         if let Some(departure) = &mut self.departure {
-            departure.shut_down(cx, &mut self.dialer, turn);
+            departure.shut_down(store, clients, &mut self.dialer, turn);
         }
     }
 
     /// Handles a report about an attempt that [`Dialer::has_made`].
     pub fn report(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         (number, from): (u64, ConnectionId),
         report: Report,
         turn: &mut Turn<'_>,
     ) {
         match self.link_of(number) {
-            Some(link) => link.report(cx, from, report, turn),
+            Some(link) => link.report(store, from, report, turn),
             None if report == Report::Opened => turn.events.push((from, Event::Stopping)),
             None => {}
         }

@@ -18,13 +18,14 @@ use super::link::{LinkState, TargetLink};
 use super::stored;
 use super::{Parts, steps};
 use crate::bridge::Departed;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
-use crate::context::Context;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::routing::Router;
 use crate::storage::record::StoredTarget;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Artemis names its target before it has created its queues there, and gives up if one appears while it does.
@@ -61,7 +62,7 @@ impl Redirect {
     /// Begins the redirect of a member that has just named its target.
     pub fn new(
         departed: Departed,
-        cx: &mut Context,
+        store: &mut Store,
         cluster: &Cluster,
         turn: &mut Turn<'_>,
     ) -> Self {
@@ -70,7 +71,7 @@ impl Redirect {
             address: Arc::default(),
         };
         // A new connection waits until everything is durable.
-        stored::put(cx, Arc::clone(&departed.node), target, None, turn);
+        stored::put(store, Arc::clone(&departed.node), target, None, turn);
         let is_hind = member(cluster, &departed).is_some_and(|(_, it)| it.is_hind);
         Self::begin(departed, is_hind, turn.now.monotonic)
     }
@@ -113,8 +114,8 @@ impl Redirect {
             return false;
         };
         let (queue, is_back) = (member.queue, member.is_connected);
-        self.watch_drain(router.cx, turn);
-        let is_empty = router.cx.state.message_count(queue) == 0;
+        self.watch_drain(router.store, router.clients, turn);
+        let is_empty = router.store.message_count(queue) == 0;
         let doubt = self.in_doubt_since.filter(|_| !is_empty);
         if is_back && doubt.is_none_or(|since| now.since(since) >= STALL) {
             return false;
@@ -130,7 +131,7 @@ impl Redirect {
             (Some(_), _)
                 if is_empty
                     && self.lingers < LINGERS_MAX
-                    && !self.is_replaced(router.cx, router.cluster, id) =>
+                    && !self.is_replaced(router.store, router.cluster, id) =>
             {
                 self.lingers += 1;
                 self.ends_at = Some(now.after(LINGER));
@@ -142,34 +143,42 @@ impl Redirect {
             (_, LinkState::Down) => self.connect(parts, turn),
             (None, _) => {
                 let queues = steps::queues_of(router.cluster, id).into_values().collect();
-                self.link.begin(router.cx, Step::Create(queues), turn);
+                self.link
+                    .begin(router.store, router.clients, Step::Create(queues), turn);
                 self.ends_at = Some(now.after(LINGER));
             }
             (Some(_), _) => {
                 let destination =
                     Destination::Replaced(Arc::new(steps::queues_of(router.cluster, id)));
-                self.drain = Drain::begin(router.cx, &mut self.link, (queue, destination), turn);
+                self.drain = Drain::begin(
+                    router.store,
+                    router.clients,
+                    &mut self.link,
+                    (queue, destination),
+                    turn,
+                );
                 self.in_doubt_since.get_or_insert(now);
             }
         }
         true
     }
 
-    fn watch_drain(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let moved = (self.drain.as_mut()).map_or(0, |it| it.proceed(cx, &self.link, turn));
+    fn watch_drain(&mut self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
+        let moved =
+            (self.drain.as_mut()).map_or(0, |it| it.proceed(store, clients, &self.link, turn));
         self.moved += moved;
         if moved > 0 {
             self.in_doubt_since = Some(turn.now.monotonic);
         }
         if let Some(drain) = self.drain.take_if(|_| self.link.state != LinkState::Busy) {
-            drain.end(cx);
+            drain.end(store);
             self.in_doubt_since
                 .take_if(|_| self.link.state == LinkState::Idle);
         }
     }
 
     /// Whether this node knows each subscription of the member at the target.
-    fn is_replaced(&self, cx: &Context, cluster: &Cluster, member: MemberId) -> bool {
+    fn is_replaced(&self, store: &Store, cluster: &Cluster, member: MemberId) -> bool {
         let target = &self.departed.target;
         let id = cluster.find_member(self.departed.connection, target);
         let is_known = |queue: &str| {
@@ -177,21 +186,21 @@ impl Redirect {
             id.is_some_and(|id| cluster.bindings.find(id, &name).is_some())
         };
         let mut queues = steps::queues_of(cluster, member).into_values();
-        *target == cx.node_id
+        target == store.node_id()
             || queues.all(|it| it.routing == Some(RoutingType::Anycast) || is_known(&it.queue))
     }
 
     /// Ends the redirect, complete or not.
     pub fn end(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {
         if let Some(drain) = self.drain.take() {
-            drain.end(parts.router.cx);
+            drain.end(parts.router.store);
         }
         self.link.close(parts.dialer, turn);
         (parts.bridges).pause_member(&mut parts.router, &self.departed, false, turn);
     }
 
     fn connect(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {
-        let (cx, now) = (&*parts.router.cx, turn.now.monotonic);
+        let now = turn.now.monotonic;
         let Departed { node, target, .. } = &self.departed;
         if let Some(reason) = &self.link.last_error
             && self.warn_at.take_if(|at| *at <= now).is_some()
@@ -203,8 +212,9 @@ impl Redirect {
                     reason: reason.clone(),
                 }));
         }
-        let addresses = |_: Option<&_>| parts.bridges.endpoints_of_node(cx, target);
-        self.link.connect((cx, parts.dialer), None, addresses, now);
+        let addresses = |_: Option<&_>| parts.bridges.endpoints_of_node(parts.router.store, target);
+        self.link
+            .connect(parts.router.store, parts.dialer, None, addresses, now);
     }
 
     fn forget_member(&self, router: &mut Router<'_>, turn: &mut Turn<'_>) {

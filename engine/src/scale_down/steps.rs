@@ -16,13 +16,13 @@ use hind_model::site::mirror::is_mirror_queue;
 use crate::cluster::Cluster;
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{Announcement, Lifetime, ends_with_uuid};
-use crate::context::Context;
 use crate::queue::Queue;
 use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::session::transaction::Operation;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
+use crate::store::Store;
 
 /// The most duplicate ids in one step. The target stores them in one turn.
 const IDS_MAX: usize = 250;
@@ -108,11 +108,11 @@ fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
 }
 
 /// The messages that a prepared branch sends, and those that it acknowledges.
-pub(super) fn branch_messages(cx: &Context, branch: PreparedId) -> Vec<BranchMessage> {
+pub(super) fn branch_messages(store: &Store, branch: PreparedId) -> Vec<BranchMessage> {
     let mut messages = Vec::new();
     let mut definitions = BTreeMap::new();
-    let parts = cx.state.prepared().contents(branch);
-    for operation in parts.flat_map(|(part, _)| cx.state.prepared().operations(part.id)) {
+    let parts = store.prepared().contents(branch);
+    for operation in parts.flat_map(|(part, _)| store.prepared().operations(part.id)) {
         match operation {
             Operation::Send(send) => messages.push(BranchMessage {
                 message: with_routing(send.message, send.routing),
@@ -123,11 +123,9 @@ pub(super) fn branch_messages(cx: &Context, branch: PreparedId) -> Vec<BranchMes
                 messages: ids,
                 outcome: Outcome::Accepted,
             } => {
-                let Some(queue) = cx
-                    .state
-                    .queues
-                    .get(queue)
-                    .filter(|it| is_lasting(&cx.settings, it))
+                let Some(queue) = store
+                    .queue(queue)
+                    .filter(|it| is_lasting(store.settings(), it))
                 else {
                     continue;
                 };
@@ -136,7 +134,7 @@ pub(super) fn branch_messages(cx: &Context, branch: PreparedId) -> Vec<BranchMes
                     .or_insert_with(|| definition(queue));
                 messages.extend(
                     ids.iter()
-                        .filter_map(|id| acknowledged(&cx.settings, queue, on, *id)),
+                        .filter_map(|id| acknowledged(store.settings(), queue, on, *id)),
                 );
             }
             Operation::Settle { .. } => {}

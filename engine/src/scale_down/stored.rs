@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
 
-use crate::context::Context;
 use crate::state::State;
 use crate::storage::record::{Row, RowKey, StoredTarget};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The target of the unfinished hand-over of a node's messages.
@@ -23,18 +23,18 @@ pub(super) fn target_of(state: &State, node: &str) -> Option<StoredTarget> {
 
 /// Stores the target of a node's messages. Later orders for `link` wait until that is durable.
 pub(super) fn put(
-    cx: &mut Context,
+    store: &mut Store,
     node: Arc<str>,
     target: StoredTarget,
     link: Option<ConnectionId>,
     turn: &mut Turn<'_>,
 ) {
-    let record = cx.row_record(Row::ScaleDown { node, target }, turn.now.wall, turn);
-    cx.commit(link, &[record], true, turn);
+    let record = store.row_record(Row::ScaleDown { node, target }, turn.now.wall, turn);
+    store.commit(link, &[record], true, turn);
 }
 
 /// Records that the hand-over of a node's messages is over.
-pub(super) fn remove(cx: &mut Context, node: &str, turn: &mut Turn<'_>) {
-    let removal = cx.state.cluster_entries().removal(RowKey::ScaleDown(node));
-    cx.commit(None, removal.as_slice(), true, turn);
+pub(super) fn remove(store: &mut Store, node: &str, turn: &mut Turn<'_>) {
+    let removal = store.cluster_entries().removal(RowKey::ScaleDown(node));
+    store.commit(None, removal.as_slice(), true, turn);
 }

@@ -8,6 +8,7 @@ pub(crate) mod facts;
 pub(crate) mod metadata;
 pub(crate) mod reserved;
 pub(crate) mod reviews;
+pub(crate) mod role;
 pub(crate) mod transaction;
 pub(crate) mod transfer;
 
@@ -68,7 +69,8 @@ pub struct Client {
     pub(crate) group_deadline: Option<Instant>,
     /// Whether it has ever had a no-local consumer.
     pub no_local: bool,
-    /// The position of its latest record. Its next reply waits until that is durable.
+    /// Always 0.
+    #[deprecated(note = "the engine keeps the position of a connection with its journal")]
     pub last: Position,
     /// Its protocol and socket addresses.
     pub facts: Arc<ConnectionFacts>,
@@ -78,8 +80,7 @@ pub struct Client {
     pub last_address: Option<(Arc<str>, AddressId)>,
     /// The last address for which the loss of its forwarded messages was logged.
     pub(crate) last_dropped: Option<Arc<str>>,
-    /// It is another node's cluster bridge or scale-down, whose messages that node has already accepted.
-    pub(crate) is_cluster_link: bool,
+    pub(crate) role: role::Role,
     /// The host's verdicts on the logins whose rights have changed, for the sessions that are opened later.
     pub(crate) rights: Vec<Rights>,
     /// The name that it gave in its latest login, if that is not its user's.

@@ -9,10 +9,11 @@ use hind_model::security::rights::PeerRole;
 use hind_model::site::{Direction, Policy, PolicyKind, Resource, Scope};
 
 use crate::address::divert::Diverts;
+use crate::clients::Clients;
 use crate::cluster::outbound::{is_announced, selector_of};
-use crate::context::Context;
-use crate::context::facts::Subject;
 use crate::queue::Queue;
+use crate::store::Store;
+use crate::store::facts::Subject;
 
 /// The start of the names of mirrors' queues, and of federation's control addresses.
 const INTERNAL: &str = "$ACTIVEMQ_ARTEMIS_";
@@ -30,7 +31,8 @@ pub(super) struct Wanted {
 
 /// Applies one policy of one connection.
 pub(super) struct Demand<'a> {
-    pub cx: &'a Context,
+    pub store: &'a Store,
+    pub clients: &'a Clients,
     pub diverts: &'a Diverts,
     pub connection: ConnectionId,
     /// The other site's node id.
@@ -46,10 +48,10 @@ impl Demand<'_> {
         let follows_demand = policy.direction == Direction::From && !policy.tuning.ignores_demand;
         match (subject, policy.scope) {
             (Subject::Address(id), Scope::Address) if !follows_demand => {
-                let address = self.cx.state.addresses.get(id);
+                let address = self.store.address(id);
                 wanted.extend(address.and_then(|it| self.of_address(&it.record.name)));
             }
-            (Subject::Queue(id), scope) if let Some(queue) = self.cx.state.queues.get(id) => {
+            (Subject::Queue(id), scope) if let Some(queue) = self.store.queue(id) => {
                 match (scope, follows_demand) {
                     _ if self.serves_this_site(queue) => {}
                     (Scope::Address, true) => return self.of_subscription(queue, wanted),
@@ -66,7 +68,7 @@ impl Demand<'_> {
 
     /// The broker's own addresses are selected only by their full name.
     fn selects(&self, address: &str, queue: Option<&str>) -> bool {
-        let settings = &self.cx.settings;
+        let settings = self.store.settings();
         let is_own = !is_announced(settings, address) || address.starts_with(INTERNAL);
         let mut includes = self.policy.includes.iter();
         (!is_own || includes.any(|it| it.address == address || Some(&*it.queue) == queue))
@@ -83,7 +85,7 @@ impl Demand<'_> {
     }
 
     fn of_address(&self, name: &Arc<str>) -> Option<Wanted> {
-        let address = self.cx.state.addresses.named(name)?;
+        let address = self.store.addresses().named(name)?;
         let is_selected = address.has(RoutingType::Multicast) && self.selects(name, None);
         let policy = self.policy;
         is_selected.then(|| Wanted {
@@ -111,7 +113,7 @@ impl Demand<'_> {
             }
             // Core federation keeps the addresses of the messages for a wildcard subscription.
             let is_wildcard = policy.kind != PolicyKind::CoreFederation
-                && self.cx.settings.wildcard.is_wildcard(address);
+                && self.store.settings().wildcard.is_wildcard(address);
             if has_filter || is_wildcard {
                 // Each path through a mesh of sites would have a link.
                 let hops = pullers(queue.name()).count() as u32;
@@ -133,9 +135,9 @@ impl Demand<'_> {
     }
 
     fn of_consumers(&self, queue: &Queue, wanted: &mut Vec<Wanted>) -> usize {
-        let (cx, policy) = (self.cx, self.policy);
+        let policy = self.policy;
         for (&(client, _), consumer) in queue.consumers() {
-            let client_state = cx.clients.get(client);
+            let client_state = self.clients.get(client);
             let Some(session) = client_state.and_then(|it| it.sessions.get(&consumer.session))
             else {
                 continue;
@@ -149,7 +151,7 @@ impl Demand<'_> {
                 );
             if is_other_site
                 || is_federated && !policy.include_federated
-                || cx.is_core_bridge(client)
+                || !self.clients.role(client).is_announced()
             {
                 continue;
             }

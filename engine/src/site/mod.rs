@@ -17,9 +17,10 @@ use hind_model::security::permissions::Permission;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
 use hind_model::time::{Instant, Now};
 
-use crate::context::Context;
-use crate::context::facts::{Fact, Subject};
+use crate::clients::Clients;
 use crate::routing::Router;
+use crate::store::Store;
+use crate::store::facts::{Fact, Subject};
 use crate::turn::Turn;
 
 pub(crate) use link::{LinkState, Stage};
@@ -56,26 +57,26 @@ impl Sites {
     }
 
     /// A connection is gone, and its links with it.
-    pub(crate) fn closed(&mut self, cx: &mut Context, id: ConnectionId) {
+    pub(crate) fn closed(&mut self, id: ConnectionId) {
         if self.peers.remove(&id).is_some() && self.peers.is_empty() {
             self.changed.clear();
         }
-        cx.dialled.remove(&id);
     }
 
     /// Handles a report from the machine of a connection.
     pub(crate) fn command(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         command: SiteCommand,
         turn: &mut Turn<'_>,
     ) {
         if let SiteCommand::MaySend(session, address, ticket) = command {
-            let result = cx.authorize(from, session, Permission::Send, &address);
-            return cx.answer(from, Some(ticket), result, turn);
+            let result = clients.authorize(store, from, session, Permission::Send, &address);
+            return clients.answer(store, from, Some(ticket), result, turn);
         }
-        self.peer(from).command(cx, command, turn);
+        self.peer(from).command(store, clients, command, turn);
     }
 
     /// Notes a change that may start or end a link.
@@ -107,20 +108,20 @@ impl Sites {
 
     /// Starts and ends links as the demand has changed, and runs their timers.
     pub(crate) fn review(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
-        let (cx, diverts) = (&mut *router.cx, &router.own.diverts);
+        let diverts = &router.own.diverts;
         if std::mem::replace(&mut self.diverts, diverts.generation) != diverts.generation {
             self.peers.values_mut().for_each(Peer::rescan);
         }
-        while !cx.is_exhausted()
+        while !router.store.is_exhausted()
             && let Some(subject) = self.changed.pop_first()
         {
             for peer in self.peers.values_mut() {
-                peer.review(cx, diverts, subject, turn);
+                peer.review(router.store, router.clients, diverts, subject, turn);
             }
         }
         for peer in self.peers.values_mut() {
-            peer.expire(cx, turn);
-            peer.scan(cx, diverts, turn);
+            peer.expire(router.store, router.clients, turn);
+            peer.scan(router.store, router.clients, diverts, turn);
         }
     }
 }

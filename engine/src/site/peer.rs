@@ -13,10 +13,11 @@ use hind_model::time::{Instant, Now};
 use super::demand::{Demand, Wanted};
 use super::link::{LinkState, Next};
 use crate::address::divert::Diverts;
-use crate::context::Context;
-use crate::context::facts::Subject;
+use crate::clients::Clients;
 use crate::notice::Notice;
 use crate::notice::site::SiteEvent;
+use crate::store::Store;
+use crate::store::facts::Subject;
 use crate::turn::Turn;
 use crate::work::BINDING;
 
@@ -84,11 +85,17 @@ impl Peer {
         }
     }
 
-    pub(super) fn scan(&mut self, cx: &mut Context, diverts: &Diverts, turn: &mut Turn<'_>) {
-        while let Some(last) = self.scanned.filter(|_| !cx.is_exhausted()) {
-            self.scanned = last.next(&cx.state);
+    pub(super) fn scan(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        diverts: &Diverts,
+        turn: &mut Turn<'_>,
+    ) {
+        while let Some(last) = self.scanned.filter(|_| !store.is_exhausted()) {
+            self.scanned = last.next(store.state());
             if let Some(next) = self.scanned {
-                self.review(cx, diverts, next, turn);
+                self.review(store, clients, diverts, next, turn);
             }
         }
     }
@@ -96,16 +103,18 @@ impl Peer {
     /// Makes the links of one address or queue those that the policies want now.
     pub(super) fn review(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         diverts: &Diverts,
         subject: Subject,
         turn: &mut Turn<'_>,
     ) {
-        self.announce(cx, subject, turn);
+        self.announce(store, clients, subject, turn);
         let (mut wanted, mut examined) = (Vec::new(), 1);
         for (index, policy) in self.policies.iter().enumerate() {
             let demand = Demand {
-                cx,
+                store,
+                clients,
                 diverts,
                 connection: self.connection,
                 node: self.node.as_deref(),
@@ -114,30 +123,31 @@ impl Peer {
             };
             examined += demand.collect(subject, &mut wanted);
         }
-        cx.spend(examined as u64);
+        store.spend(examined as u64);
         let wanted = OrderedSet::from_iter(wanted);
         let now = turn.now.monotonic;
         let mut ids = Vec::new();
         for wanted in wanted.iter() {
-            ids.extend(self.link_for(cx, wanted, turn));
+            ids.extend(self.link_for(store, clients, wanted, turn));
         }
         for id in &ids {
-            self.change(cx, *id, |it| it.demanded(now), turn);
+            self.change(store, clients, *id, |it| it.demanded(now), turn);
         }
         let before = match ids.is_empty() {
             true => self.wanted_by.remove(&subject),
             false => self.wanted_by.insert(subject, ids),
         };
         for id in before.into_iter().flatten() {
-            let exists = (self.links.get(&id)).is_some_and(|(it, _)| exists(cx, &it.local));
-            self.change(cx, id, |it| it.released(exists, now), turn);
+            let exists = (self.links.get(&id)).is_some_and(|(it, _)| exists(store, &it.local));
+            self.change(store, clients, id, |it| it.released(exists, now), turn);
         }
     }
 
     /// Finds the link, or begins to attach it. `None`: the connection has too many.
     fn link_for(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         wanted: &Wanted,
         turn: &mut Turn<'_>,
     ) -> Option<LinkId> {
@@ -152,14 +162,15 @@ impl Peer {
             }
             return None;
         }
-        cx.spend(BINDING);
+        store.spend(BINDING);
         self.count += 1;
         let id = LinkId(self.count);
         let link = Link {
             id,
             policy,
             local: wanted.local.clone(),
-            wildcard: Some(cx.settings.wildcard).filter(|it| it.is_wildcard(&wanted.local.address)),
+            wildcard: Some(store.settings().wildcard)
+                .filter(|it| it.is_wildcard(&wanted.local.address)),
             routing: wanted.routing,
             selector: Arc::clone(&wanted.selector),
             priority: wanted.priority,
@@ -167,52 +178,64 @@ impl Peer {
         self.ids.insert(wanted.clone(), id);
         self.links
             .insert(id, (wanted.clone(), LinkState::new(link)));
-        self.change(cx, id, LinkState::attach, turn);
+        self.change(store, clients, id, LinkState::attach, turn);
         Some(id)
     }
 
     /// Tells the other site of a resource that it has missed.
-    fn announce(&mut self, cx: &mut Context, subject: Subject, turn: &mut Turn<'_>) {
+    fn announce(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        subject: Subject,
+        turn: &mut Turn<'_>,
+    ) {
         if self.missing.is_empty() {
             return;
         }
         let resource = match subject {
-            Subject::Address(id) => cx.state.addresses.get(id).map(|it| Resource {
+            Subject::Address(id) => store.address(id).map(|it| Resource {
                 address: Arc::clone(&it.record.name),
                 queue: None,
             }),
-            Subject::Queue(id) => cx.state.queues.get(id).map(|it| Resource {
+            Subject::Queue(id) => store.queue(id).map(|it| Resource {
                 address: Arc::clone(it.address_name()),
                 queue: Some(Arc::clone(it.name())),
             }),
         };
         if let Some(resource) = resource.filter(|it| self.missing.remove(it)) {
-            self.order(cx, SiteOrder::Added(resource), turn);
+            self.order(store, clients, SiteOrder::Added(resource), turn);
         }
     }
 
-    pub(super) fn expire(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    pub(super) fn expire(&mut self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         while let Some(&(at, id)) = self.timers.first()
             && at <= now
-            && !cx.is_exhausted()
+            && !store.is_exhausted()
         {
-            cx.spend(BINDING);
-            let is_empty = (self.links.get(&id)).is_none_or(|(it, _)| is_empty(cx, &it.local));
-            self.change(cx, id, |it| it.expire(is_empty, now), turn);
+            store.spend(BINDING);
+            let is_empty = (self.links.get(&id)).is_none_or(|(it, _)| is_empty(store, &it.local));
+            self.change(store, clients, id, |it| it.expire(is_empty, now), turn);
         }
     }
 
-    pub(super) fn command(&mut self, cx: &mut Context, command: SiteCommand, turn: &mut Turn<'_>) {
+    pub(super) fn command(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        command: SiteCommand,
+        turn: &mut Turn<'_>,
+    ) {
         let now = turn.now.monotonic;
         match command {
             SiteCommand::MaySend(..) => {}
-            SiteCommand::Attached(id) => self.change(cx, id, LinkState::attached, turn),
+            SiteCommand::Attached(id) => self.change(store, clients, id, LinkState::attached, turn),
             SiteCommand::Failed(id, reason) => {
                 self.log(id, &reason, SiteEvent::LinkFailed, turn);
-                self.change(cx, id, |it| it.failed(reason, now), turn);
+                self.change(store, clients, id, |it| it.failed(reason, now), turn);
             }
-            SiteCommand::Closed(id) => self.change(cx, id, LinkState::closed, turn),
+            SiteCommand::Closed(id) => self.change(store, clients, id, LinkState::closed, turn),
             SiteCommand::Moved(id) => {
                 if let Some((wanted, state)) = self.links.get_mut(&id) {
                     self.moved[wanted.policy] += 1;
@@ -225,7 +248,7 @@ impl Peer {
                     state.error = Some(reason);
                 }
             }
-            SiteCommand::Starved(id) => self.change(cx, id, |it| it.starved(now), turn),
+            SiteCommand::Starved(id) => self.change(store, clients, id, |it| it.starved(now), turn),
             SiteCommand::Adopt(..) if self.policies.len() >= LINKS_MAX => {}
             SiteCommand::Adopt(policy, node) => {
                 self.node = Some(node);
@@ -233,28 +256,34 @@ impl Peer {
             }
             // The engine takes it for its mirrors.
             SiteCommand::MirrorTarget(_) => {}
-            SiteCommand::Missing(resource) if exists(cx, &resource) => {
-                self.order(cx, SiteOrder::Added(*resource), turn);
+            SiteCommand::Missing(resource) if exists(store, &resource) => {
+                self.order(store, clients, SiteOrder::Added(*resource), turn);
             }
             SiteCommand::Missing(resource) => {
                 if self.missing.len() < LINKS_MAX {
                     self.missing.insert(*resource);
                 }
             }
-            SiteCommand::Added(resource) => self.retry(cx, &resource, turn),
+            SiteCommand::Added(resource) => self.retry(store, clients, &resource, turn),
             // The engine passes it to the bridges.
             SiteCommand::Downstream(_) => {}
         }
     }
 
-    fn retry(&mut self, cx: &mut Context, added: &Resource, turn: &mut Turn<'_>) {
-        cx.spend(self.links.len() as u64 / 16);
+    fn retry(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        added: &Resource,
+        turn: &mut Turn<'_>,
+    ) {
+        store.spend(self.links.len() as u64 / 16);
         let is_meant = |local: &Resource| {
             local.address == added.address && (added.queue.is_none() || local.queue == added.queue)
         };
         let links = self.links.iter().filter(|(_, (it, _))| is_meant(&it.local));
         for id in Vec::from_iter(links.map(|(id, _)| *id)) {
-            self.change(cx, id, LinkState::retry, turn);
+            self.change(store, clients, id, LinkState::retry, turn);
         }
     }
 
@@ -278,7 +307,8 @@ impl Peer {
     /// The only way in which a link's stage and deadline change.
     fn change(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         id: LinkId,
         change: impl FnOnce(&mut LinkState) -> Next,
         turn: &mut Turn<'_>,
@@ -299,28 +329,34 @@ impl Peer {
             self.timers.insert((at, id));
         }
         if let Next::Order(order) = next {
-            self.order(cx, order, turn);
+            self.order(store, clients, order, turn);
         }
     }
 
-    fn order(&self, cx: &mut Context, order: SiteOrder, turn: &mut Turn<'_>) {
+    fn order(
+        &self,
+        store: &mut Store,
+        clients: &mut Clients,
+        order: SiteOrder,
+        turn: &mut Turn<'_>,
+    ) {
         let event = Event::Outgoing(Box::new(Order::Site(order)));
-        cx.send_event(self.connection, event, turn);
+        clients.send_event(store, self.connection, event, turn);
     }
 }
 
-fn exists(cx: &Context, resource: &Resource) -> bool {
+fn exists(store: &Store, resource: &Resource) -> bool {
     match &resource.queue {
         Some(name) => {
-            (cx.state.queues.named(name)).is_some_and(|it| *it.address_name() == resource.address)
+            (store.queues().named(name)).is_some_and(|it| *it.address_name() == resource.address)
         }
-        None => cx.state.addresses.named(&resource.address).is_some(),
+        None => store.addresses().named(&resource.address).is_some(),
     }
 }
 
 /// Whether no message of the resource's queue waits for a consumer.
-fn is_empty(cx: &Context, resource: &Resource) -> bool {
+fn is_empty(store: &Store, resource: &Resource) -> bool {
     let queue = resource.queue.as_ref();
-    let queue = queue.and_then(|name| cx.state.queues.named(name));
-    queue.is_none_or(|it| it.ready_len() == 0 && cx.state.message_count(it.id()) <= it.len() as u64)
+    let queue = queue.and_then(|name| store.queues().named(name));
+    queue.is_none_or(|it| it.ready_len() == 0 && store.message_count(it.id()) <= it.len() as u64)
 }

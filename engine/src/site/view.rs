@@ -6,7 +6,7 @@ use hind_model::site::Policy;
 
 use super::link::{LinkState, Stage};
 use super::{Peer, Sites};
-use crate::context::facts::Subject;
+use crate::store::facts::Subject;
 
 /// One policy of a connection, with the sums of its links.
 #[derive(Debug)]

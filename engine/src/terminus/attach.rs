@@ -8,8 +8,8 @@ use hind_model::terminus::{End, Resumed, TerminusAttach};
 use super::Termini;
 use super::source::{open_source, source_on};
 use super::termini::{Name, Stage, Terminus};
+use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
 use crate::delivery::Consumers;
 use crate::queue_operation::Purges;
 use crate::routing::Router;
@@ -32,8 +32,8 @@ impl Termini {
             Err(refusal) => Event::Refused(Some(attach.ticket), refusal),
         };
         // The reply confirms sends and settlements of another connection, which may not be durable yet.
-        router.cx.wait_for_everything(link.0, turn);
-        router.cx.send_event(link.0, event, turn);
+        router.store.wait_for_everything(link.0, turn);
+        router.clients.send_event(router.store, link.0, event, turn);
     }
 
     fn try_attach_terminus(
@@ -45,7 +45,7 @@ impl Termini {
         attach: &TerminusAttach,
         turn: &mut Turn<'_>,
     ) -> Result<Resumed, Refusal> {
-        let mut terminus = self.new_terminus(router.cx, link, attach)?;
+        let mut terminus = self.new_terminus(router.clients, link, attach)?;
         self.steal(router, purges, &terminus.name, turn);
         let place = self.named(&terminus.name);
         let mut before = place.and_then(|place| self.take(place));
@@ -53,7 +53,7 @@ impl Termini {
             other.end(router, purges, turn);
         }
         if before.is_none() {
-            self.check_memory(&router.cx.settings)?;
+            self.check_memory(router.store.settings())?;
         }
         let resumed = match &attach.end {
             End::Target(_) => {
@@ -82,11 +82,11 @@ impl Termini {
 
     fn new_terminus(
         &self,
-        cx: &Context,
+        clients: &Clients,
         link: ConsumerKey,
         attach: &TerminusAttach,
     ) -> Result<Box<Terminus>, Refusal> {
-        let client = cx.clients.get(link.0);
+        let client = clients.get(link.0);
         let session = client.and_then(|client| client.sessions.get(&attach.session));
         let session = session.ok_or(Refusal::Unknown("session"))?;
         if self.of(link).is_some() {
@@ -121,7 +121,7 @@ impl Termini {
         if let Some((Stage::Attached(link), _)) = self.named(name) {
             self.suspend(router, purges, link, true, turn);
             let event = Event::Detached(link.1, Refusal::LinkStolen);
-            router.cx.send_event(link.0, event, turn);
+            router.clients.send_event(router.store, link.0, event, turn);
         }
     }
 

@@ -31,7 +31,7 @@ impl Termini {
             return;
         };
         if let Some(source) = &mut terminus.source {
-            suspend_source(&mut router.cx.state, link, source, lost);
+            suspend_source(router.store, link, source, lost);
             close_consumer(router, purges, link, lost, turn);
         }
         terminus.stage = match terminus.expiry.policy {

@@ -15,7 +15,7 @@ use crate::delivery::settle::try_settle;
 use crate::queue::consumer::Unsettled;
 use crate::queue_operation::Purges;
 use crate::routing::Router;
-use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The state that a source keeps between consumers.
@@ -40,7 +40,7 @@ pub(super) fn open_source(
 ) -> Result<QueueId, Refusal> {
     debug_assert!(!open.credit.is_left(), "nothing comes before the answer");
     let mut open = open.clone();
-    if let Some(queue) = before.and_then(|source| router.cx.state.queues.get(source.queue))
+    if let Some(queue) = before.and_then(|source| router.store.queue(source.queue))
         && queue.is_temporary()
         && open.subscription == Subscription::Temporary
     {
@@ -48,8 +48,8 @@ pub(super) fn open_source(
         open.subscription = Subscription::Existing;
     }
     let queue = consumers.try_open_consumer(router, link.0, link.1, &open, turn)?;
-    consumers.configure_consumer(router.cx, link, queue, &open, None);
-    consumers.activate_consumer(router.cx, link, queue, turn);
+    consumers.configure_consumer(router.store, router.clients, link, queue, &open, None);
+    consumers.activate_consumer(router.store, link, queue, turn);
     Ok(queue)
 }
 
@@ -66,12 +66,12 @@ pub(super) fn source_on(
         Some(other) => other.end(router, purges, turn),
         None => {}
     }
-    if let Some(queue) = router.cx.state.queues.get_mut(queue) {
+    if let Some(queue) = router.store.queue_mut(queue) {
         queue.add_source();
     }
     Source {
         queue,
-        tags: Tags::new(router.cx.random.number() ^ turn.now.wall),
+        tags: Tags::new(router.store.random().number() ^ turn.now.wall),
         unsettled: Unsettled::default(),
         outcome: Outcome::Released,
     }
@@ -94,7 +94,7 @@ impl Source {
             .filter_map(|(tag, outcome)| Some((tags.delivery(tag)?, *outcome)))
             .collect();
         let (last, deliveries) = (unsettled.last(), Vec::from_iter(unsettled.deliveries()));
-        if let Some(queue) = router.cx.state.queues.get_mut(self.queue) {
+        if let Some(queue) = router.store.queue_mut(self.queue) {
             queue.resume(link, unsettled);
         }
         // A client that lists no deliveries may have crashed on one of them.
@@ -116,7 +116,7 @@ impl Source {
         }
         let left = again.iter().chain(&undecided).map(|it| tags.of(*it).into());
         let resumed = Resumed::listing(left, attach.room);
-        if let Some(consumer) = router.cx.consumer_mut(link) {
+        if let Some(consumer) = router.clients.consumer_mut(router.store, link) {
             consumer.resumed = again.into();
             consumer.stopped |= attach.is_incomplete || resumed.is_incomplete;
         }
@@ -129,7 +129,7 @@ impl Source {
 
     /// Ends a source that was not resumed, with the effects that closing its consumer would have had.
     pub(super) fn end(mut self, router: &mut Router<'_>, purges: &mut Purges, turn: &mut Turn<'_>) {
-        let Some(queue) = router.cx.state.queues.get_mut(self.queue) else {
+        let Some(queue) = router.store.queue_mut(self.queue) else {
             return;
         };
         queue.remove_source();
@@ -168,7 +168,7 @@ fn settle_resumed(
 
 /// Takes over the unsettled deliveries of a consumer that is about to close.
 pub(super) fn suspend_source(
-    state: &mut State,
+    store: &mut Store,
     link: ConsumerKey,
     source: &mut Source,
     lost: bool,
@@ -178,7 +178,7 @@ pub(super) fn suspend_source(
     } else {
         Outcome::Released
     };
-    if let Some(queue) = state.queues.get_mut(source.queue) {
+    if let Some(queue) = store.queue_mut(source.queue) {
         source.unsettled = queue.suspend(link);
     }
 }

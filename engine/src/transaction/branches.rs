@@ -16,11 +16,12 @@ use hind_model::xa::XaError;
 use super::Transactions;
 use super::commit::release_bodies;
 use super::end::undo_operations;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::session::transaction::{Association, Transaction};
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// A branch that is not prepared.
@@ -99,13 +100,13 @@ impl Transactions {
     /// Associates a session with a branch, under a transaction id that must be unused on its connection.
     fn associate(
         &mut self,
-        cx: &mut Context,
+        clients: &mut Clients,
         from: ConnectionId,
         session: SessionId,
         id: TransactionId,
         xid: Xid,
     ) -> Result<(), Refusal> {
-        let client = cx.clients.get_mut(from);
+        let client = clients.get_mut(from);
         let client = client.filter(|client| client.sessions.contains_key(&session));
         let client = client.ok_or(Refusal::Unknown("session"))?;
         if client.transactions.contains_key(&id) || client.associations.contains_key(&id) {
@@ -136,26 +137,26 @@ impl Transactions {
         if !xid.is_valid() {
             return Err(Refusal::Xa(XaError::Failed));
         }
-        if let Some((before, association)) = association_of(router.cx, from, session) {
+        if let Some((before, association)) = association_of(router.clients, from, session) {
             let (before_xid, over) = (association.xid.clone(), association.over.is_some());
-            dissociate(router.cx, from, before);
+            dissociate(router.clients, from, before);
             if !over {
                 self.undo_branch(router, &before_xid, XaError::Protocol, turn);
             }
         }
-        if self.branches.contains(xid) || router.cx.state.prepared().named(xid).is_some() {
+        if self.branches.contains(xid) || router.store.prepared().named(xid).is_some() {
             return Err(Refusal::Xa(XaError::Duplicate));
         }
-        if self.branches.len() + router.cx.state.prepared().len()
-            >= router.cx.settings.limits.branches
+        if self.branches.len() + router.store.prepared().len()
+            >= router.store.settings().limits.branches
         {
             return Err(Refusal::LimitReached(
                 "branches of distributed transactions",
             ));
         }
-        let client = router.cx.clients.get(from);
+        let client = router.clients.get(from);
         let timeout = client.and_then(|client| client.sessions.get(&session)?.branch_timeout);
-        let timeout = timeout.unwrap_or(router.cx.settings.transaction_timeout);
+        let timeout = timeout.unwrap_or(router.store.settings().transaction_timeout);
         let deadline = turn.now.monotonic.after(timeout);
         let branch = Branch {
             transaction: Transaction::new(session, deadline),
@@ -164,9 +165,9 @@ impl Transactions {
         };
         self.branches.by_xid.insert(xid.clone(), branch);
         self.branches.deadlines.insert((deadline, xid.clone()));
-        let begun = self.associate(router.cx, from, session, id, xid.clone());
+        let begun = self.associate(router.clients, from, session, id, xid.clone());
         if begun.is_err() {
-            self.take_branch(router.cx, xid, XaError::Protocol);
+            self.take_branch(router.store, router.clients, xid, XaError::Protocol);
         }
         begun
     }
@@ -174,19 +175,20 @@ impl Transactions {
     /// Joins a branch or, with `resumes`, resumes a suspended one.
     pub(super) fn join_branch(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         from: ConnectionId,
         session: SessionId,
         xid: Xid,
         id: TransactionId,
         resumes: bool,
     ) -> Result<(), Refusal> {
-        self.check_known(&cx.state, &xid)?;
-        let is_busy = association_of(cx, from, session).is_some();
+        self.check_known(store.state(), &xid)?;
+        let is_busy = association_of(clients, from, session).is_some();
         if is_busy || self.branches.is_suspended(&xid) != resumes {
             return Err(Refusal::Xa(XaError::Protocol));
         }
-        self.associate(cx, from, session, id, xid)
+        self.associate(clients, from, session, id, xid)
     }
 
     /// Refuses a branch that is unknown or already prepared.
@@ -204,11 +206,11 @@ impl Transactions {
     /// Suspends a session's branch.
     pub(super) fn suspend_branch(
         &mut self,
-        cx: &mut Context,
+        clients: &mut Clients,
         from: ConnectionId,
         id: TransactionId,
     ) -> Result<(), Refusal> {
-        let association = dissociate(cx, from, id);
+        let association = dissociate(clients, from, id);
         let association = association.ok_or(Refusal::Xa(XaError::Protocol))?;
         if let Some(over) = association.over {
             return Err(Refusal::Xa(over));
@@ -225,18 +227,21 @@ impl Transactions {
     /// end a suspended branch (JTA 1.1, 3.4.4).
     pub(super) fn end_branch(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
         failed: bool,
     ) -> Result<(), Refusal> {
-        if let Some((id, _)) = association_of(cx, from, session).filter(|(_, at)| at.xid == *xid)
-            && let Some(over) = dissociate(cx, from, id).and_then(|association| association.over)
+        if let Some((id, _)) =
+            association_of(clients, from, session).filter(|(_, at)| at.xid == *xid)
+            && let Some(over) =
+                dissociate(clients, from, id).and_then(|association| association.over)
         {
             return Err(Refusal::Xa(over));
         }
-        self.check_known(&cx.state, xid)?;
+        self.check_known(store.state(), xid)?;
         let branch = self.branches.get_mut(xid).map_err(Refusal::Xa)?;
         branch.suspended = false;
         if failed {
@@ -248,7 +253,8 @@ impl Transactions {
     /// Removes a branch. Its associated sessions get the error `why` when they next use or end it.
     pub(super) fn take_branch(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         xid: &Xid,
         why: XaError,
     ) -> Option<Transaction> {
@@ -256,13 +262,13 @@ impl Transactions {
         let deadline = branch.transaction.deadline;
         self.branches.deadlines.remove(&(deadline, xid.clone()));
         for (client, _) in &branch.participants {
-            let client = cx.clients.get_mut(*client).into_iter();
+            let client = clients.get_mut(*client).into_iter();
             let associations = client.flat_map(|client| client.associations.values_mut());
             for association in associations.filter(|association| association.xid == *xid) {
                 association.over.get_or_insert(why);
             }
         }
-        release_bodies(&mut cx.state, &branch.transaction.operations);
+        release_bodies(store, &branch.transaction.operations);
         Some(branch.transaction)
     }
 
@@ -274,7 +280,7 @@ impl Transactions {
         why: XaError,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(transaction) = self.take_branch(router.cx, xid, why) {
+        if let Some(transaction) = self.take_branch(router.store, router.clients, xid, why) {
             undo_operations(router, None, transaction.operations, turn);
         }
     }
@@ -283,11 +289,11 @@ impl Transactions {
     /// them.
     pub(crate) fn leave_branches(
         &mut self,
-        cx: &mut Context,
+        clients: &mut Clients,
         from: ConnectionId,
         session: SessionId,
     ) {
-        let Some(client) = cx.clients.get_mut(from) else {
+        let Some(client) = clients.get_mut(from) else {
             return;
         };
         if !client.has_branches {
@@ -309,7 +315,7 @@ impl Transactions {
         session: Option<SessionId>,
         turn: &mut Turn<'_>,
     ) {
-        let client = router.cx.clients.get(from);
+        let client = router.clients.get(from);
         if !client.is_some_and(|client| client.has_branches) {
             return;
         }
@@ -327,7 +333,7 @@ impl Transactions {
 
     pub(super) fn time_out_branches(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         while let Some((deadline, xid)) = self.branches.deadlines.first().cloned() {
-            if deadline > turn.now.monotonic || router.cx.is_exhausted() {
+            if deadline > turn.now.monotonic || router.store.is_exhausted() {
                 break;
             }
             self.undo_branch(router, &xid, XaError::TimedOut, turn);
@@ -338,26 +344,26 @@ impl Transactions {
 
 /// The session's association with a branch, if any.
 fn association_of(
-    cx: &Context,
+    clients: &Clients,
     from: ConnectionId,
     session: SessionId,
 ) -> Option<(TransactionId, &Association)> {
-    let mut associations = cx.clients.get(from)?.associations.iter();
+    let mut associations = clients.get(from)?.associations.iter();
     let (id, association) = associations.find(|(_, association)| association.session == session)?;
     Some((*id, association))
 }
 
 /// Whether the session is associated with this branch.
 pub(super) fn is_associated(
-    cx: &Context,
+    clients: &Clients,
     from: ConnectionId,
     session: SessionId,
     xid: &Xid,
 ) -> bool {
-    let work = association_of(cx, from, session);
+    let work = association_of(clients, from, session);
     work.is_some_and(|(_, association)| association.xid == *xid)
 }
 
-fn dissociate(cx: &mut Context, from: ConnectionId, id: TransactionId) -> Option<Association> {
-    cx.clients.get_mut(from)?.associations.remove(&id)
+fn dissociate(clients: &mut Clients, from: ConnectionId, id: TransactionId) -> Option<Association> {
+    clients.get_mut(from)?.associations.remove(&id)
 }

@@ -13,24 +13,25 @@ use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use super::keep;
 use super::large_commit::Requester;
 use crate::address::full_policy::Verdict;
+use crate::audit_log::messages::TransactionStep;
+use crate::audit_log::messages::audit_operation;
+use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
-use crate::context::audit_messages::TransactionStep;
-use crate::context::audit_messages::audit_operation;
 use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};
 use crate::flow_control::FlowControl;
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::routing::stamp::stamp;
 use crate::session::transaction::{Operation, Transaction};
-use crate::state::State;
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
     /// Begins a local transaction, which is rolled back after `timeout` if one is given.
     pub(crate) fn begin(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: TransactionId,
         session: SessionId,
@@ -38,8 +39,8 @@ impl Transactions {
         turn: &mut Turn<'_>,
     ) {
         let deadline = turn.now.monotonic.after(timeout.unwrap_or(Duration::MAX));
-        let limit = cx.settings.limits.transactions;
-        let Some(client) = cx.clients.get_mut(from) else {
+        let limit = store.settings().limits.transactions;
+        let Some(client) = clients.get_mut(from) else {
             return;
         };
         let open = client.transactions.len();
@@ -57,7 +58,7 @@ impl Transactions {
                 return;
             }
         };
-        cx.answer(from, None, Err(refusal), turn);
+        clients.answer(store, from, None, Err(refusal), turn);
     }
 
     /// Adds a send to a transaction. It is checked now and routed at commit.
@@ -76,31 +77,32 @@ impl Transactions {
         let checked = router.target(from, session, &send, turn);
         let checked =
             checked.and_then(|to| Ok((to, router.admit_send(flow, from, &send, to, turn)?)));
-        self.open_transaction(router.cx, from, transaction)?;
+        self.open_transaction(router.clients, from, transaction)?;
         let (target, Verdict::Accept) = checked? else {
             return Ok(());
         };
         send.message = stamp(
-            router.cx,
+            router.store,
+            router.clients,
             send.message,
             from,
             session,
             target,
             turn.now.wall,
         );
-        let audited = router.cx.settings.audit.message;
+        let audited = router.store.settings().audit.message;
         let audited = audited.then(|| Operation::Send(send.clone()));
         let size = send.message.size();
-        let open = self.reserve_operation(router.cx, from, transaction, size)?;
+        let open = self.reserve_operation(router.store, router.clients, from, transaction, size)?;
         open.bytes += size;
         let body = send.message.body.large();
         open.operations.push(Operation::Send(send));
         if let Some(audited) = audited {
             let step = TransactionStep::Added(transaction);
-            audit_operation(router.cx, from, &audited, step, turn);
+            audit_operation(router.store, router.clients, from, &audited, step, turn);
         }
         if let Some(large) = body {
-            router.cx.state.large.acquire(large.id);
+            router.store.acquire_body(large.id);
         }
         Ok(())
     }
@@ -117,47 +119,48 @@ impl Transactions {
         settle: Settle,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let (from, queue) = (key.0, consumer_queue(router.cx, key)?);
+        let (from, queue) = (key.0, consumer_queue(router.clients, key)?);
         // Checked first, so that refused deliveries stay with the consumer.
-        if let Err(refusal) = self.reserve_operation(router.cx, from, transaction, 0) {
+        if let Err(refusal) =
+            self.reserve_operation(router.store, router.clients, from, transaction, 0)
+        {
             if let Refusal::Xa(_) = refusal {
                 settle_in_rolled_back_branch(router, key, queue, settle.deliveries, turn);
             }
             return Err(refusal);
         }
-        let kept = keep::to_keep(router.cx, key, settle.deliveries);
-        let Some(messages) =
-            take_deliveries(&mut router.cx.state, key, queue, settle, turn.now.wall)?
+        let kept = keep::to_keep(router.store, router.clients, key, settle.deliveries);
+        let Some(messages) = take_deliveries(router.store, key, queue, settle, turn.now.wall)?
         else {
             return Ok(());
         };
-        keep::remember(router.cx, key, queue, kept, &messages, turn);
+        keep::remember(router.store, key, queue, kept, &messages, turn);
         let operation = Operation::Settle {
             queue,
             messages: messages.into_vec(),
             outcome: settle.outcome,
         };
-        if router.cx.settings.audit.message {
+        if router.store.settings().audit.message {
             let step = TransactionStep::Added(transaction);
-            audit_operation(router.cx, from, &operation, step, turn);
+            audit_operation(router.store, router.clients, from, &operation, step, turn);
         }
-        self.reserve_operation(router.cx, from, transaction, 0)?
+        self.reserve_operation(router.store, router.clients, from, transaction, 0)?
             .operations
             .push(operation);
         // The limit of unsettled deliveries may have held the consumer back.
-        router.cx.mark_dirty(queue);
+        router.store.mark_dirty(queue);
         Ok(())
     }
 
     /// Marks a transaction as failed: after losing one of its messages, it must not commit the others.
     pub(crate) fn fail_transaction(
         &mut self,
-        cx: &mut Context,
+        clients: &mut Clients,
         from: ConnectionId,
         id: TransactionId,
         why: Refusal,
     ) {
-        if let Ok(open) = self.open_transaction(cx, from, id) {
+        if let Ok(open) = self.open_transaction(clients, from, id) {
             open.failed.get_or_insert(why);
         }
     }
@@ -172,14 +175,17 @@ impl Transactions {
         ticket: Option<Ticket>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(transaction) = self.take_transaction(router.cx, from, id) else {
+        let Some(transaction) = self.take_transaction(router.store, router.clients, from, id)
+        else {
             let refusal = Refusal::Unknown("transaction");
-            router.cx.answer(from, ticket, Err(refusal), turn);
+            router
+                .clients
+                .answer(router.store, from, ticket, Err(refusal), turn);
             return;
         };
         if self
             .large_commits
-            .is_large(&mut router.cx.state, &transaction.operations)
+            .is_large(router.store, &transaction.operations)
         {
             let requester = Requester::local(from, transaction.session, ticket);
             return self
@@ -188,7 +194,7 @@ impl Transactions {
         }
         // Addresses that were deleted since the sends are created again; if that fails, the transaction is rolled back.
         let targets = match commit_refusal(
-            &router.cx.state,
+            router.store.state(),
             flow,
             &transaction,
             super::COPIES_AT_COMMIT,
@@ -214,7 +220,9 @@ impl Transactions {
                 Err(refusal)
             }
         };
-        router.cx.answer(from, ticket, result, turn);
+        router
+            .clients
+            .answer(router.store, from, ticket, result, turn);
     }
 
     /// Rolls back a local transaction: on request, when its session closes, or on timeout.
@@ -227,24 +235,26 @@ impl Transactions {
         turn: &mut Turn<'_>,
     ) {
         let result = self
-            .take_transaction(router.cx, from, id)
+            .take_transaction(router.store, router.clients, from, id)
             .map(|transaction| {
-                if router.cx.settings.audit.message {
+                if router.store.settings().audit.message {
                     for operation in &transaction.operations {
                         let step = TransactionStep::RolledBack(id);
-                        audit_operation(router.cx, from, operation, step, turn);
+                        audit_operation(router.store, router.clients, from, operation, step, turn);
                     }
                 }
                 undo_operations(router, Some(from), transaction.operations, turn);
             })
             .ok_or(Refusal::Unknown("transaction"));
-        router.cx.answer(from, ticket, result, turn);
+        router
+            .clients
+            .answer(router.store, from, ticket, result, turn);
     }
 
     /// Rolls back the transactions and branches that have timed out. A later commit is refused.
     pub(crate) fn time_out_transactions(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         while let Some((deadline, client, id)) = self.deadlines.first().copied() {
-            if deadline > turn.now.monotonic || router.cx.is_exhausted() {
+            if deadline > turn.now.monotonic || router.store.is_exhausted() {
                 break;
             }
             turn.notices.push(Notice::TransactionTimedOut {
@@ -259,11 +269,11 @@ impl Transactions {
     /// The transaction with this id on a connection: a local one, or the XA branch that a session is associated with.
     fn open_transaction<'a>(
         &'a mut self,
-        cx: &'a mut Context,
+        clients: &'a mut Clients,
         from: ConnectionId,
         id: TransactionId,
     ) -> Result<&'a mut Transaction, Refusal> {
-        let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
+        let client = clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
         if let Some(association) = client.associations.get(&id) {
             return self.branches.transaction_of(association);
         }
@@ -274,13 +284,14 @@ impl Transactions {
     /// The open transaction, if another operation with `bytes` of messages fits into it. Otherwise marks it as failed.
     pub(super) fn reserve_operation<'a>(
         &'a mut self,
-        cx: &'a mut Context,
+        store: &'a Store,
+        clients: &'a mut Clients,
         from: ConnectionId,
         id: TransactionId,
         bytes: u64,
     ) -> Result<&'a mut Transaction, Refusal> {
-        let limits = cx.settings.limits;
-        let open = self.open_transaction(cx, from, id)?;
+        let limits = store.settings().limits;
+        let open = self.open_transaction(clients, from, id)?;
         let full = open.operations.len() >= limits.transaction_operations
             || open.bytes + bytes > limits.transaction_bytes;
         if full {
@@ -294,27 +305,28 @@ impl Transactions {
     /// Removes a local transaction from its connection.
     fn take_transaction(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         from: ConnectionId,
         id: TransactionId,
     ) -> Option<Transaction> {
-        let client = cx.clients.get_mut(from)?;
+        let client = clients.get_mut(from)?;
         let transaction = client.transactions.remove(&id)?;
         let deadline = (transaction.deadline, from, id);
         self.deadlines.remove(&deadline);
-        release_bodies(&mut cx.state, &transaction.operations);
+        release_bodies(store, &transaction.operations);
         Some(transaction)
     }
 }
 
 /// Releases a transaction's references to large bodies. A new owner must acquire them before the turn ends.
-pub(super) fn release_bodies(state: &mut State, operations: &[Operation]) {
-    if state.large.is_unused() {
+pub(super) fn release_bodies(store: &mut Store, operations: &[Operation]) {
+    if store.has_no_bodies() {
         return;
     }
     for operation in operations {
         if let Operation::Send(send) = operation {
-            state.large.release_of(&send.message);
+            store.release_body_of(&send.message);
         }
     }
 }

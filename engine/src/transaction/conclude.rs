@@ -8,7 +8,7 @@ use super::Transactions;
 use super::branches::is_associated;
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use super::large_commit::Requester;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::routed::is_duplicate;
 use crate::routing::{Router, Target};
@@ -16,18 +16,19 @@ use crate::session::Session;
 use crate::session::transaction::Operation;
 use crate::state::State;
 use crate::storage::record::{Heuristic, PreparedRecord, Record};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
     /// Refuses a branch that is suspended or still associated with this session.
     pub(super) fn check_idle(
         &self,
-        cx: &Context,
+        clients: &Clients,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
     ) -> Result<(), XaError> {
-        match is_associated(cx, from, session, xid) || self.branches.is_suspended(xid) {
+        match is_associated(clients, from, session, xid) || self.branches.is_suspended(xid) {
             true => Err(XaError::Protocol),
             false => Ok(()),
         }
@@ -43,10 +44,10 @@ impl Transactions {
         one_phase: bool,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
-        router.cx.wait_for_everything(from, turn);
-        self.check_idle(router.cx, from, session, xid)?;
+        router.store.wait_for_everything(from, turn);
+        self.check_idle(router.clients, from, session, xid)?;
         if !self.branches.contains(xid) {
-            let id = prepared_id(&router.cx.state, xid)?;
+            let id = prepared_id(router.store.state(), xid)?;
             if one_phase {
                 return Err(XaError::Protocol);
             }
@@ -63,10 +64,10 @@ impl Transactions {
         if !one_phase {
             return Err(XaError::Protocol);
         }
-        let transaction = self.take_branch(router.cx, xid, XaError::Protocol);
+        let transaction = self.take_branch(router.store, router.clients, xid, XaError::Protocol);
         let transaction = transaction.ok_or(XaError::Unknown)?;
         let refusal = commit_refusal(
-            &router.cx.state,
+            router.store.state(),
             flow,
             &transaction,
             super::COPIES_AT_COMMIT,
@@ -99,13 +100,15 @@ impl Transactions {
         xid: &Xid,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
-        router.cx.wait_for_everything(from, turn);
-        self.check_idle(router.cx, from, session, xid)?;
-        if let Some(transaction) = self.take_branch(router.cx, xid, XaError::Protocol) {
+        router.store.wait_for_everything(from, turn);
+        self.check_idle(router.clients, from, session, xid)?;
+        if let Some(transaction) =
+            self.take_branch(router.store, router.clients, xid, XaError::Protocol)
+        {
             undo_operations(router, Some(from), transaction.operations, turn);
             return Ok(());
         }
-        let id = prepared_id(&router.cx.state, xid)?;
+        let id = prepared_id(router.store.state(), xid)?;
         end_prepared(
             router,
             Some(from),
@@ -130,19 +133,29 @@ impl Transactions {
         how: Heuristic,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
-        let cx = &mut *router.cx;
-        let id = prepared_id(&cx.state, xid)?;
-        let record = cx.state.prepared_record(id).ok_or(XaError::Unknown)?;
+        let id = prepared_id(router.store.state(), xid)?;
+        let record = router
+            .store
+            .state()
+            .prepared_record(id)
+            .ok_or(XaError::Unknown)?;
         let last = Record::Prepared(PreparedRecord {
             heuristic: Some(how),
             acknowledged: Vec::new(),
             ..record
         });
         let commits = how == Heuristic::Committed;
-        if cx.state.prepared().link_of(id).is_some() {
+        if router.store.prepared().link_of(id).is_some() {
             let requester = operator.map(Requester::operator);
-            self.large_commits
-                .decide(cx, requester, id, commits, last, turn);
+            self.large_commits.decide(
+                router.store,
+                router.clients,
+                requester,
+                id,
+                commits,
+                last,
+                turn,
+            );
         } else {
             end_prepared(router, None, id, commits, last, turn);
         }
@@ -174,17 +187,17 @@ pub(super) fn targets_of_branch(
 
 /// Forgets a branch that has a heuristic outcome.
 pub(super) fn forget_branch(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     xid: &Xid,
     turn: &mut Turn<'_>,
 ) -> Result<(), XaError> {
-    cx.wait_for_everything(from, turn);
-    let branch = cx.state.prepared().named(xid);
+    store.wait_for_everything(from, turn);
+    let branch = store.prepared().named(xid);
     let over = branch.filter(|(record, _)| record.heuristic.is_some());
     let id = over.ok_or(XaError::Unknown)?.0.id;
-    let sync = cx.settings.sync_transactional;
-    cx.commit(Some(from), &[Record::PreparedEnded(id)], sync, turn);
+    let sync = store.settings().sync_transactional;
+    store.commit(Some(from), &[Record::PreparedEnded(id)], sync, turn);
     Ok(())
 }
 
@@ -197,14 +210,14 @@ pub(super) fn end_prepared(
     last: Record,
     turn: &mut Turn<'_>,
 ) {
-    let operations = router.cx.state.prepared().operations(id);
+    let operations = router.store.prepared().operations(id);
     let unit = Unit::from_iter([last]);
     if commits {
         let (operations, targets) = locate_prepared(router, operations, turn);
         apply_operations(router, from, operations, targets, unit, turn);
     } else {
-        let sync = router.cx.settings.sync_transactional;
-        router.cx.commit(from, &unit, sync, turn);
+        let sync = router.store.settings().sync_transactional;
+        router.store.commit(from, &unit, sync, turn);
         undo_operations(router, from, operations, turn);
     }
 }
@@ -220,7 +233,7 @@ fn locate_prepared(
     router.on_behalf(Session::internal(), |router, from, session| {
         for operation in operations {
             if let Operation::Send(send) = &operation {
-                if is_duplicate(&router.cx.state, &send.message) {
+                if is_duplicate(router.store.state(), &send.message) {
                     continue;
                 }
                 let Ok(target) = router.locate(from, session, send, turn) else {

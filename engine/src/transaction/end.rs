@@ -11,9 +11,9 @@ use hind_model::id::{ConnectionId, QueueId, SessionId};
 use hind_model::ordered::OrderedSet;
 
 use super::keep;
-use crate::context::audit_messages::audit_acknowledged;
-use crate::context::audit_messages::audit_sent;
-use crate::context::unfinished::{SettlementKind, Settlements};
+use crate::audit_log::messages::audit_acknowledged;
+use crate::audit_log::messages::audit_sent;
+use crate::clients::settlements::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
@@ -105,7 +105,14 @@ pub(super) fn apply_operations(
             queue, messages, ..
         } = &mut operation
         {
-            keep::conclude(router.cx, *queue, messages, Conclusion::Settled, turn);
+            keep::conclude(
+                router.store,
+                router.clients,
+                *queue,
+                messages,
+                Conclusion::Settled,
+                turn,
+            );
         }
         match operation {
             Operation::Send(send) => {
@@ -118,8 +125,8 @@ pub(super) fn apply_operations(
                 };
                 let one = router.route(send.message, arrival, turn);
                 one.records(&mut unit);
-                if let Some(from) = from.filter(|_| router.cx.settings.audit.message) {
-                    audit_sent(router.cx, from, &one.message, turn);
+                if let Some(from) = from.filter(|_| router.store.settings().audit.message) {
+                    audit_sent(router.store, router.clients, from, &one.message, turn);
                 }
                 routed.push(one);
             }
@@ -128,12 +135,12 @@ pub(super) fn apply_operations(
                 messages,
                 outcome: Outcome::Accepted,
             } => {
-                if let Some(from) = from.filter(|_| router.cx.settings.audit.message) {
-                    audit_acknowledged(router.cx, from, queue, &messages, turn);
+                if let Some(from) = from.filter(|_| router.store.settings().audit.message) {
+                    audit_acknowledged(router.store, router.clients, from, queue, &messages, turn);
                 }
                 let fate = Fate::Acknowledged;
                 for message in messages {
-                    remove_message(router.cx, queue, message, fate, &mut unit, turn);
+                    remove_message(router.store, queue, message, fate, &mut unit, turn);
                 }
             }
             Operation::Settle {
@@ -143,10 +150,10 @@ pub(super) fn apply_operations(
             } => other.push((queue, messages, outcome)),
         }
     }
-    let sync = router.cx.settings.sync_transactional;
-    router.cx.commit(from, &unit, sync, turn);
+    let sync = router.store.settings().sync_transactional;
+    router.store.commit(from, &unit, sync, turn);
     for one in routed {
-        one.enqueue(router.cx, router.pages, from, turn);
+        one.enqueue(router.store, router.clients, router.pages, from, turn);
     }
     for (queue, messages, outcome) in other {
         settle_messages(router, from, queue, &messages, outcome, true, turn);
@@ -164,18 +171,21 @@ pub(crate) fn undo_operations(
     let mut operations = operations.into_iter();
     for operation in operations.by_ref() {
         undo_operation(router, from, operation, turn);
-        if router.cx.is_exhausted() {
+        if router.store.is_exhausted() {
             break;
         }
     }
     if operations.len() > 0 {
         let suspended = settled_queues(operations.as_slice());
-        router.cx.defer_settlements(Settlements {
-            from,
-            operations,
-            kind: SettlementKind::Undo,
-            suspended,
-        });
+        router.clients.defer_settlements(
+            router.store,
+            Settlements {
+                from,
+                operations,
+                kind: SettlementKind::Undo,
+                suspended,
+            },
+        );
     }
 }
 
@@ -196,7 +206,7 @@ fn undo_operation(
     operation: Operation,
     turn: &mut Turn<'_>,
 ) {
-    router.cx.spend(1);
+    router.store.spend(1);
     if let Operation::Settle {
         queue,
         mut messages,
@@ -204,17 +214,24 @@ fn undo_operation(
     } = operation
     {
         let conclusion = from.map_or(Conclusion::Requeued, |_| Conclusion::Kept);
-        keep::conclude(router.cx, queue, &mut messages, conclusion, turn);
+        keep::conclude(
+            router.store,
+            router.clients,
+            queue,
+            &mut messages,
+            conclusion,
+            turn,
+        );
         settle_messages(router, from, queue, &messages, Outcome::Failed, false, turn);
     }
 }
 
 /// Continues the settlements and rollbacks that earlier turns have left, each in its turn.
 pub(crate) fn continue_settlements(router: &mut Router<'_>, turn: &mut Turn<'_>) {
-    while !router.cx.is_exhausted()
-        && let Some(mut job) = router.cx.settlements.pop_front()
+    while !router.store.is_exhausted()
+        && let Some(mut job) = router.clients.next_settlements()
     {
-        while !router.cx.is_exhausted()
+        while !router.store.is_exhausted()
             && let Some(operation) = job.operations.next()
         {
             match (job.kind, operation) {
@@ -230,8 +247,8 @@ pub(crate) fn continue_settlements(router: &mut Router<'_>, turn: &mut Turn<'_>)
             }
         }
         match job.operations.len() {
-            0 => router.cx.end_settlements(job, turn),
-            _ => router.cx.settlements.push_back(job),
+            0 => router.clients.end_settlements(router.store, job, turn),
+            _ => router.clients.repeat_settlements(job),
         }
     }
 }

@@ -10,10 +10,10 @@ use hind_model::message::properties::{ACKNOWLEDGE_ON, ROUTE_TO};
 use hind_model::message::{Message, Value};
 
 use super::{Operation, Transactions};
-use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::routed::Routed;
 use crate::routing::{Router, forwarded};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
@@ -35,10 +35,11 @@ impl Transactions {
         let (acknowledged, is_sent) =
             forwarded::prepare_for_transaction(router, from, session, &mut send, turn);
         for queue in acknowledged {
-            let open = self.reserve_operation(router.cx, from, transaction, 0)?;
+            let open =
+                self.reserve_operation(router.store, router.clients, from, transaction, 0)?;
             open.operations.push(pending_acknowledgement(&send, queue));
             if let Some(large) = send.message.body.large() {
-                router.cx.state.large.acquire(large.id);
+                router.store.acquire_body(large.id);
             }
         }
         match is_sent {
@@ -50,7 +51,7 @@ impl Transactions {
     /// Before a member's prepare: stores the messages that the branch acknowledges, and adds their acknowledgements.
     pub(super) fn store_acknowledged(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         from: ConnectionId,
         xid: &Xid,
         turn: &mut Turn<'_>,
@@ -62,8 +63,8 @@ impl Transactions {
                 && let Some(Value::Long(queue)) = send.message.properties.get(ACKNOWLEDGE_ON)
             {
                 let queue = QueueId(queue.cast_unsigned());
-                let message = store_reserved(cx, from, &send.message, queue, turn);
-                cx.state.large.release_of(&send.message);
+                let message = store_reserved(store, from, &send.message, queue, turn);
+                store.release_body_of(&send.message);
                 *operation = Operation::acknowledgement(queue, message);
             }
         }
@@ -82,26 +83,26 @@ fn pending_acknowledgement(send: &Send, queue: QueueId) -> Operation {
 
 /// Stores a copy of a message on a queue, as if it had been delivered.
 fn store_reserved(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     message: &Message,
     queue: QueueId,
     turn: &mut Turn<'_>,
 ) -> MessageId {
     let copy = Message {
-        id: MessageId(cx.new_id(turn)),
+        id: MessageId(store.new_id(turn)),
         properties: message.properties.without_forwarding_headers(),
         ..message.clone()
     };
-    let logs = cx.state.queues.get(queue).is_some_and(|it| it.logs(&copy));
+    let logs = store.queue(queue).is_some_and(|it| it.logs(&copy));
     let routed = Routed::in_memory(copy, queue, logs);
     let mut unit = Unit::new();
     routed.records(&mut unit);
-    cx.commit(Some(from), &unit, true, turn);
+    store.commit(Some(from), &unit, true, turn);
     if !logs {
-        cx.state.put_on(queue, &routed.message, 0, 0);
+        store.put_on(queue, &routed.message, 0, 0);
     }
-    if let Some(queue) = cx.state.queues.get_mut(queue) {
+    if let Some(queue) = store.queue_mut(queue) {
         queue.reserve(routed.message.id);
     }
     routed.message.id

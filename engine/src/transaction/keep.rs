@@ -7,17 +7,22 @@ use hind_model::event::{Concluded, Conclusion, Event};
 use hind_model::id::{DeliveryId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
+use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The deliveries that a consumer is about to settle in a transaction, if it keeps them on rollback.
 pub(super) fn to_keep(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     key: ConsumerKey,
     deliveries: Deliveries,
 ) -> Vec<(DeliveryId, MessageId)> {
-    let Some(consumer) = cx.consumer_mut(key).filter(|it| it.keeps_on_rollback) else {
+    let Some(consumer) = clients
+        .consumer_mut(store, key)
+        .filter(|it| it.keeps_on_rollback)
+    else {
         return Vec::new();
     };
     let unsettled = &consumer.unsettled;
@@ -33,7 +38,7 @@ pub(super) fn to_keep(
 /// Remembers the consumer of the `deliveries` whose messages a transaction has `taken`; both are in the order of delivery.
 /// The others, which a non-destructive queue keeps anyway, are settled already.
 pub(super) fn remember(
-    cx: &mut Context,
+    store: &mut Store,
     key: ConsumerKey,
     queue: QueueId,
     deliveries: Vec<(DeliveryId, MessageId)>,
@@ -43,7 +48,7 @@ pub(super) fn remember(
     let (mut taken, mut settled) = (taken.iter().peekable(), Vec::new());
     for (delivery, message) in deliveries {
         if taken.next_if_eq(&&message).is_some() {
-            cx.transacted.insert((queue, message), (key, delivery));
+            store.keep_transacted((queue, message), (key, delivery));
         } else {
             settled.push(delivery);
         }
@@ -56,23 +61,24 @@ pub(super) fn remember(
 /// Notifies the consumers of `messages` that their transaction has ended. With [`Conclusion::Kept`], the messages of those that
 /// are still open return to them and leave the list.
 pub(super) fn conclude(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &Clients,
     queue: QueueId,
     messages: &mut Vec<MessageId>,
     conclusion: Conclusion,
     turn: &mut Turn<'_>,
 ) {
-    if cx.transacted.is_empty() {
+    if !store.has_transacted() {
         return;
     }
     let mut concluded: OrderedMap<ConsumerKey, Vec<DeliveryId>> = OrderedMap::new();
     // Newest first: each delivery is then restored at the front, and no others have to move.
     messages.reverse();
     messages.retain(|message| {
-        let Some((key, delivery)) = cx.transacted.remove(&(queue, *message)) else {
+        let Some((key, delivery)) = store.take_transacted((queue, *message)) else {
             return true;
         };
-        let Some(consumer) = cx.consumer_mut(key) else {
+        let Some(consumer) = clients.consumer_mut(store, key) else {
             return true;
         };
         concluded.entry(key).or_default().push(delivery);
@@ -106,18 +112,23 @@ fn notify(
 }
 
 /// Makes a consumer keep its deliveries on rollback.
-pub(crate) fn keep_on_rollback(cx: &mut Context, key: ConsumerKey) {
-    if let Some(consumer) = cx.consumer_mut(key) {
+pub(crate) fn keep_on_rollback(store: &mut Store, clients: &Clients, key: ConsumerKey) {
+    if let Some(consumer) = clients.consumer_mut(store, key) {
         consumer.keeps_on_rollback = true;
     }
 }
 
 /// Counts a failed attempt of a delivery that stays with its consumer. It is stored with the next redelivery by the broker.
-pub(crate) fn count_attempt(cx: &mut Context, key: ConsumerKey, delivery: DeliveryId) {
-    let message = cx
-        .consumer_mut(key)
+pub(crate) fn count_attempt(
+    store: &mut Store,
+    clients: &Clients,
+    key: ConsumerKey,
+    delivery: DeliveryId,
+) {
+    let message = clients
+        .consumer_mut(store, key)
         .and_then(|it| it.unsettled.message(delivery));
-    let queue = cx.queue_of(key).and_then(|id| cx.state.queues.get_mut(id));
+    let queue = clients.queue_of(key).and_then(|id| store.queue_mut(id));
     if let Some((queue, id)) = queue.zip(message) {
         queue.count_attempt(id);
     }

@@ -9,42 +9,44 @@ use std::sync::Arc;
 use hind_model::id::{ConnectionId, MessageId, PreparedId, Xid};
 
 use super::large_commit::{LargeCommits, Requester};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::state::commit_part::BranchName;
 use crate::storage::record::{CommitPart, PartKind, PreparedRecord, Record};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 impl LargeCommits {
     /// Decides a branch that is stored in parts, atomically with the record `last`, and starts to apply or discard the parts.
     pub(super) fn decide(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         requester: Option<Requester>,
         branch: PreparedId,
         commits: bool,
         last: Record,
         turn: &mut Turn<'_>,
     ) {
-        let link = cx.state.prepared().link_of(branch);
+        let link = store.prepared().link_of(branch);
         let (link, name) = link.expect("the branch is stored in parts");
-        let parts = cx.state.prepared().inner_parts(name.commit);
+        let parts = store.prepared().inner_parts(name.commit);
         let mut parts: Vec<PreparedId> = parts.map(|(record, _)| record.id).collect();
         let mut unit = Unit::from_iter([last, Record::PreparedEnded(link)]);
         if commits {
-            let (id, kind) = (PreparedId(cx.new_id(turn)), PartKind::Last);
+            let (id, kind) = (PreparedId(store.new_id(turn)), PartKind::Last);
             let last_part = BranchName::Part(CommitPart { kind, ..name });
             unit.push(last_part.record(id, turn.now.wall, Vec::new()));
             parts.push(id);
         }
-        let sync = cx.settings.sync_transactional;
-        cx.commit(requester.and_then(Requester::owner), &unit, sync, turn);
-        self.begin_ending(cx, name.commit, requester, parts, commits);
+        let sync = store.settings().sync_transactional;
+        store.commit(requester.and_then(Requester::owner), &unit, sync, turn);
+        self.begin_ending(store, clients, name.commit, requester, parts, commits);
     }
 }
 
 /// Prepares the branch `xid`, whose parts up to `stored` hold all its operations.
 pub(super) fn write_link(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     stored: CommitPart,
     xid: &Xid,
@@ -55,42 +57,45 @@ pub(super) fn write_link(
         kind: PartKind::Link,
         ..stored
     };
-    let (link, branch) = (PreparedId(cx.new_id(turn)), PreparedId(cx.new_id(turn)));
+    let (link, branch) = (
+        PreparedId(store.new_id(turn)),
+        PreparedId(store.new_id(turn)),
+    );
     assert_eq!(link.0 + 1, branch.0, "a link precedes its branch");
     let unit = [
         BranchName::Part(name).record(link, turn.now.wall, Vec::new()),
         BranchName::Client(xid).record(branch, turn.now.wall, Vec::new()),
     ];
-    let sync = cx.settings.sync_transactional;
-    cx.commit(Some(from), &unit, sync, turn);
+    let sync = store.settings().sync_transactional;
+    store.commit(Some(from), &unit, sync, turn);
 }
 
 /// Rewrites each branch that is stored in parts as an ordinary one. A backup of level 1 would commit it without its parts.
-pub(super) fn join_all(cx: &mut Context, turn: &mut Turn<'_>) {
-    let prepared = cx.state.prepared();
+pub(super) fn join_all(store: &mut Store, turn: &mut Turn<'_>) {
+    let prepared = store.prepared();
     let branches = prepared.of_clients();
     let linked = branches.filter_map(|(it, _)| Some((it.clone(), prepared.link_of(it.id)?.0)));
     for (record, link) in Vec::from_iter(linked) {
-        join(cx, record, link, turn);
+        join(store, record, link, turn);
     }
 }
 
-fn join(cx: &mut Context, mut record: PreparedRecord, link: PreparedId, turn: &mut Turn<'_>) {
+fn join(store: &mut Store, mut record: PreparedRecord, link: PreparedId, turn: &mut Turn<'_>) {
     let mut unit = Unit::from_iter([Record::PreparedEnded(link)]);
     let (mut sends, mut volatile) = (Vec::new(), Vec::new());
-    for (part, content) in cx.state.prepared().contents(record.id) {
+    for (part, content) in store.prepared().contents(record.id) {
         unit.push(Record::PreparedEnded(part.id));
         record.acknowledged.extend(&part.acknowledged);
         sends.extend(content.sends().cloned());
         volatile.extend_from_slice(content.volatile());
     }
-    let id = PreparedId(cx.new_id(turn));
+    let id = PreparedId(store.new_id(turn));
     for mut send in sends {
         send.branch = id;
-        Arc::make_mut(&mut send.message.message).id = MessageId(cx.new_id(turn));
+        Arc::make_mut(&mut send.message.message).id = MessageId(store.new_id(turn));
         unit.push(Record::PreparedSend(send));
     }
     unit.push(Record::Prepared(PreparedRecord { id, ..record }));
-    cx.commit(None, &unit, true, turn);
-    cx.state.keep_volatile_operations(id, volatile);
+    store.commit(None, &unit, true, turn);
+    store.keep_volatile_operations(id, volatile);
 }

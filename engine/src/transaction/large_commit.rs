@@ -19,14 +19,14 @@ use super::conclude::{end_prepared, targets_of_branch};
 use super::end::{duplicate_refusal, early_refusal, targets_of, undo_operations};
 use super::large_branch::{join_all, write_link};
 use super::prepare::write_prepared;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
-use crate::state::State;
 use crate::state::commit_part::{BranchName, Decision};
 use crate::storage::record::{CommitPart, PartKind, Record};
 use crate::storage::{Level, Position};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The client that waits for a commit.
@@ -126,14 +126,14 @@ impl LargeCommits {
     }
 
     /// Whether these operations are too much work for one turn.
-    pub(super) fn is_large(&self, state: &mut State, operations: &[Operation]) -> bool {
-        let most = state.work.portion().saturating_mul(2);
+    pub(super) fn is_large(&self, store: &mut Store, operations: &[Operation]) -> bool {
+        let most = store.portion().saturating_mul(2);
         if self.is_disabled || most == usize::MAX {
             return false;
         }
         let mut total = 0;
         operations.iter().any(|operation| {
-            total += weight(state, operation);
+            total += weight(store, operation);
             total > most
         })
     }
@@ -151,21 +151,22 @@ impl LargeCommits {
     ) {
         // A part stores its messages once more.
         let copies = 1 + super::COPIES_AT_COMMIT;
-        if let Some(refusal) = early_refusal(&router.cx.state, flow, &transaction, copies, turn) {
+        if let Some(refusal) = early_refusal(router.store.state(), flow, &transaction, copies, turn)
+        {
             undo_operations(router, Some(requester.from), transaction.operations, turn);
-            return requester.answer(router.cx, Some(refusal), turn);
+            return requester.answer(router.store, router.clients, Some(refusal), turn);
         }
-        let cx = &mut *router.cx;
-        if !cx.state.large.is_unused() {
+        if !router.store.has_no_bodies() {
             for operation in &transaction.operations {
                 if let Operation::Send(send) = operation {
-                    cx.state.large.acquire_of(&send.message);
+                    router.store.acquire_body_of(&send.message);
                 }
             }
         }
-        cx.begin_job(Some(requester.from));
+        router.clients.begin_job(Some(requester.from));
         // The id alone is unique here, but a merge may bring the parts of the other broker.
-        let id = u128::from(cx.random.number()) << 64 | u128::from(cx.new_id(turn));
+        let id = u128::from(router.store.random().number()) << 64
+            | u128::from(router.store.new_id(turn));
         let bytes = transaction.bytes;
         let phase = Phase::Storing {
             operations: transaction.operations.into(),
@@ -179,44 +180,45 @@ impl LargeCommits {
     /// Starts to apply or discard the stored parts of a commit. The requester waits until that ends.
     pub(super) fn begin_ending(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &mut Clients,
         id: u128,
         requester: Option<Requester>,
         parts: Vec<PreparedId>,
         applies: bool,
     ) {
-        cx.begin_job(requester.map(|requester| requester.from));
+        clients.begin_job(requester.map(|requester| requester.from));
         let mut commit = LargeCommit::new(id, requester, parts, Phase::Applying);
         if !applies {
-            commit.begin_discarding(cx, None);
+            commit.begin_discarding(store, None);
         }
         self.commits.push_back(commit);
     }
 
     /// Takes over the commits whose parts recovery or a merge has found. Without `discards`, it leaves those that lack
     /// their last part, which may still arrive.
-    pub(crate) fn resume(&mut self, cx: &mut Context, discards: bool) {
-        for (id, stored) in cx.state.prepared().commit_parts() {
+    pub(crate) fn resume(&mut self, store: &mut Store, clients: &mut Clients, discards: bool) {
+        for (id, stored) in store.prepared().commit_parts() {
             let applies = stored.decision == Decision::Committed;
             let is_known = self.commits.iter().any(|commit| commit.id == id);
             if !is_known && (applies || discards && stored.decision == Decision::None) {
-                self.begin_ending(cx, id, None, stored.branches, applies);
+                self.begin_ending(store, clients, id, None, stored.branches, applies);
             }
         }
     }
 
     /// Whether a commit can take its next step.
-    pub(crate) fn is_ready(&self, cx: &Context) -> bool {
-        self.must_join || self.commits.iter().any(|it| it.is_due(cx))
+    pub(crate) fn is_ready(&self, store: &Store) -> bool {
+        self.must_join || self.commits.iter().any(|it| it.is_due(store))
     }
 
     /// Takes one step of one commit.
     pub(super) fn step(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         if std::mem::take(&mut self.must_join) {
-            join_all(router.cx, turn);
+            join_all(router.store, turn);
         }
         let mut commits = self.commits.iter();
-        let ready = commits.position(|it| it.is_due(router.cx));
+        let ready = commits.position(|it| it.is_due(router.store));
         let Some(mut commit) = ready.and_then(|at| self.commits.remove(at)) else {
             return;
         };
@@ -226,15 +228,11 @@ impl LargeCommits {
             Phase::Applying => commit.end_part(router, true, turn),
             Phase::Discarding(_) => commit.end_part(router, false, turn),
         }
-        router
-            .cx
-            .state
-            .work
-            .spend_each(router.cx.state.work.portion());
+        router.store.spend_each(router.store.portion());
         let is_prepared = matches!(commit.phase, Phase::Prepared);
         self.must_join |= is_prepared && self.is_disabled;
         if is_prepared || commit.parts.is_empty() {
-            return commit.finish(router.cx, turn);
+            return commit.finish(router.store, router.clients, turn);
         }
         commit.awaited = turn.storage.appended();
         self.commits.push_back(commit);
@@ -271,12 +269,24 @@ impl Requester {
         (self.role != Role::Operator).then_some(self.from)
     }
 
-    fn answer(self, cx: &mut Context, refusal: Option<Refusal>, turn: &mut Turn<'_>) {
+    fn answer(
+        self,
+        store: &mut Store,
+        clients: &mut Clients,
+        refusal: Option<Refusal>,
+        turn: &mut Turn<'_>,
+    ) {
         let refusal = refusal.map(|refusal| match self.role {
             Role::Local(_) => refusal,
             _ => Refusal::Xa(XaError::RolledBack),
         });
-        cx.answer(self.from, self.ticket, refusal.map_or(Ok(()), Err), turn);
+        clients.answer(
+            store,
+            self.from,
+            self.ticket,
+            refusal.map_or(Ok(()), Err),
+            turn,
+        );
     }
 
     /// Why the sends among the operations have no target, if one has none.
@@ -298,8 +308,8 @@ impl Requester {
 impl LargeCommit {
     /// Whether the next step may be taken. At a stalled gate it is not delayed: the client's connection cannot close, nor the
     /// broker stop, before the commit has ended.
-    fn is_due(&self, cx: &Context) -> bool {
-        cx.gate.is_open(self.awaited) || cx.gate.is_stalled()
+    fn is_due(&self, store: &Store) -> bool {
+        store.gate().is_open(self.awaited) || store.gate().is_stalled()
     }
 
     fn new(id: u128, requester: Option<Requester>, parts: Vec<PreparedId>, phase: Phase) -> Self {
@@ -326,14 +336,14 @@ impl LargeCommit {
         else {
             unreachable!("only a client's commit stores parts");
         };
-        let mut part = take_part(&mut router.cx.state, operations);
-        let refusal = duplicate_refusal(&router.cx.state, &part, duplicate_ids)
+        let mut part = take_part(router.store, operations);
+        let refusal = duplicate_refusal(router.store.state(), &part, duplicate_ids)
             .or_else(|| requester.target_refusal(router, &part, turn));
         if refusal.is_some() {
             part.extend(std::mem::take(operations));
-            release_bodies(&mut router.cx.state, &part);
+            release_bodies(router.store, &part);
             undo_operations(router, Some(requester.from), part, turn);
-            return self.begin_discarding(router.cx, refusal);
+            return self.begin_discarding(router.store, refusal);
         }
         let name = CommitPart {
             commit: self.id,
@@ -343,16 +353,16 @@ impl LargeCommit {
                 false => PartKind::Inner,
             },
         };
-        release_bodies(&mut router.cx.state, &part);
+        release_bodies(router.store, &part);
         let branch = BranchName::Part(name);
-        let stored = write_prepared(router.cx, requester.from, branch, part, turn);
+        let stored = write_prepared(router.store, requester.from, branch, part, turn);
         self.parts.push_back(stored);
         if !operations.is_empty() {
             return;
         }
         self.phase = match preparing {
             Some(Preparing { xid, .. }) => {
-                write_link(router.cx, requester.from, name, xid, turn);
+                write_link(router.store, requester.from, name, xid, turn);
                 Phase::Prepared
             }
             None => Phase::Applying,
@@ -360,40 +370,37 @@ impl LargeCommit {
     }
 
     /// Suspends the queues of the stored parts until all are discarded, so that no newer message overtakes theirs.
-    fn begin_discarding(&mut self, cx: &mut Context, refusal: Option<Refusal>) {
-        let parts = self
-            .parts
-            .iter()
-            .filter_map(|id| cx.state.prepared().get(*id));
+    fn begin_discarding(&mut self, store: &mut Store, refusal: Option<Refusal>) {
+        let parts = self.parts.iter().filter_map(|id| store.prepared().get(*id));
         let mut queues = OrderedSet::new();
         queues.extend(parts.flat_map(|(_, part)| part.settled_queues()));
         self.suspended = Vec::from_iter(queues);
-        cx.suspend_queues(&self.suspended);
+        store.suspend_queues(&self.suspended);
         self.phase = Phase::Discarding(refusal);
     }
 
     /// Resumes the queues, and answers the requester.
-    fn finish(self, cx: &mut Context, turn: &mut Turn<'_>) {
-        cx.resume_queues(self.suspended);
+    fn finish(self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
+        store.resume_queues(self.suspended);
         let Some(requester) = self.requester else {
             return;
         };
         match (self.phase, requester.ticket) {
             (Phase::Prepared, Some(ticket)) => {
                 let ready = Box::new(Answer::Xa(Prepared::Ready));
-                cx.send_event(requester.from, Event::Answer(ticket, ready), turn);
+                clients.send_event(store, requester.from, Event::Answer(ticket, ready), turn);
             }
-            (Phase::Discarding(refusal), _) => requester.answer(cx, refusal, turn),
-            _ => requester.answer(cx, None, turn),
+            (Phase::Discarding(refusal), _) => requester.answer(store, clients, refusal, turn),
+            _ => requester.answer(store, clients, None, turn),
         }
-        cx.end_job(Some(requester.from), turn);
+        clients.end_job(store, Some(requester.from), turn);
     }
 
     /// Applies or discards the first part.
     fn end_part(&mut self, router: &mut Router<'_>, applies: bool, turn: &mut Turn<'_>) {
         let from = self.requester.and_then(Requester::owner);
         // A connection that was closed meanwhile has no position for the messages to wait for.
-        let from = from.filter(|from| router.cx.clients.contains_key(*from));
+        let from = from.filter(|from| router.clients.contains(*from));
         if let Some(id) = self.parts.pop_front() {
             end_prepared(router, from, id, applies, Record::PreparedEnded(id), turn);
         }
@@ -401,8 +408,8 @@ impl LargeCommit {
 }
 
 /// Removes one portion of operations from the front, splitting a long settlement.
-fn take_part(state: &mut State, operations: &mut VecDeque<Operation>) -> Vec<Operation> {
-    let (mut part, mut left) = (Vec::new(), state.work.portion());
+fn take_part(store: &mut Store, operations: &mut VecDeque<Operation>) -> Vec<Operation> {
+    let (mut part, mut left) = (Vec::new(), store.portion());
     while left > 0
         && let Some(mut operation) = operations.pop_front()
     {
@@ -413,7 +420,7 @@ fn take_part(state: &mut State, operations: &mut VecDeque<Operation>) -> Vec<Ope
         } = &mut operation
             && messages.len() > left
         {
-            let portion = state.work.portion();
+            let portion = store.portion();
             for rest in messages[left..].chunks(portion).rev() {
                 operations.push_front(Operation::Settle {
                     queue: *queue,
@@ -423,21 +430,20 @@ fn take_part(state: &mut State, operations: &mut VecDeque<Operation>) -> Vec<Ope
             }
             messages.truncate(left);
         }
-        left = left.saturating_sub(weight(state, &operation));
+        left = left.saturating_sub(weight(store, &operation));
         part.push(operation);
     }
     part
 }
 
 /// The work of committing an operation, in messages: a send counts for each queue that it may reach, and for its size.
-fn weight(state: &mut State, operation: &Operation) -> usize {
+fn weight(store: &mut Store, operation: &Operation) -> usize {
     const BYTES: u64 = 4_096;
     match operation {
         Operation::Settle { messages, .. } => messages.len(),
         Operation::Send(send) => {
-            let addresses = &mut state.addresses;
-            let address = addresses.id(&send.message.address);
-            let queues = address.map_or(1, |id| addresses.reach(id).len().max(1));
+            let address = store.addresses().id(&send.message.address);
+            let queues = address.map_or(1, |id| store.reach(id).len().max(1));
             queues + usize::try_from(send.message.size() / BYTES).unwrap_or(0)
         }
     }

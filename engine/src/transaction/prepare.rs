@@ -13,7 +13,6 @@ use hind_model::xa::XaError;
 use super::Transactions;
 use super::conclude::{prepared_id, targets_of_branch};
 use super::end::{commit_refusal, undo_operations};
-use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::queue::Entry;
 use crate::routing::Router;
@@ -21,6 +20,7 @@ use crate::session::transaction::{Operation, Transaction};
 use crate::state::State;
 use crate::state::commit_part::BranchName;
 use crate::storage::record::{MessageRecord, PreparedSendRecord, Record, Route};
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// The records and operations collected during a prepare.
@@ -81,12 +81,15 @@ impl Transactions {
         turn: &mut Turn<'_>,
     ) -> Result<Prepared, XaError> {
         // Another session may have prepared or ended the branch, and that may not be durable yet.
-        router.cx.wait_for_everything(from, turn);
-        self.check_idle(router.cx, from, session, xid)?;
-        let Some(transaction) = self.take_branch(router.cx, xid, XaError::Protocol) else {
-            return prepared_id(&router.cx.state, xid).map(|_| Prepared::Ready);
+        router.store.wait_for_everything(from, turn);
+        self.check_idle(router.clients, from, session, xid)?;
+        let Some(transaction) =
+            self.take_branch(router.store, router.clients, xid, XaError::Protocol)
+        else {
+            return prepared_id(router.store.state(), xid).map(|_| Prepared::Ready);
         };
-        if !self.can_hold(router.cx, &transaction) || !can_commit(router, flow, &transaction, turn)
+        if !self.can_hold(router.store, &transaction)
+            || !can_commit(router, flow, &transaction, turn)
         {
             undo_operations(router, Some(from), transaction.operations, turn);
             return Err(XaError::RolledBack);
@@ -95,14 +98,14 @@ impl Transactions {
             return Ok(Prepared::ReadOnly);
         }
         let name = BranchName::Client(xid);
-        write_prepared(router.cx, from, name, transaction.operations, turn);
+        write_prepared(router.store, from, name, transaction.operations, turn);
         Ok(Prepared::Ready)
     }
 
     /// Whether the messages of one more prepared branch stay within the limit.
-    pub(super) fn can_hold(&self, cx: &Context, transaction: &Transaction) -> bool {
-        let held = cx.state.prepared().memory().bytes + self.large_commits.preparing_bytes();
-        held + transaction.bytes <= cx.settings.limits.prepared_bytes
+    pub(super) fn can_hold(&self, store: &Store, transaction: &Transaction) -> bool {
+        let held = store.prepared().memory().bytes + self.large_commits.preparing_bytes();
+        held + transaction.bytes <= store.settings().limits.prepared_bytes
     }
 }
 
@@ -115,24 +118,24 @@ fn can_commit(
 ) -> bool {
     // The prepare itself writes the messages once.
     let copies = 1 + super::COPIES_AT_COMMIT;
-    commit_refusal(&router.cx.state, flow, transaction, copies, turn).is_none()
+    commit_refusal(router.store.state(), flow, transaction, copies, turn).is_none()
         && targets_of_branch(router, &transaction.operations, turn).is_some()
 }
 
 /// Stores operations as a prepared branch, in one unit.
 pub(super) fn write_prepared(
-    cx: &mut Context,
+    store: &mut Store,
     from: ConnectionId,
     name: BranchName<'_>,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
 ) -> PreparedId {
-    let id = PreparedId(cx.new_id(turn));
+    let id = PreparedId(store.new_id(turn));
     let mut preparation = Preparation::default();
     for operation in operations {
         match operation {
             Operation::Send(send) => {
-                let number = MessageId(cx.new_id(turn));
+                let number = MessageId(store.new_id(turn));
                 preparation.send(id, number, send);
             }
             Operation::Settle {
@@ -141,7 +144,7 @@ pub(super) fn write_prepared(
                 outcome: Outcome::Accepted,
             } => {
                 for message in messages {
-                    prepare_acknowledgement(&cx.state, queue, message, &mut preparation);
+                    prepare_acknowledgement(store.state(), queue, message, &mut preparation);
                 }
             }
             settle => preparation.volatile.push(settle),
@@ -156,11 +159,11 @@ pub(super) fn write_prepared(
     } = preparation;
     unit.extend(unpaged.into_values().map(Record::Message));
     unit.push(name.record(id, turn.now.wall, acknowledged));
-    let sync = cx.settings.sync_transactional;
-    cx.commit(Some(from), &unit, sync, turn);
-    cx.state.keep_volatile_operations(id, volatile);
+    let sync = store.settings().sync_transactional;
+    store.commit(Some(from), &unit, sync, turn);
+    store.keep_volatile_operations(id, volatile);
     for (queue, message, origin) in moved {
-        reserve_unpaged(cx, queue, message, origin);
+        reserve_unpaged(store, queue, message, origin);
     }
     id
 }
@@ -172,12 +175,12 @@ fn prepare_acknowledgement(
     message: MessageId,
     preparation: &mut Preparation,
 ) {
-    let queue = state.queues.get(queue_id);
+    let queue = state.queues().get(queue_id);
     let Some((queue, entry)) = queue.and_then(|queue| Some((queue, queue.entry(message)?))) else {
         return;
     };
     let place = entry.paged;
-    let page = place.and_then(|place| state.pages.get(place.page));
+    let page = place.and_then(|place| state.pages().get(place.page));
     let logs = match place {
         None => queue.logs(&entry.message),
         Some(at) => queue.logs_page(at.page) && page.is_some_and(|page| page.is_durable(at.index)),
@@ -203,9 +206,9 @@ fn prepare_acknowledgement(
 }
 
 /// Reserves a message for the branch again after it has moved from its page to the journal.
-fn reserve_unpaged(cx: &mut Context, id: QueueId, message: MessageId, origin: ConnectionId) {
-    cx.to_depage.insert(id);
-    let Some(queue) = cx.state.queues.get_mut(id) else {
+fn reserve_unpaged(store: &mut Store, id: QueueId, message: MessageId, origin: ConnectionId) {
+    store.mark_to_depage(id);
+    let Some(queue) = store.queue_mut(id) else {
         return;
     };
     queue.reserve(message);

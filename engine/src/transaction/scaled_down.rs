@@ -11,7 +11,7 @@ use crate::turn::{Turn, Unit};
 
 /// Removes the branch with its sends and the messages that it acknowledges, in one unit: the other node has both.
 pub(crate) fn forget_handed_over(router: &mut Router<'_>, branch: PreparedId, turn: &mut Turn<'_>) {
-    let prepared = router.cx.state.prepared();
+    let prepared = router.store.prepared();
     let parts = Vec::from_iter(prepared.contents(branch).map(|(part, _)| part.id));
     let operations = parts.iter().flat_map(|part| prepared.operations(*part));
     let settlements =

@@ -5,12 +5,14 @@ use hind_model::command::Outcome;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, TransactionId};
 use hind_model::ordered::OrderedMap;
 
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::session::transaction::Operation;
+use crate::store::Store;
 
 /// Returns to their consumers those of `deliveries` that a local transaction holds.
 pub(crate) fn withdraw_deliveries(
-    cx: &mut Context,
+    store: &mut Store,
+    clients: &mut Clients,
     from: ConnectionId,
     id: TransactionId,
     deliveries: &[(ConsumerId, DeliveryId, MessageId)],
@@ -19,10 +21,10 @@ pub(crate) fn withdraw_deliveries(
         .iter()
         .filter_map(|&(consumer, delivery, message)| {
             let key = (from, consumer);
-            Some(((cx.queue_of(key)?, message), (key, delivery)))
+            Some(((clients.queue_of(key)?, message), (key, delivery)))
         })
         .collect();
-    let client = cx.clients.get_mut(from);
+    let client = clients.get_mut(from);
     let Some(transaction) = client.and_then(|client| client.transactions.get_mut(&id)) else {
         return;
     };
@@ -38,7 +40,7 @@ pub(crate) fn withdraw_deliveries(
         };
         let mut give_back = |message: MessageId| {
             let (key, delivery) = wanted.remove(&(*queue, message))?;
-            let consumer = cx.state.queues.get_mut(*queue)?.consumer_mut(key)?;
+            let consumer = store.queue_mut(*queue)?.consumer_mut(key)?;
             consumer.unsettled.restore(delivery, message);
             let counted = u64::from(*outcome == Outcome::Accepted);
             consumer.acknowledged = consumer.acknowledged.saturating_sub(counted);

@@ -8,10 +8,11 @@ use hind_model::id::{ConnectionId, SessionId, Ticket};
 use super::Transactions;
 use super::conclude::{forget_branch, prepared_id};
 use super::large_commit::Requester;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::storage::record::Record;
+use crate::store::Store;
 use crate::turn::Turn;
 
 #[doc(hidden)]
@@ -49,16 +50,16 @@ impl Transactions {
             command => branch_of(command).is_some_and(|xid| self.large_commits.is_preparing(xid)),
         };
         if must_wait {
-            router.cx.begin_job(Some(from));
+            router.clients.begin_job(Some(from));
             return self.postponed.push(request);
         }
         if let XaCommand::Prepare(xid) = &request.command
-            && router.cx.acts_as_member(from, session)
+            && router.clients.acts_as_member(router.store, from, session)
         {
-            self.store_acknowledged(router.cx, from, xid, turn);
+            self.store_acknowledged(router.store, from, xid, turn);
         }
         if self.begin_storing(router, flow, &request, turn)
-            || self.begin_ending(router.cx, &request, turn)
+            || self.begin_ending(router.store, router.clients, &request, turn)
         {
             return;
         }
@@ -66,10 +67,16 @@ impl Transactions {
         match result {
             Ok(Some(answer)) => {
                 let event = Event::Answer(ticket, Box::new(answer));
-                router.cx.send_event(from, event, turn);
+                router.clients.send_event(router.store, from, event, turn);
             }
-            Ok(None) => router.cx.answer(from, Some(ticket), Ok(()), turn),
-            Err(refusal) => router.cx.answer(from, Some(ticket), Err(refusal), turn),
+            Ok(None) => router
+                .clients
+                .answer(router.store, from, Some(ticket), Ok(()), turn),
+            Err(refusal) => {
+                router
+                    .clients
+                    .answer(router.store, from, Some(ticket), Err(refusal), turn)
+            }
         }
     }
 
@@ -82,7 +89,7 @@ impl Transactions {
     ) {
         self.large_commits.step(router, turn);
         for it in std::mem::take(&mut self.postponed) {
-            if router.cx.clients.contains_key(it.from) {
+            if router.clients.contains(it.from) {
                 self.xa(
                     router,
                     flow,
@@ -92,7 +99,7 @@ impl Transactions {
                     turn,
                 );
             }
-            router.cx.end_job(Some(it.from), turn);
+            router.clients.end_job(router.store, Some(it.from), turn);
         }
     }
 
@@ -112,17 +119,21 @@ impl Transactions {
             } => (xid, false),
             _ => return false,
         };
-        let cx = &mut *router.cx;
         let is_idle = self
-            .check_idle(cx, request.from, request.session, xid)
+            .check_idle(router.clients, request.from, request.session, xid)
             .is_ok();
         let is_large = is_idle
             && self.branches.transaction(xid).is_some_and(|it| {
-                (!prepares || self.can_hold(cx, it))
-                    && self.large_commits.is_large(&mut cx.state, &it.operations)
+                (!prepares || self.can_hold(router.store, it))
+                    && self.large_commits.is_large(router.store, &it.operations)
             });
         if is_large
-            && let Some(transaction) = self.take_branch(cx, xid, hind_model::xa::XaError::Protocol)
+            && let Some(transaction) = self.take_branch(
+                router.store,
+                router.clients,
+                xid,
+                hind_model::xa::XaError::Protocol,
+            )
         {
             let requester = Requester::of_branch(request.from, request.ticket);
             let prepares = prepares.then(|| xid.clone());
@@ -133,7 +144,13 @@ impl Transactions {
     }
 
     /// Starts a job if the request commits or rolls back a prepared branch that is stored in parts.
-    fn begin_ending(&mut self, cx: &mut Context, request: &Request, turn: &mut Turn<'_>) -> bool {
+    fn begin_ending(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        request: &Request,
+        turn: &mut Turn<'_>,
+    ) -> bool {
         let (xid, commits) = match &request.command {
             XaCommand::Commit {
                 xid,
@@ -142,15 +159,15 @@ impl Transactions {
             XaCommand::Rollback(xid) => (xid, false),
             _ => return false,
         };
-        let idle = self.check_idle(cx, request.from, request.session, xid);
-        let id = idle.and_then(|()| prepared_id(&cx.state, xid)).ok();
-        let Some(id) = id.filter(|id| cx.state.prepared().link_of(*id).is_some()) else {
+        let idle = self.check_idle(clients, request.from, request.session, xid);
+        let id = idle.and_then(|()| prepared_id(store.state(), xid)).ok();
+        let Some(id) = id.filter(|id| store.prepared().link_of(*id).is_some()) else {
             return false;
         };
         let requester = Requester::of_branch(request.from, request.ticket);
         let last = Record::PreparedEnded(id);
         self.large_commits
-            .decide(cx, Some(requester), id, commits, last, turn);
+            .decide(store, clients, Some(requester), id, commits, last, turn);
         true
     }
 
@@ -168,14 +185,14 @@ impl Transactions {
                 self.start_branch(router, from, session, &xid, id, turn)?
             }
             XaCommand::Join(xid, id) => {
-                self.join_branch(router.cx, from, session, xid, id, false)?
+                self.join_branch(router.store, router.clients, from, session, xid, id, false)?
             }
             XaCommand::Resume(xid, id) => {
-                self.join_branch(router.cx, from, session, xid, id, true)?
+                self.join_branch(router.store, router.clients, from, session, xid, id, true)?
             }
-            XaCommand::Suspend(id) => self.suspend_branch(router.cx, from, id)?,
+            XaCommand::Suspend(id) => self.suspend_branch(router.clients, from, id)?,
             XaCommand::End { xid, failed } => {
-                self.end_branch(router.cx, from, session, &xid, failed)?
+                self.end_branch(router.store, router.clients, from, session, &xid, failed)?
             }
             XaCommand::Prepare(xid) => {
                 let prepared = self.prepare_branch(router, flow, from, session, &xid, turn);
@@ -191,16 +208,16 @@ impl Transactions {
                 result.map_err(Refusal::Xa)?;
             }
             XaCommand::Forget(xid) => {
-                forget_branch(router.cx, from, &xid, turn).map_err(Refusal::Xa)?
+                forget_branch(router.store, from, &xid, turn).map_err(Refusal::Xa)?
             }
             XaCommand::Recover => {
-                router.cx.wait_for_everything(from, turn);
-                let branches = router.cx.state.prepared().of_clients();
+                router.store.wait_for_everything(from, turn);
+                let branches = router.store.prepared().of_clients();
                 let branches = branches.map(|(record, _)| record.xid.clone());
                 return Ok(Some(Answer::Branches(branches.collect())));
             }
             XaCommand::SetTimeout(timeout) => {
-                let client = router.cx.clients.get_mut(from);
+                let client = router.clients.get_mut(from);
                 let session = client.and_then(|client| client.sessions.get_mut(&session));
                 session.ok_or(Refusal::Unknown("session"))?.branch_timeout = timeout;
             }

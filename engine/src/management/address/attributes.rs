@@ -17,7 +17,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("getAddressLimitPercent", |of| {
         let limits = [
             of.at.settings.max_size_bytes,
-            of.cx.settings.global_max_bytes,
+            of.store.settings().global_max_bytes,
         ];
         let limit = limits.into_iter().flatten().find(|limit| *limit > 0);
         let percent = |limit| of.at.size().saturating_mul(100) / limit;
@@ -31,7 +31,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("getBindingNames", binding_names),
     get("isBlockedViaManagement", |of| of.at.shut.into()),
     get("getCurrentDuplicateIdCacheSize", |of| {
-        of.cx.state.duplicates().len(&of.at.record.name).into()
+        of.store.state().duplicates().len(&of.at.record.name).into()
     }),
     get("getId", |of| of.at.record.id.0.into()),
     get("isInternal", |of| of.at.internal.into()),
@@ -47,7 +47,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     }),
     get("getNumberOfMessages", message_count),
     get("getNumberOfPages", |of| {
-        let pages = of.cx.state.pages.of(of.at.record.id);
+        let pages = of.store.pages().of(of.at.record.id);
         pages.map_or(0, |of| of.pages.len()).into()
     }),
     get("isPaging", |of| of.at.paging.active.into()),
@@ -67,10 +67,10 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
         is_retroactive(&of.at.record.name).into()
     }),
     get("getRoles", |of| {
-        roles_on(&of.cx.settings, &of.at.record.name)
+        roles_on(of.store.settings(), &of.at.record.name)
     }),
     get("getRolesAsJSON", |of| {
-        let roles = roles_as_json(&of.cx.settings, &of.at.record.name);
+        let roles = roles_as_json(of.store.settings(), &of.at.record.name);
         roles.to_string().into()
     }),
     get("getRoutedMessageCount", |of| of.at.routed.into()),
@@ -99,7 +99,7 @@ fn routing_types(of: Look<'_, Address>) -> Json {
 }
 
 fn local_names(of: Look<'_, Address>) -> impl Iterator<Item = &Arc<str>> {
-    let (ids, queues) = (of.at.queues.iter(), &of.cx.state.queues);
+    let (ids, queues) = (of.at.queues.iter(), of.store.queues());
     ids.filter_map(move |id| Some(queues.get(*id)?.name()))
 }
 
@@ -124,6 +124,6 @@ fn binding_names(of: Look<'_, Address>) -> Json {
 
 fn message_count(of: Look<'_, Address>) -> Json {
     let queues = of.at.queues.iter();
-    let counts = queues.map(|id| of.cx.state.message_count(*id));
+    let counts = queues.map(|id| of.store.message_count(*id));
     counts.sum::<u64>().into()
 }

@@ -11,15 +11,15 @@ use crate::storage::record::Record;
 
 pub(super) const OPERATIONS: &[Handler<AddressId>] = &[
     overload("pause", 0, |call, id, _| {
-        pause_address(call.router.cx, id, false, call.turn);
+        pause_address(call.router.store, id, false, call.turn);
         Ok(Json::Null)
     }),
     overload("pause", 1, |call, id, with| {
-        pause_address(call.router.cx, id, with.truth(0)?, call.turn);
+        pause_address(call.router.store, id, with.truth(0)?, call.turn);
         Ok(Json::Null)
     }),
     operation("resume", |call, id, _| {
-        resume_address(call.router.cx, id, call.turn);
+        resume_address(call.router.store, id, call.turn);
         Ok(Json::Null)
     }),
     operation("block", |call, id, _| {
@@ -30,21 +30,22 @@ pub(super) const OPERATIONS: &[Handler<AddressId>] = &[
     operation("schedulePageCleanup", |_, _, _| Ok(Json::Null)),
     operation("clearDuplicateIdCache", |call, id, _| {
         let name = call.address(id)?.record.name.clone();
-        let any = call.router.cx.state.duplicates().len(&name) > 0;
+        let any = call.router.store.state().duplicates().len(&name) > 0;
         if any {
             let cleared = Record::DuplicateIdsCleared(name);
-            let cx = &mut *call.router.cx;
-            cx.commit(Some(call.from), &[cleared], true, call.turn);
+            call.router
+                .store
+                .commit(Some(call.from), &[cleared], true, call.turn);
         }
         Ok(any.into())
     }),
     operation("purge", |call, id, _| {
-        let address = call.router.cx.state.addresses.get(id);
+        let address = call.router.store.address(id);
         let queues = address.map_or_else(Vec::new, |address| address.queues.clone());
         let router = &mut call.router;
         let mut purged = 0;
         for queue in queues {
-            purged += call.purges.purge_queue(router.cx, queue, call.turn);
+            purged += call.purges.purge_queue(router.store, queue, call.turn);
         }
         Ok(purged.into())
     }),
@@ -56,7 +57,7 @@ pub(super) const OPERATIONS: &[Handler<AddressId>] = &[
 impl Call<'_, '_> {
     /// Blocks or unblocks the producers of the address.
     fn set_blocked(&mut self, id: AddressId, shut: bool) -> Outcome {
-        if let Some(address) = self.router.cx.state.addresses.get_mut(id) {
+        if let Some(address) = self.router.store.address_mut(id) {
             address.shut = shut;
         }
         Ok(Json::Null)

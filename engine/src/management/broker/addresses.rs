@@ -37,28 +37,31 @@ impl Call<'_, '_> {
     fn create_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
         let routing = routing_types(with.text(1).unwrap_or_default())?;
-        if self.router.cx.state.addresses.id(&name).is_some() {
+        if self.router.store.addresses().id(&name).is_some() {
             return Err(Failure::new(format!(
                 "AMQ229204: Address already exists: {name}"
             )));
         }
-        check_new_binding(self.router.cx, &name)?;
+        check_new_binding(self.router.store, &name)?;
         let from = Some(self.from);
-        ensure_address(self.router.cx, from, &name, &routing, false, self.turn);
+        ensure_address(self.router.store, from, &name, &routing, false, self.turn);
         self.describe_address(&name)
     }
 
     /// Replaces the routing types of an address.
     fn update_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
-        let state = &self.router.cx.state;
-        let address = state.addresses.named(&name);
+        let state = self.router.store.state();
+        let address = state.addresses().named(&name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
         let Some(routing) = with.text(1) else {
             return self.describe_address(&name);
         };
         let routing = routing_types(routing)?;
-        let queues = address.queues.iter().filter_map(|id| state.queues.get(*id));
+        let queues = address
+            .queues
+            .iter()
+            .filter_map(|id| state.queues().get(*id));
         let mut used = queues.map(|queue| queue.routing());
         if let Some(used) = used.find(|used| !routing.contains(used)) {
             return Err(Failure::new(format!(
@@ -70,7 +73,7 @@ impl Call<'_, '_> {
         record.multicast = routing.contains(&RoutingType::Multicast);
         if record != address.record {
             let (from, record) = (Some(self.from), [Record::Address(record)]);
-            self.router.cx.commit(from, &record, true, self.turn);
+            self.router.store.commit(from, &record, true, self.turn);
         }
         self.describe_address(&name)
     }
@@ -78,7 +81,7 @@ impl Call<'_, '_> {
     /// `deleteAddress(name, force)`. With `force` its queues are deleted too, even if they have consumers.
     fn delete_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
-        let address = self.router.cx.state.addresses.named(&name);
+        let address = self.router.store.addresses().named(&name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
         let id = address.record.id;
         if !address.queues.is_empty() && with.flag(1) != Some(true) {
@@ -86,22 +89,27 @@ impl Call<'_, '_> {
                 "AMQ229205: Address {name} has bindings"
             )));
         }
-        self.deletions
-            .delete_address_and_queues(self.router.cx, self.from, id, self.turn);
+        self.deletions.delete_address_and_queues(
+            self.router.store,
+            self.router.clients,
+            self.from,
+            id,
+            self.turn,
+        );
         Ok(Json::Null)
     }
 
     fn describe_address(&self, name: &str) -> Outcome {
-        let address = self.router.cx.state.addresses.named(name);
+        let address = self.router.store.addresses().named(name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.into()))?;
         Ok(describe(address).into())
     }
 
     fn bindings(&self, address: &str) -> String {
-        let state = &self.router.cx.state;
-        let address = state.addresses.named(address);
+        let state = self.router.store.state();
+        let address = state.addresses().named(address);
         let queues = address.into_iter().flat_map(|address| &address.queues);
-        let queues = queues.filter_map(|id| state.queues.get(*id));
+        let queues = queues.filter_map(|id| state.queues().get(*id));
         let bindings = queues.map(|queue| {
             let (address, name, temporary) = (queue.address_name(), queue.name(), queue.is_temporary());
             format!("LocalQueueBinding [address={address}, queue=QueueImpl[name={name}, temp={temporary}]]")
@@ -111,7 +119,7 @@ impl Call<'_, '_> {
 
     /// The address names, sorted case-insensitively.
     fn address_names(&self, separator: &str) -> String {
-        let addresses = self.router.cx.state.addresses.iter();
+        let addresses = self.router.store.addresses().iter();
         let mut names: Vec<&str> = addresses.map(|address| &*address.record.name).collect();
         names.sort_by_cached_key(|name| name.to_lowercase());
         names.join(separator)

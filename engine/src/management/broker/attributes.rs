@@ -33,17 +33,17 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.management.epoch.map_or(Json::Number(-1), Into::into)
     }),
     get("isActive", |_| true.into()),
-    get("getAddressCount", |of| of.cx.state.addresses.len().into()),
+    get("getAddressCount", |of| of.store.addresses().len().into()),
     get("getAddressMemoryUsage", |of| {
-        of.cx.state.memory().bytes.into()
+        of.store.state().memory().bytes.into()
     }),
     get("getAddressMemoryUsagePercentage", |of| {
-        let max = of.cx.settings.global_max_bytes.filter(|max| *max > 0);
-        let used = of.cx.state.memory().bytes.saturating_mul(100);
+        let max = of.store.settings().global_max_bytes.filter(|max| *max > 0);
+        let used = of.store.state().memory().bytes.saturating_mul(100);
         max.map_or(0, |max| used / max).into()
     }),
     get("getAddressNames", |of| {
-        let addresses = of.cx.state.addresses.iter();
+        let addresses = of.store.addresses().iter();
         let names = addresses.map(|address| &address.record.name);
         names.collect::<Vec<_>>().into()
     }),
@@ -51,19 +51,19 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.management.host.state.cached_logins.into()
     }),
     get("getAuthenticationFailureCount", |of| {
-        of.cx.authentications.failed.into()
+        of.clients.authentications().failed.into()
     }),
     get("getAuthenticationSuccessCount", |of| {
-        of.cx.authentications.succeeded.into()
+        of.clients.authentications().succeeded.into()
     }),
     get("getAuthorizationCacheSize", |of| {
-        of.cx.cached_grants().into()
+        of.clients.cached_grants().into()
     }),
     get("getAuthorizationFailureCount", |of| {
-        of.cx.authorizations.failed.into()
+        of.clients.authorizations().failed.into()
     }),
     get("getAuthorizationSuccessCount", |of| {
-        of.cx.authorizations.succeeded.into()
+        of.clients.authorizations().succeeded.into()
     }),
     get("isBackup", |_| false.into()),
     get("getBridgeNames", |of| {
@@ -82,16 +82,12 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.management.host.state.is_web_server_started.into()
     }),
     get("getPendingMirrorAcks", |of| {
-        let stored = of
-            .cx
-            .state
-            .cluster_entries()
-            .of(Table::MirrorAcknowledgements);
+        let stored = of.store.cluster_entries().of(Table::MirrorAcknowledgements);
         stored.len().into()
     }),
-    get("getConnectionCount", |of| of.cx.client_count().into()),
-    get("getConnectors", |of| Json::List(connectors::all(of.cx))),
-    get("getConnectorsAsJSON", |of| connectors::as_json(of.cx)),
+    get("getConnectionCount", |of| of.clients.client_count().into()),
+    get("getConnectors", |of| Json::List(connectors::all(of.store))),
+    get("getConnectorsAsJSON", |of| connectors::as_json(of.store)),
     get("getCurrentTimeMillis", |of| of.now.wall.into()),
     get("getDiskStoreUsage", |of| {
         let (total, free) = of.management.disk;
@@ -107,24 +103,26 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         names.collect::<Vec<_>>().into()
     }),
     get("isFailoverOnServerShutdown", |of| {
-        let configuration = &of.cx.settings.management.configuration;
+        let configuration = &of.store.settings().management.configuration;
         let configured = configuration.get("isFailoverOnServerShutdown");
         let set = of.management.failover_on_shutdown;
         set.unwrap_or(configured == Some(&Json::Flag(true))).into()
     }),
     get("getGlobalMaxSize", |of| {
-        let max = of.cx.settings.global_max_bytes;
+        let max = of.store.settings().global_max_bytes;
         max.map_or(Json::Number(-1), Into::into)
     }),
-    get("getIDCacheSize", |of| of.cx.settings.id_cache_size.into()),
+    get("getIDCacheSize", |of| {
+        of.store.settings().id_cache_size.into()
+    }),
     get("getManagementAddress", |of| {
-        (&of.cx.settings.management.address).into()
+        (&of.store.settings().management.address).into()
     }),
     get("getManagementNotificationAddress", |of| {
-        (&of.cx.settings.management.notification_address).into()
+        (&of.store.settings().management.notification_address).into()
     }),
     get("getMaxDiskUsage", |of| {
-        let max = of.cx.settings.max_disk_usage;
+        let max = of.store.settings().max_disk_usage;
         max.map_or(Json::Number(-1), Into::into)
     }),
     get("isMessageCounterEnabled", |of| {
@@ -137,27 +135,29 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.management.sampler.period_ms.into()
     }),
     get("getMessageExpiryScanPeriod", |of| {
-        let period = of.cx.settings.expiry_scan_period;
+        let period = of.store.settings().expiry_scan_period;
         period.map_or(Json::Number(-1), millis)
     }),
-    get("getName", |of| (&of.cx.settings.management.name).into()),
-    get("getNodeID", |of| (&of.cx.node_id).into()),
-    get("isPersistIDCache", |of| {
-        of.cx.settings.persist_id_cache.into()
+    get("getName", |of| {
+        (&of.store.settings().management.name).into()
     }),
-    get("getQueueCount", |of| of.cx.state.queues.count().into()),
+    get("getNodeID", |of| (of.store.node_id()).into()),
+    get("isPersistIDCache", |of| {
+        of.store.settings().persist_id_cache.into()
+    }),
+    get("getQueueCount", |of| of.store.queues().count().into()),
     get("getQueueNames", |of| {
-        let queues = of.cx.state.queues.iter();
+        let queues = of.store.queues().iter();
         queues.map(Queue::name).collect::<Vec<_>>().into()
     }),
     get("isReplicaSync", |of| {
         (of.management.backup == Backup::InSync).into()
     }),
     get("isSecurityEnabled", |of| {
-        of.cx.settings.security_enabled.into()
+        of.store.settings().security_enabled.into()
     }),
     get("getSessionCount", |of| {
-        let clients = of.cx.accepted(ConnectionId(0));
+        let clients = of.clients.accepted(ConnectionId(0));
         clients
             .map(|(_, client)| client.sessions.len())
             .sum::<usize>()
@@ -172,8 +172,8 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         sum(of, |queue| queue.consumers().len() as u64)
     }),
     get("getTotalMessageCount", |of| {
-        let queues = of.cx.state.queues.by_id();
-        let counts = queues.map(|queue| of.cx.state.message_count(queue.id()));
+        let queues = of.store.queues().by_id();
+        let counts = queues.map(|queue| of.store.message_count(queue.id()));
         counts.sum::<u64>().into()
     }),
     get("getTotalMessagesAcknowledged", |of| {
@@ -184,15 +184,15 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     }),
     get("getTotalSessionCount", |of| of.management.sessions.into()),
     get("getTransactionTimeout", |of| {
-        millis(of.cx.settings.transaction_timeout)
+        millis(of.store.settings().transaction_timeout)
     }),
     get("getUptime", |of| format_uptime(uptime(of)).into()),
     get("getUptimeMillis", |of| millis(uptime(of))),
     get("getVersion", |of| {
-        (&of.cx.settings.management.version).into()
+        (&of.store.settings().management.version).into()
     }),
     get("isWildcardRoutingEnabled", |of| {
-        of.cx.settings.wildcard.routing_enabled.into()
+        of.store.settings().wildcard.routing_enabled.into()
     }),
 ];
 
@@ -201,7 +201,7 @@ const fn get(getter: &'static str, read: fn(Look<'_, ()>) -> Json) -> Attribute<
 }
 
 fn sum(of: Look<'_, ()>, count: fn(&Queue) -> u64) -> Json {
-    of.cx.state.queues.by_id().map(count).sum::<u64>().into()
+    of.store.queues().by_id().map(count).sum::<u64>().into()
 }
 
 fn millis(duration: Duration) -> Json {
@@ -215,14 +215,14 @@ fn uptime(of: Look<'_, ()>) -> Duration {
 }
 
 fn acceptors(of: Look<'_, ()>) -> impl Iterator<Item = (Json, Json, Json)> {
-    let acceptors = of.cx.settings.management.acceptors.iter();
+    let acceptors = of.store.settings().management.acceptors.iter();
     let factory = || Json::from(crate::routing::notification::FACTORY);
     acceptors.map(move |it| ((&it.name).into(), factory(), acceptor::parameters(it)))
 }
 
 /// `getStatus`, which Kubernetes operators poll.
 fn status(of: Look<'_, ()>) -> Json {
-    let facts = &of.cx.settings.management;
+    let facts = &of.store.settings().management;
     let host = &of.management.host.state;
     let files =
         |files: &[(String, Json)]| Json::object([("properties", Json::Object(files.to_vec()))]);
@@ -230,7 +230,7 @@ fn status(of: Look<'_, ()>) -> Json {
         ("jaas", files(&host.user_files)),
         ("state", "STARTED".into()),
         ("version", (&facts.version).into()),
-        ("nodeId", (&of.cx.node_id).into()),
+        ("nodeId", (of.store.node_id()).into()),
         ("identity", Json::Null),
         ("uptime", format_uptime(uptime(of)).into()),
     ]);

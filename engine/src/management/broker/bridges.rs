@@ -10,7 +10,7 @@ use hind_model::settings::BridgeDeployment;
 use super::connectors;
 use super::diverts::transformer;
 use crate::bridge::group_name;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
@@ -19,6 +19,7 @@ use crate::notice::Notice;
 use crate::notice::bridge::BridgeEvent;
 use crate::settings::bridge_json::{self, References};
 use crate::storage::record::{Row, RowKey, Table};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Management creates no bridge beyond this many connections of Core bridges.
@@ -58,17 +59,21 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("destroyBridge", |call, (), with| {
         let name = with.name(0)?;
         call.bridges.undeploy(&mut call.router, &name, call.turn);
-        let cx = &mut *call.router.cx;
-        remove_row(cx, call.from, RowKey::Bridge(&name), call.turn);
+        remove_row(
+            call.router.store,
+            call.from,
+            RowKey::Bridge(&name),
+            call.turn,
+        );
         Ok(Json::Null)
     }),
 ];
 
 /// The configured bridges, and those that operators have created under other names. One that names a connector which has
 /// since been removed is logged and left out.
-pub(crate) fn deployments(cx: &Context, turn: &mut Turn<'_>) -> Vec<BridgeDeployment> {
-    let mut all = cx.settings.cluster.bridges.clone();
-    for row in cx.state.cluster_entries().rows(Table::Bridges) {
+pub(crate) fn deployments(store: &Store, turn: &mut Turn<'_>) -> Vec<BridgeDeployment> {
+    let mut all = store.settings().cluster.bridges.clone();
+    for row in store.cluster_entries().rows(Table::Bridges) {
         let Row::Bridge { name, json } = row else {
             continue;
         };
@@ -76,7 +81,7 @@ pub(crate) fn deployments(cx: &Context, turn: &mut Turn<'_>) -> Vec<BridgeDeploy
         if all.iter().any(|it| *it.name == *name) {
             continue;
         }
-        match Json::parse(json).and_then(|json| parse(cx, &json)) {
+        match Json::parse(json).and_then(|json| parse(store, &json)) {
             Ok(deployment) => all.push(deployment),
             Err(why) => turn
                 .notices
@@ -86,10 +91,10 @@ pub(crate) fn deployments(cx: &Context, turn: &mut Turn<'_>) -> Vec<BridgeDeploy
     all
 }
 
-fn parse(cx: &Context, json: &Json) -> Result<BridgeDeployment, String> {
-    let cluster = &cx.settings.cluster;
+fn parse(store: &Store, json: &Json) -> Result<BridgeDeployment, String> {
+    let cluster = &store.settings().cluster;
     let references = References {
-        connector: &|name| connectors::named(cx, name),
+        connector: &|name| connectors::named(store, name),
         discovery_group: &|name| {
             let mut groups = cluster.discovery_groups.iter();
             groups.find(|it| group_name(it) == Some(name)).cloned()
@@ -135,7 +140,7 @@ impl Call<'_, '_> {
         if text.len() > BYTES_MAX {
             return Err(invalid(format!("it is longer than {BYTES_MAX} bytes")));
         }
-        let new = parse(self.router.cx, json).map_err(invalid)?;
+        let new = parse(self.router.store, json).map_err(invalid)?;
         let name = &new.name;
         let is_taken = |other: &str| match other.strip_prefix(&**name) {
             Some("") => true,
@@ -147,7 +152,7 @@ impl Call<'_, '_> {
         let why = match rival {
             Some((_, _, known)) if *known == new => return Ok(Json::Null),
             Some(_) => format!("AMQ222124: There is already a bridge with name {name} deployed"),
-            None if self.router.cx.state.queues.named(&new.queue).is_none() => format!(
+            None if self.router.store.queues().named(&new.queue).is_none() => format!(
                 "AMQ222125: No queue found with name {} bridge {name} will not be deployed",
                 new.queue
             ),
@@ -157,7 +162,7 @@ impl Call<'_, '_> {
             None => {
                 let (name, json) = (Arc::clone(name), text.into());
                 store_row(
-                    self.router.cx,
+                    self.router.store,
                     self.from,
                     Row::Bridge { name, json },
                     self.turn,

@@ -37,7 +37,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         Ok(call.remote(with.text(0).unwrap_or_default()).into())
     }),
     operation("listConnectionIDs", |call, (), _| {
-        let ids = call.router.cx.accepted(ConnectionId(0));
+        let ids = call.router.clients.accepted(ConnectionId(0));
         let ids = ids.map(|(id, _)| id.to_string());
         Ok(ids.collect::<Vec<_>>().into())
     }),
@@ -57,7 +57,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         call.list_all(session)
     }),
     operation("listConsumersAsJSON", |call, (), with| {
-        let consumers = consumer_rows(call.router.cx, named(with.text(0)));
+        let consumers = consumer_rows(call.router.store, call.router.clients, named(with.text(0)));
         Ok(text_of(consumers.map(|it| it.to_json())))
     }),
     operation("listAllConsumersAsJSON", |call, (), _| {
@@ -80,8 +80,8 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     }),
     operation("closeConsumerConnectionsForAddress", |call, (), with| {
         let address = with.text(0).unwrap_or_default();
-        let syntax = call.router.cx.settings.wildcard;
-        let consumers = consumer_rows(call.router.cx, ALL);
+        let syntax = call.router.store.settings().wildcard;
+        let consumers = consumer_rows(call.router.store, call.router.clients, ALL);
         let there = consumers.filter(|it| syntax.matches(address, &it.address));
         let clients: OrderedSet<_> = there.map(|it| it.session.connection.id).collect();
         call.close_connections(|it| clients.contains(&it.id))
@@ -143,11 +143,11 @@ fn producer(of: &ProducerRow) -> Json {
 
 impl Call<'_, '_> {
     fn sessions_on(&self, connection: Option<&str>) -> impl Iterator<Item = SessionRow> {
-        session_rows(self.router.cx, named(connection))
+        session_rows(self.router.store, self.router.clients, named(connection))
     }
 
     fn remote(&self, containing: &str) -> Vec<String> {
-        let clients = self.router.cx.accepted(ConnectionId(0));
+        let clients = self.router.clients.accepted(ConnectionId(0));
         let addresses = clients.map(|(_, client)| client.facts.remote());
         addresses.filter(|it| it.contains(containing)).collect()
     }
@@ -155,12 +155,18 @@ impl Call<'_, '_> {
     /// Closes the matching connections, each as its protocol prescribes. Returns whether any matched.
     fn close_connections(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
         const CLOSED: &str = "AMQ229108: an operator has closed this connection through management";
-        let rows = connection_rows(self.router.cx, ALL).filter(which);
+        let rows = connection_rows(self.router.clients, ALL).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
-        let cx = &mut *self.router.cx;
         for client in &clients {
-            cx.send_event(*client, Event::Dismissed(CLOSED), self.turn);
-            cx.send_event(*client, Event::Stopping, self.turn);
+            self.router.clients.send_event(
+                self.router.store,
+                *client,
+                Event::Dismissed(CLOSED),
+                self.turn,
+            );
+            self.router
+                .clients
+                .send_event(self.router.store, *client, Event::Stopping, self.turn);
         }
         Ok((!clients.is_empty()).into())
     }
@@ -176,7 +182,10 @@ impl Call<'_, '_> {
         if session.connection.sessions == 1 || session.connection.facts.protocol == OPENWIRE {
             return self.close_connections(|it| it.id == client);
         }
-        let consumers = self.router.cx.consumers_of(client, session.id);
+        let consumers = self
+            .router
+            .clients
+            .consumers_of(self.router.store, client, session.id);
         let consumers: Vec<_> = consumers.map(|(id, ..)| (client, id)).collect();
         self.closes
             .extend(consumers.into_iter().map(Close::Consumer));
@@ -187,7 +196,7 @@ impl Call<'_, '_> {
     /// `closeConsumerWithID(session, consumer)`.
     fn close_consumer(&mut self, with: Arguments<'_>) -> Outcome {
         let (session, id) = (with.text(0), with.text(1).unwrap_or_default());
-        let mut consumers = consumer_rows(self.router.cx, ALL);
+        let mut consumers = consumer_rows(self.router.store, self.router.clients, ALL);
         let found = consumers
             .find(|it| Some(it.session.name().as_str()) == session && it.id.to_string() == id);
         let key = found.map(|it| (it.session.connection.id, it.id));

@@ -57,7 +57,7 @@ impl Node {
 }
 
 fn nodes(call: &Call<'_, '_>) -> OrderedMap<Arc<str>, Node> {
-    let (cx, topology) = (&*call.router.cx, &call.management.topology);
+    let topology = &call.management.topology;
     let node = |state, active: &Option<_>, backup: &Option<_>| Node {
         state,
         active: active.clone(),
@@ -73,18 +73,25 @@ fn nodes(call: &Call<'_, '_>) -> OrderedMap<Arc<str>, Node> {
         (it.node_id.clone(), node(state, &it.active, &it.backup))
     }));
     all.insert(
-        cx.node_id.clone(),
+        call.router.store.node_id().clone(),
         node(State::Own, &topology.active, &topology.backup),
     );
-    let prefix = format!("{}{INFIX}", cx.settings.cluster.internal_prefix);
-    let addresses = cx.state.addresses.by_name_from(Included(&prefix));
+    let prefix = format!(
+        "{}{INFIX}",
+        call.router.store.settings().cluster.internal_prefix
+    );
+    let addresses = call
+        .router
+        .store
+        .addresses()
+        .by_name_from(Included(&prefix));
     for address in addresses.take_while(|it| it.record.name.starts_with(&prefix)) {
         for (queue, (_, id)) in address
             .queues
             .iter()
             .zip(address.record.name.rsplit_once('.'))
         {
-            all.entry(id.into()).or_default().messages += cx.state.message_count(*queue);
+            all.entry(id.into()).or_default().messages += call.router.store.message_count(*queue);
         }
     }
     for member in call.router.cluster.members.values() {

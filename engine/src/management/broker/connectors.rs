@@ -4,13 +4,13 @@
 use hind_model::ha::connector::Connector;
 use hind_model::json::Json;
 
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation};
 use crate::management::runtime_settings::{remove_row, store_row};
 use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::storage::record::{Row, RowKey, Table};
+use crate::store::Store;
 
 /// The maximum length of a name and of a URL.
 const BYTES_MAX: usize = 4_096;
@@ -24,14 +24,18 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
                 "Cannot add the connector: expected tcp://HOST:PORT?NAME=VALUE;…, and at most {BYTES_MAX} bytes in name and URL"
             )));
         };
-        store_row(call.router.cx, call.from, row, call.turn)?;
+        store_row(call.router.store, call.from, row, call.turn)?;
         Ok(Json::Null)
     }),
     operation("removeConnector", |call, (), with| {
         let name = with.name(0)?;
-        let cx = &mut *call.router.cx;
-        let was_added = remove_row(cx, call.from, RowKey::Connector(&name), call.turn);
-        if !was_added && configured(&cx.settings).any(|it| name_of(it) == &*name) {
+        let was_added = remove_row(
+            call.router.store,
+            call.from,
+            RowKey::Connector(&name),
+            call.turn,
+        );
+        if !was_added && configured(call.router.store.settings()).any(|it| name_of(it) == &*name) {
             return Err(Failure::new(format!(
                 "Cannot remove the connector {name}: it is defined in broker.xml; remove it there"
             )));
@@ -41,18 +45,21 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 ];
 
 /// All connectors, each as a list of name, factory class and parameters.
-pub(super) fn all(cx: &Context) -> Vec<Json> {
-    let added = Vec::from_iter(added(&cx.state).map(|it| it.to_json()));
+pub(super) fn all(store: &Store) -> Vec<Json> {
+    let added = Vec::from_iter(added(store.state()).map(|it| it.to_json()));
     let is_shown = |it: &&Json| added.iter().all(|other| name_of(other) != name_of(it));
-    let mut all: Vec<Json> = configured(&cx.settings).filter(is_shown).cloned().collect();
+    let mut all: Vec<Json> = configured(store.settings())
+        .filter(is_shown)
+        .cloned()
+        .collect();
     all.extend(added);
     all
 }
 
 /// The connector of this name.
-pub(super) fn named(cx: &Context, name: &str) -> Option<Connector> {
-    let configured = cx.settings.cluster.connectors.iter().cloned();
-    added(&cx.state)
+pub(super) fn named(store: &Store, name: &str) -> Option<Connector> {
+    let configured = store.settings().cluster.connectors.iter().cloned();
+    added(store.state())
         .chain(configured)
         .find(|it| it.name == name)
 }
@@ -66,8 +73,8 @@ fn added(state: &State) -> impl Iterator<Item = Connector> {
 }
 
 /// [`all`] as the text of an array of objects.
-pub(super) fn as_json(cx: &Context) -> Json {
-    let objects = all(cx).into_iter().map(|connector| {
+pub(super) fn as_json(store: &Store) -> Json {
+    let objects = all(store).into_iter().map(|connector| {
         let part = |place| connector.at(place).cloned().unwrap_or(Json::Null);
         Json::object([
             ("name", part(0)),

@@ -133,7 +133,12 @@ impl Call<'_, '_> {
             set(&mut divert, name, value).ok_or_else(|| invalid_member(name, value))?;
         }
         self.router.own.diverts.create(divert.clone())?;
-        let stored = self.router.cx.state.made().named(SettingKind::Divert, name);
+        let stored = self
+            .router
+            .store
+            .state()
+            .made()
+            .named(SettingKind::Divert, name);
         match stored.is_some() {
             true => self.store_divert(&divert),
             false => Ok(Json::Null),

@@ -15,7 +15,7 @@ use crate::settings::ClusteredSettings;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listLockCoordinatorsAsJSON", |call, (), _| {
-        let locks = &call.router.cx.settings.management.locks;
+        let locks = &call.router.store.settings().management.locks;
         let shown = locks.iter().map(|lock| {
             Json::object([
                 ("name", Json::from(&lock.name)),
@@ -39,7 +39,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 impl Call<'_, '_> {
     fn lock(&mut self, with: Arguments<'_>, request: fn(Arc<str>) -> NodeRequest) -> Outcome {
         let name = with.name(0)?;
-        let locks = &self.router.cx.settings.management.locks;
+        let locks = &self.router.store.settings().management.locks;
         if !locks.iter().any(|lock| lock.name == name) {
             let why = format!("Lock coordinator {name} does not exist");
             return Err(Failure::new(why));

@@ -7,53 +7,58 @@ use hind_model::security::permissions::Permissions;
 use hind_model::settings::matches::Matches;
 
 use crate::additions::{Additions, Naming};
-use crate::context::Context;
 use crate::management::handler::{Handler, operation};
 use crate::settings::{address_json, security_json};
 use crate::storage::record::SettingKind;
+use crate::store::Store;
 
 /// The most matches in one result.
 const MATCHES_MAX: usize = 500;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listAddressSettings", |call, (), with| {
-        let (cx, address) = (&*call.router.cx, with.text(0));
-        let all = &cx.settings.address_settings;
+        let address = with.text(0);
+        let all = &call.router.store.settings().address_settings;
         let kind = SettingKind::Address;
         let written = |pattern: &str, settings: &_| {
             Additions::of_match(all, pattern)
                 .added_to(address_json::written(settings), Naming::Element)
         };
-        let (matches, listed) = list(cx, kind, all, address, &written);
-        let effective = address.map(|it| effective(cx, it));
+        let (matches, listed) = list(call.router.store, kind, all, address, &written);
+        let effective = address.map(|it| effective(call.router.store, it));
         let result = Json::object(
             matches
                 .into_iter()
                 .chain(effective.map(|it| ("effective", it))),
         );
-        call.router.cx.spend(listed);
+        call.router.store.spend(listed);
         Ok(result.to_string().into())
     }),
     operation("listSecuritySettings", |call, (), with| {
-        let cx = &*call.router.cx;
-        let (kind, all) = (SettingKind::Security, &cx.settings.security);
-        let (matches, listed) = list(cx, kind, all, with.text(0), &|_, it| roles(it));
-        call.router.cx.spend(listed);
+        let (kind, all) = (
+            SettingKind::Security,
+            &call.router.store.settings().security,
+        );
+        let (matches, listed) = list(call.router.store, kind, all, with.text(0), &|_, it| {
+            roles(it)
+        });
+        call.router.store.spend(listed);
         Ok(Json::object(matches).to_string().into())
     }),
 ];
 
 /// All settings of an address, by their names in broker.xml.
-fn effective(cx: &Context, address: &str) -> Json {
-    let name = cx.settings.lookup_name(address);
-    let settings = address_json::effective(&cx.settings_for(address));
-    Additions::effective(&cx.settings.address_settings, &name).added_to(settings, Naming::Element)
+fn effective(store: &Store, address: &str) -> Json {
+    let name = store.settings().lookup_name(address);
+    let settings = address_json::effective(&store.settings_for(address));
+    Additions::effective(&store.settings().address_settings, &name)
+        .added_to(settings, Naming::Element)
 }
 
 /// The members `matches` and `count`, and the number of listed matches. With an address, only its matches are listed, the
 /// most specific first.
 fn list<T>(
-    cx: &Context,
+    store: &Store,
     kind: SettingKind,
     all: &Matches<T>,
     address: Option<&str>,
@@ -61,14 +66,14 @@ fn list<T>(
 ) -> ([(&'static str, Json); 2], u64) {
     let (mut patterns, count) = match address {
         Some(address) => {
-            let patterns = all.patterns_of(&cx.settings.lookup_name(address));
+            let patterns = all.patterns_of(&store.settings().lookup_name(address));
             let count = patterns.len();
             (patterns, count)
         }
         None => (all.patterns().take(MATCHES_MAX).collect(), all.len()),
     };
     patterns.truncate(MATCHES_MAX);
-    let made = OrderedSet::from_iter(cx.state.made().of(kind).map(|it| &*it.name));
+    let made = OrderedSet::from_iter(store.state().made().of(kind).map(|it| &*it.name));
     let shown = patterns.iter().map(|pattern| {
         let source = match made.contains(&pattern.as_str()) {
             true => "management",

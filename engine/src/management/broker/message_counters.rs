@@ -58,9 +58,10 @@ fn positive(value: i64, id: &str, what: &str) -> Result<u64, Failure> {
 impl Call<'_, '_> {
     /// Calls `change` with each counter and the time.
     fn change_counters(&mut self, change: fn(&mut MessageCounter, u64)) -> Outcome {
-        let state = &mut self.router.cx.state;
-        state.work.spend_each(state.queues.count() / 4);
-        for queue in state.queues.by_id_mut() {
+        self.router
+            .store
+            .spend_each(self.router.store.queues().count() / 4);
+        for queue in self.router.store.each_queue_mut() {
             if let Some(counter) = queue.message_counter_mut() {
                 change(counter, self.turn.now.wall);
             }

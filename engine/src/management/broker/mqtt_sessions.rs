@@ -12,8 +12,8 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     }),
     // The session ends as if it had expired. Returns whether it existed.
     operation("deleteMqttSession", |call, (), with| {
-        let (client, cx) = (with.name(0)?, &mut *call.router.cx);
-        let Some(session) = cx.state.client_sessions.of_client(&client) else {
+        let client = with.name(0)?;
+        let Some(session) = call.router.store.client_sessions().of_client(&client) else {
             return Ok(false.into());
         };
         if session.connection.is_some() {
@@ -23,7 +23,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
             return Err(Failure::new(why));
         }
         let id = session.id;
-        mark_expired(cx, id, call.turn);
+        mark_expired(call.router.store, id, call.turn);
         Ok(true.into())
     }),
 ];

@@ -27,7 +27,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     // As in Artemis, it has no effect without a shared store.
     operation("setFailoverOnServerShutdown", |call, (), with| {
         let fails_over = with.truth(0)?;
-        let configuration = &call.router.cx.settings.management.configuration;
+        let configuration = &call.router.store.settings().management.configuration;
         if configuration.get("isSharedStore") == Some(&Json::Flag(true)) {
             call.management.failover_on_shutdown = Some(fails_over);
             call.management
@@ -37,18 +37,22 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     }),
     // As in Artemis, the address parameter has no effect: the queue's filter selects.
     operation("sendQueueInfoToQueue", |call, (), with| {
-        if !call.router.cx.acts_as_member(call.from, call.session) {
+        if !call
+            .router
+            .clients
+            .acts_as_member(call.router.store, call.from, call.session)
+        {
             return Err(Failure::new(
                 "Only the cluster user may call sendQueueInfoToQueue",
             ));
         }
         let name = with.name(0)?;
-        let queue = call.router.cx.state.queues.named(&name);
+        let queue = call.router.store.queues().named(&name);
         let queue = queue.ok_or_else(|| Failure::new(format!("Cannot find queue {name}")))?;
         let (queue, router) = (queue.id(), &mut call.router);
         router
             .cluster
-            .begin_list(router.cx, router.pages, queue, call.turn);
+            .begin_list(router.store, router.clients, router.pages, queue, call.turn);
         Ok(Json::Null)
     }),
     // Page counters are always exact.

@@ -17,7 +17,6 @@ use crate::bindings::delete_queue;
 use crate::bindings::ensure_address;
 use crate::bindings::queue_json::to_json;
 use crate::bindings::{NewQueue, check_new_binding};
-use crate::context::facts::Fact;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
@@ -25,6 +24,7 @@ use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
 use crate::state::State;
+use crate::store::facts::Fact;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.
 const ALL: [&str; 21] = [
@@ -144,10 +144,10 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     overload("updateQueue", 1, |call, (), with| {
         let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
         let creates_address =
-            config.may_create_address(&call.router.cx.settings_for(&config.address()));
+            config.may_create_address(&call.router.store.settings_for(&config.address()));
         let id = call.update(config)?.id();
         let shown = to_json(
-            &call.router.cx.state,
+            call.router.store.state(),
             call.queue(id)?,
             creates_address,
             false,
@@ -185,16 +185,16 @@ impl Call<'_, '_> {
 
     fn create_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
         let id = self.create(&QueueConfiguration::of(fields, with)?, false)?;
-        Ok(self.router.cx.state.queues.get(id).map(describe).into())
+        Ok(self.router.store.queue(id).map(describe).into())
     }
 
     fn create_from_json(&mut self, with: Arguments<'_>) -> Outcome {
         let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
         let id = self.create(&config, with.flag(1) == Some(true))?;
-        let state = &self.router.cx.state;
-        let queue = state.queues.get(id);
+        let state = self.router.store.state();
+        let queue = state.queues().get(id);
         let creates_address =
-            config.may_create_address(&self.router.cx.settings_for(&config.address()));
+            config.may_create_address(&self.router.store.settings_for(&config.address()));
         let shown = queue.map(|queue| to_json(state, queue, creates_address, config.is_fqqn));
         Ok(shown.map(|it| it.to_string()).into())
     }
@@ -205,7 +205,7 @@ impl Call<'_, '_> {
         config: &QueueConfiguration,
         or_existing: bool,
     ) -> Result<QueueId, Failure> {
-        if let Some(queue) = self.router.cx.state.queues.named(&config.name) {
+        if let Some(queue) = self.router.store.queues().named(&config.name) {
             if or_existing {
                 return Ok(queue.id());
             }
@@ -214,10 +214,10 @@ impl Call<'_, '_> {
                 "AMQ229019: Queue {name} already exists on address {address}"
             )));
         }
-        check_new_binding(self.router.cx, &config.name)?;
+        check_new_binding(self.router.store, &config.name)?;
         let filter = config.filter.as_deref().unwrap_or_default();
         Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let settings = State::merged_settings_of(&self.router.cx.settings, &config.address());
+        let settings = State::merged_settings_of(self.router.store.settings(), &config.address());
         let routing = config
             .routing
             .unwrap_or(settings.default_queue_routing_type);
@@ -233,7 +233,7 @@ impl Call<'_, '_> {
             auto_created: config.auto_created,
         };
         Ok(create_queue(
-            self.router.cx,
+            self.router.store,
             Some(self.from),
             new,
             self.turn,
@@ -249,7 +249,7 @@ impl Call<'_, '_> {
     fn update(&mut self, config: QueueConfiguration) -> Result<&Queue, Failure> {
         let name: Arc<str> = config.name.as_str().into();
         let missing = || Refusal::QueueMissing(name.clone());
-        let queue = self.router.cx.state.queues.named(&name);
+        let queue = self.router.store.queues().named(&name);
         let id = queue.ok_or_else(missing)?.id();
         let update = QueueUpdate {
             routing: config.routing,
@@ -258,9 +258,9 @@ impl Call<'_, '_> {
             options: config.options,
         };
         let count = update.options.max_consumers.flatten().unwrap_or(0);
-        let updated = update_queue(self.router.cx, id, update, self.turn);
-        self.router.cx.note(Fact::QueueChanged(id));
-        let queue = self.router.cx.state.queues.get(id).ok_or_else(missing)?;
+        let updated = update_queue(self.router.store, id, update, self.turn);
+        self.router.store.note(Fact::QueueChanged(id));
+        let queue = self.router.store.queue(id).ok_or_else(missing)?;
         match (updated, config.routing) {
             (Ok(()), _) => Ok(queue),
             (Err(Refusal::MaxConsumers(_)), _) => Err(Failure::new(format!(
@@ -278,7 +278,7 @@ impl Call<'_, '_> {
     }
 
     fn routing_types_of(&self, address: &str) -> String {
-        let address = self.router.cx.state.addresses.named(address);
+        let address = self.router.store.addresses().named(address);
         let types = address.into_iter().flat_map(|it| it.routing_types());
         types.map(RoutingType::word).collect::<Vec<_>>().join(", ")
     }
@@ -290,16 +290,16 @@ impl Call<'_, '_> {
         may_create: bool,
     ) -> Result<AddressId, Failure> {
         let name = config.address();
-        let existing = self.router.cx.state.addresses.named(&name);
+        let existing = self.router.store.addresses().named(&name);
         if let Some(address) = existing.filter(|address| address.has(routing)) {
             return Ok(address.record.id);
         }
         if may_create {
-            check_new_binding(self.router.cx, &name)?;
+            check_new_binding(self.router.store, &name)?;
             let from = Some(self.from);
             let router = &mut self.router;
             return Ok(ensure_address(
-                router.cx,
+                router.store,
                 from,
                 &name,
                 &[routing],
@@ -319,7 +319,7 @@ impl Call<'_, '_> {
     /// `destroyQueue(name, removeConsumers, autoDeleteAddress)`.
     fn destroy(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
-        let queues = &self.router.cx.state.queues;
+        let queues = self.router.store.queues();
         let queue = queues.named(&name);
         let queue = queue.or_else(|| queues.named(split_fqqn(&name).1?));
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
@@ -328,15 +328,15 @@ impl Call<'_, '_> {
         }
         let (id, address) = (queue.id(), queue.address_id());
         let from = Some(self.from);
-        delete_queue(self.router.cx, from, id, self.turn);
-        let address = self.router.cx.state.addresses.get(address);
+        delete_queue(self.router.store, self.router.clients, from, id, self.turn);
+        let address = self.router.store.address(address);
         let unused = address.filter(|address| {
             let at_once = address.settings.auto_delete_addresses_delay.is_zero();
             address.record.auto_created && address.queues.is_empty() && at_once
         });
         if let Some(address) = unused.filter(|_| with.flag(2) == Some(true)) {
             let id = address.record.id;
-            delete_address(self.router.cx, from, id, self.turn);
+            delete_address(self.router.store, from, id, self.turn);
         }
         Ok(Json::Null)
     }
@@ -344,7 +344,7 @@ impl Call<'_, '_> {
     /// The names of the queues of that routing type, or of all queues.
     pub(super) fn queue_names(&self, routing: Option<&str>) -> Vec<&Arc<str>> {
         let routing = routing.unwrap_or_default().to_uppercase();
-        let queues = self.router.cx.state.queues.iter();
+        let queues = self.router.store.queues().iter();
         let queues = queues.filter(|queue| routing.is_empty() || queue.routing().word() == routing);
         queues.map(|queue| queue.name()).collect()
     }

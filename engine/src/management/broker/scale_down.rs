@@ -17,7 +17,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 ];
 
 fn scale_down(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
-    let settings = &call.router.cx.settings;
+    let settings = call.router.store.settings();
     let has_store =
         settings.management.configuration.get("isSharedStore") == Some(&Json::Flag(true));
     if has_store || call.management.epoch.is_some() {
@@ -42,8 +42,12 @@ fn scale_down(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
 
 /// The ids of an address that does not exist are ignored. So are those of Artemis's bridges, which it garbles as text.
 fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
-    let (cx, cache) = (&mut *call.router.cx, with.name(0)?);
-    if !cx.acts_as_member(call.from, call.session) {
+    let cache = with.name(0)?;
+    if !call
+        .router
+        .clients
+        .acts_as_member(call.router.store, call.from, call.session)
+    {
         return Err(Failure::new(
             "Only the cluster user may call updateDuplicateIdCache",
         ));
@@ -51,25 +55,28 @@ fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) ->
     let Json::List(ids) = with.get(1) else {
         return Ok(Json::Null);
     };
-    let caches = cx.state.duplicates();
+    let caches = call.router.store.state().duplicates();
     let has_cache = match is_bridge_cache(&cache) {
         true => caches.len(&cache) > 0 || caches.least_recent(owner_prefix(&cache)).0 < CACHES_MAX,
-        false => cx.state.addresses.id(&cache).is_some(),
+        false => call.router.store.addresses().id(&cache).is_some(),
     };
-    let is_stored = is_bridge_cache(&cache) || cx.settings.persist_id_cache;
-    cx.state.work.spend_each(ids.len());
+    let is_stored = is_bridge_cache(&cache) || call.router.store.settings().persist_id_cache;
+    call.router.store.spend_each(ids.len());
     for id in ids.iter().filter(|_| has_cache).filter_map(id_of) {
-        if cx.state.duplicates().contains(&cache, &id) {
+        if call.router.store.state().duplicates().contains(&cache, &id) {
             continue;
         }
         let record = Record::DuplicateId(DuplicateIdRecord {
             address: cache.clone(),
             id,
-            sequence: cx.new_id(call.turn),
+            sequence: call.router.store.new_id(call.turn),
         });
         match is_stored {
-            true => cx.commit(Some(call.from), &[record], true, call.turn),
-            false => cx.state.apply(&record, call.turn.storage.live()),
+            true => call
+                .router
+                .store
+                .commit(Some(call.from), &[record], true, call.turn),
+            false => call.router.store.apply(&record, call.turn.storage.live()),
         }
     }
     Ok(Json::Null)

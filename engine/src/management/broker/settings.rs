@@ -89,7 +89,7 @@ const DEFAULTS: &str = r#"{
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("getAddressSettingsAsJSON", |call, (), with| {
-        let matches = &call.router.cx.settings.address_settings;
+        let matches = &call.router.store.settings().address_settings;
         let name = with.text(0).unwrap_or_default();
         let mut merged = AddressSettingsOverrides::default();
         for written in matches.all(name) {
@@ -106,7 +106,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         call.set_address_from_parameters(with)
     }),
     operation("removeAddressSettings", |call, (), with| {
-        let configured = &call.router.cx.state.configured().address_settings;
+        let configured = &call.router.store.state().configured().address_settings;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Address, with, is_configured)
     }),
@@ -117,22 +117,25 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         call.set_permissions_from_lists(with)
     }),
     operation("removeSecuritySettings", |call, (), with| {
-        let configured = &call.router.cx.state.configured().security;
+        let configured = &call.router.store.state().configured().security;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Security, with, is_configured)
     }),
     operation("getRoles", |call, (), with| {
         Ok(roles_on(
-            &call.router.cx.settings,
+            call.router.store.settings(),
             with.text(0).unwrap_or_default(),
         ))
     }),
     operation("getRolesAsJSON", |call, (), with| {
-        let roles = roles_as_json(&call.router.cx.settings, with.text(0).unwrap_or_default());
+        let roles = roles_as_json(
+            call.router.store.settings(),
+            with.text(0).unwrap_or_default(),
+        );
         Ok(roles.to_string().into())
     }),
     operation("clearAuthorizationCache", |call, (), _| {
-        call.router.cx.forget_grants();
+        call.router.clients.forget_grants();
         Ok(Json::Null)
     }),
 ];
@@ -159,7 +162,13 @@ impl Call<'_, '_> {
         settings: &AddressSettingsOverrides,
         additions: Additions,
     ) -> Outcome {
-        check(self.router.cx.settings.address_settings.admits(pattern))?;
+        check(
+            self.router
+                .store
+                .settings()
+                .address_settings
+                .admits(pattern),
+        )?;
         let text = address_json::to_json(settings).to_string();
         let setting = (SettingKind::Address, pattern);
         store_with_additions(
@@ -183,7 +192,7 @@ impl Call<'_, '_> {
     fn set_permissions(&mut self, with: Arguments<'_>, text: &str) -> Outcome {
         let pattern = with.name(0)?;
         security_json::parse(text)?;
-        check(self.router.cx.settings.security.admits(&pattern))?;
+        check(self.router.store.settings().security.admits(&pattern))?;
         let setting = (SettingKind::Security, &*pattern);
         store_setting(
             &mut self.router,

@@ -117,7 +117,7 @@ fn details_as_html(branch: &Json) -> String {
 impl Call<'_, '_> {
     /// The branches with this heuristic outcome (`None`: in doubt), each with the time at which it was prepared.
     fn branches(&self, ended: Option<Heuristic>) -> Vec<(Xid, u64)> {
-        let branches = self.router.cx.state.prepared().of_clients();
+        let branches = self.router.store.prepared().of_clients();
         let branches = branches.filter(|(record, _)| record.heuristic == ended);
         branches
             .map(|(record, _)| (record.xid.clone(), record.at))
@@ -133,14 +133,14 @@ impl Call<'_, '_> {
     }
 
     fn details(&self) -> Vec<Json> {
-        let prepared = self.router.cx.state.prepared();
+        let prepared = self.router.store.prepared();
         let branches = prepared.of_clients();
         let waiting = branches.filter(|(record, _)| record.heuristic.is_none());
         let details = waiting.map(|(record, _)| {
             let contents = || prepared.contents(record.id);
             let acknowledged = contents().flat_map(|(part, _)| &part.acknowledged);
             let taken = acknowledged.filter_map(|(queue, id)| {
-                let entry = self.router.cx.state.queues.get(*queue)?.entry(*id)?;
+                let entry = self.router.store.queue(*queue)?.entry(*id)?;
                 Some(detail("(-) receive", &entry.message))
             });
             let sent = contents().flat_map(|(_, part)| part.messages());

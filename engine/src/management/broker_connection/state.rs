@@ -33,7 +33,8 @@ impl<'a> Site<'a> {
             peer: bridge.connection().and_then(|it| of.sites.peer_on(it)),
         });
         let peers = of.sites.peers();
-        let accepted = peers.filter(move |(id, it)| it.has_policies() && !of.cx.is_outgoing(*id));
+        let accepted =
+            peers.filter(move |(id, it)| it.has_policies() && !of.clients.role(*id).is_outgoing());
         made.chain(accepted.map(|(_, peer)| Self {
             name: peer.node.as_deref().unwrap_or_default(),
             bridge: None,
@@ -124,12 +125,12 @@ pub(super) fn links(of: Look<'_, ()>, name: Option<&str>) -> Option<(Vec<Json>, 
 /// How far the mirror of a connection is behind.
 fn mirror(of: Look<'_, ()>, connection: &str) -> Option<Json> {
     let source = of
-        .cx
-        .mirrors
+        .store
+        .mirrors()
         .sources
         .iter()
         .find(|it| *it.name == *connection)?;
-    let (messages, millis) = source.lag(&of.cx.state, of.now.wall);
+    let (messages, millis) = source.lag(of.store.state(), of.now.wall);
     Some(Json::object([
         ("lagMessages", messages.into()),
         ("lagMillis", millis.into()),

@@ -11,12 +11,12 @@ use hind_model::message::{LargeBody, Message};
 use hind_model::ordered::OrderedMap;
 
 use super::{Pending, Task};
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::large_message::{Inspected, LargeMessages};
 use crate::management::Management;
 use crate::management::details::content;
 use crate::management::operation::Outcome;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most bytes of a body in memory that one call returns. Of a file it returns one chunk.
@@ -97,13 +97,13 @@ impl BodyReads {
     /// Starts the read that a finished search needs. Returns the operation if it needs none, or the body has been deleted.
     pub(super) fn start(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         large: &mut LargeMessages,
         pending: Pending,
         turn: &mut Turn<'_>,
     ) -> Option<Pending> {
         let wanted = pending.bulk.wanted_read();
-        let wanted = wanted.filter(|(_, body, _)| cx.state.large_count(body.id) > 0);
+        let wanted = wanted.filter(|(_, body, _)| store.state().large_count(body.id) > 0);
         let Some((message, body, offset)) = wanted else {
             return Some(pending);
         };
@@ -112,7 +112,7 @@ impl BodyReads {
         self.recent.push_front((key, body));
         self.recent.truncate(RECENT_MAX);
         self.count += 1;
-        large.inspect(cx, body, offset, Ticket(self.count), turn);
+        large.inspect(store, body, offset, Ticket(self.count), turn);
         self.waiting.insert(Ticket(self.count), pending);
         None
     }

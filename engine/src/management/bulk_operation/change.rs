@@ -6,7 +6,6 @@ use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
-use crate::context::Context;
 use crate::delivery::redelivery::{dead_letter, expire_message};
 use crate::failure::Failure;
 use crate::fate::{DeadReason, Fate};
@@ -18,6 +17,7 @@ use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::routing::undelivered::Cause;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// What is done to each selected message.
@@ -142,8 +142,8 @@ impl Subject {
     ) -> Result<bool, Failure> {
         let (by, queue, message) = (Some(self.from), self.queue, self.message);
         match action {
-            Action::Remove if is_by_id => self.remove(router.cx, Fate::Deleted, turn),
-            Action::Remove => self.remove(router.cx, Fate::Removed, turn),
+            Action::Remove if is_by_id => self.remove(router.store, Fate::Deleted, turn),
+            Action::Remove => self.remove(router.store, Fate::Removed, turn),
             Action::Expire => {
                 self.has_undelivered_target(router, flow, Cause::Expired, turn)?;
                 expire_message(router, queue, message, turn);
@@ -165,28 +165,28 @@ impl Subject {
             Action::Move {
                 to,
                 reject_duplicates: true,
-            } if is_duplicate_on(&router.cx.state, self, to) => {
+            } if is_duplicate_on(router.store.state(), self, to) => {
                 if is_by_id {
                     return Err(Failure::new(format!(
                         "Duplicate message detected - message will not be routed. Message information: messageID={message}"
                     )));
                 }
-                self.remove(router.cx, Fate::Deleted, turn);
+                self.remove(router.store, Fate::Deleted, turn);
             }
             Action::Move { to, .. } => return Ok(self.move_to(router, flow, to, turn)?),
             Action::Copy(to) => return Ok(self.copy_to(router, flow, to, turn)?),
             Action::Retry => return Ok(self.retry(router, flow, turn)?),
             Action::Prioritize(priority) => {
-                self.change_priority(router.cx, router.pages, priority, turn)
+                self.change_priority(router.store, router.clients, router.pages, priority, turn)
             }
-            Action::Deliver => deliver_now(router.cx, queue, message, turn),
+            Action::Deliver => deliver_now(router.store, queue, message, turn),
         }
         Ok(true)
     }
 
-    fn remove(self, cx: &mut Context, fate: Fate, turn: &mut Turn<'_>) {
+    fn remove(self, store: &mut Store, fate: Fate, turn: &mut Turn<'_>) {
         let (by, message) = (Some(self.from), [self.message]);
-        remove_messages(cx, by, self.queue, &message, fate, true, turn);
+        remove_messages(store, by, self.queue, &message, fate, true, turn);
     }
 }
 
@@ -197,7 +197,7 @@ pub(super) fn end_change(
     change: Change,
     turn: &mut Turn<'_>,
 ) -> Outcome {
-    if let Some(queue) = state.queues.get(queue).filter(|_| change.kept > 0) {
+    if let Some(queue) = state.queues().get(queue).filter(|_| change.kept > 0) {
         turn.notices.push(Notice::MessagesNotMoved {
             queue: queue.name().clone(),
             count: change.kept,

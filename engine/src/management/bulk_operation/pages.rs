@@ -39,7 +39,13 @@ impl Management {
         for mut pending in waiting.unwrap_or_default() {
             let bulk = &mut pending.bulk;
             if let Step::Pages(place, _) = bulk.step {
-                let found = decode_chunk(&router.cx.state, bulk, place, (offset, cut_short), bytes);
+                let found = decode_chunk(
+                    router.store.state(),
+                    bulk,
+                    place,
+                    (offset, cut_short),
+                    bytes,
+                );
                 bulk.visit_paged(router, flow, page, &found, turn);
             }
             self.bulk_operations.push_back(pending);
@@ -48,7 +54,7 @@ impl Management {
 
     /// A chunk cannot be read: the bulk operations that wait for it skip the rest of the page's file.
     pub(crate) fn skip_unreadable_chunk(&mut self, state: &State, page: PageId, offset: u64) {
-        let end = state.pages.get(page).map_or(u32::MAX, |of| of.in_file);
+        let end = state.pages().get(page).map_or(u32::MAX, |of| of.in_file);
         let waiting = self.awaiting_read.remove(&(page, offset));
         for mut pending in waiting.unwrap_or_default() {
             let behind = Place {
@@ -64,7 +70,7 @@ impl Management {
 
 /// Whether a queue has messages in pages, or in memory behind paged ones. A scan of ready and scheduled messages misses both.
 pub(super) fn has_paged_backlog(state: &State, id: QueueId) -> bool {
-    let queue = state.queues.get(id);
+    let queue = state.queues().get(id);
     let behind = queue.is_some_and(|queue| !queue.cursor().after.is_empty());
     behind || next_place(state, id, Place::default()).is_some()
 }
@@ -79,15 +85,15 @@ impl BulkOperation {
         (place, at_least): (Place, u64),
         turn: &mut Turn<'_>,
     ) -> Option<(PageId, u64)> {
-        let next = next_place(&router.cx.state, self.queue, place);
-        let found = next.and_then(|place| Some((place, router.cx.state.pages.get(place.page)?)));
+        let next = next_place(router.store.state(), self.queue, place);
+        let found = next.and_then(|place| Some((place, router.store.page(place.page)?)));
         let Some((place, page)) = found else {
             self.step = Step::AfterPages(MessageId(0));
             return None;
         };
         if place.index < page.in_file {
             self.step = Step::Pages(place, at_least);
-            depager.request_read(&router.cx.state, place, at_least.max(CHUNK), turn);
+            depager.request_read(router.store.state(), place, at_least.max(CHUNK), turn);
             return Some((place.page, place.offset));
         }
         let visible = page.visible();
@@ -118,9 +124,9 @@ impl BulkOperation {
             }
             let (queue, id, index) = (self.queue, message.id, *index);
             let place = PagePlace { page, index };
-            let Some(mark) = mark_of_absent(&router.cx.state, queue, place, id) else {
+            let Some(mark) = mark_of_absent(router.store.state(), queue, place, id) else {
                 // It is in memory by now, or not on this queue.
-                let of = router.cx.state.queues.get(queue);
+                let of = router.store.queue(queue);
                 let entry = of.and_then(|queue| queue.entry(id));
                 if entry.is_some_and(|entry| entry.paged.is_some()) {
                     self.visit(router, flow, id, turn);
@@ -132,12 +138,12 @@ impl BulkOperation {
                     listing.add(message, mark.count, mark.scheduled > turn.now.wall);
                 }
                 Task::Change(change) if change.delivers() => {
-                    deliver_from_page(router.cx, queue, place, id, turn);
+                    deliver_from_page(router.store, queue, place, id, turn);
                 }
                 Task::Change(_) => {
-                    if load_paged(&mut router.cx.state, queue, place, message) {
+                    if load_paged(router.store, queue, place, message) {
                         self.visit(router, flow, id, turn);
-                        unload_paged(&mut router.cx.state, queue, id);
+                        unload_paged(router.store, queue, id);
                     }
                 }
             }
@@ -152,7 +158,7 @@ impl BulkOperation {
         after: MessageId,
         turn: &mut Turn<'_>,
     ) {
-        let queue = router.cx.state.queues.get(self.queue);
+        let queue = router.store.queue(self.queue);
         let behind = queue.into_iter();
         let behind = behind.flat_map(|queue| queue.cursor().after.range(MessageId(after.0 + 1)..));
         let behind = behind.copied().take_while(|id| *id <= self.last);
@@ -173,7 +179,7 @@ fn decode_chunk(
     bytes: &Bytes,
 ) -> Vec<(u32, Arc<Message>)> {
     let mut found = Vec::new();
-    let Some(page) = state.pages.get(from.page) else {
+    let Some(page) = state.pages().get(from.page) else {
         return found;
     };
     let last = cut_short || offset + bytes.len() as u64 >= page.written;

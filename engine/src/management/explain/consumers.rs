@@ -237,7 +237,7 @@ fn missing_role(
         excerpt(&role),
         of.connection(key.0)
     );
-    let remedy = match of.cx.settings.security_enabled {
+    let remedy = match of.store.settings().security_enabled {
         true => {
             "Add a consumer whose user has that role, or give this user the role and reconnect its client."
         }
@@ -291,7 +291,7 @@ impl<'a> Subject<'a> {
     }
 
     pub(super) fn is_stuck(&self, consumer: &Consumer) -> bool {
-        let has_room = consumer.unsettled.len() < self.cx.settings.limits.unsettled;
+        let has_room = consumer.unsettled.len() < self.store.settings().limits.unsettled;
         let is_waiting = !(consumer.can_receive() && has_room) && consumer.active;
         consumer.stopped || is_waiting && self.is_idle(consumer)
     }
@@ -353,7 +353,7 @@ impl<'a> Subject<'a> {
 
     /// A connection with its protocol, user, client id and address.
     pub(super) fn connection(&self, id: ConnectionId) -> String {
-        let Some(client) = self.cx.clients.get(id) else {
+        let Some(client) = self.clients.get(id) else {
             return format!("connection {id}");
         };
         let session = client.sessions.values().next();

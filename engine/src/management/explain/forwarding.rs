@@ -21,7 +21,7 @@ use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
 pub(super) fn check_bridges(of: Subject<'_>, report: &mut Report) -> bool {
     let name = of.queue.name();
     let bridges = Vec::from_iter(of.bridges.iter().filter(|(_, it)| it.queue == *name));
-    if bridges.is_empty() && is_store_and_forward(&of.cx.settings, name) {
+    if bridges.is_empty() && is_store_and_forward(of.store.settings(), name) {
         if of.messages > 0 {
             let text = "This is a store-and-forward queue, and there is no bridge to its node: the node is not in the \
                         topology, or the cluster connection is stopped.";
@@ -54,7 +54,7 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
     };
     let error = bridge.last_error.as_deref().map(excerpt);
     let error = error.map_or_else(String::new, |it| format!(" Last error: {it}"));
-    let trouble = bridge.trouble(of.cx, of.wall);
+    let trouble = bridge.trouble(of.store, of.clients, of.wall);
     // A passive broker refuses the cluster bridge to its node, which matters only when messages wait.
     if let Some(Trouble::Refused(reason)) = trouble
         && (of.messages > 0 || !matches!(bridge.target, Target::Member(_)))
@@ -115,15 +115,15 @@ fn gone_for_good(of: Subject<'_>) -> String {
 
 /// Reports a cluster connection that is not used, because consumers and producers on other nodes cannot be known then.
 pub(super) fn check_credentials(of: Scene<'_>, report: &mut Report) {
-    if of.cx.settings.cluster.lacks_credentials() {
+    if of.store.settings().cluster.lacks_credentials() {
         report.add("cluster-credentials", NO_CREDENTIALS, CREDENTIALS_REMEDY);
     }
 }
 
 /// Reports the messages for an address that wait on a store-and-forward queue whose bridge does not move them.
 pub(super) fn check_in_transit(of: Scene<'_>, address: &str, report: &mut Report) {
-    let prefix = [&*of.cx.settings.cluster.internal_prefix, INFIX].concat();
-    let queues = of.cx.state.queues.by_name_from(Included(&prefix));
+    let prefix = [&*of.store.settings().cluster.internal_prefix, INFIX].concat();
+    let queues = of.store.queues().by_name_from(Included(&prefix));
     let queues = queues
         .take_while(|it| it.name().starts_with(&prefix))
         .take(of.examined_max());
@@ -199,7 +199,7 @@ pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) -> bo
             entry.message.id,
             selectors.join("; ")
         );
-        let mut properties = of.cx.settings.management.role_properties();
+        let mut properties = of.store.settings().management.role_properties();
         let is_set = |name: &str| entry.message.all_properties().any(|(it, _)| it == name);
         if properties.any(is_set) {
             let text = format!(
@@ -249,13 +249,8 @@ fn check_redistribution(
         );
         let remedy = "Lower redistribution-delay in the address's settings, or consume on the messages' node.";
         report.add("redistribution-delay", text, remedy);
-    } else if let Some(transit) = of
-        .cx
-        .state
-        .queues
-        .get(member.queue)
-        .and_then(|it| of.subject(it))
-        && !cluster.is_below_window(&of.cx.state, binding.member, 2)
+    } else if let Some(transit) = of.store.queue(member.queue).and_then(|it| of.subject(it))
+        && !cluster.is_below_window(of.store.state(), binding.member, 2)
     {
         check_bridges(transit, report);
     }

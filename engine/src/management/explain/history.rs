@@ -238,7 +238,7 @@ fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, rep
     // Subscribers of such addresses come and go, so only an operator who asks about one is told.
     let is_expected = record.auto_created && !record.anycast
         || record.temporary
-        || !is_announced(&of.cx.settings, name);
+        || !is_announced(of.store.settings(), name);
     if explained.iter().any(|it| report.has(it)) || is_expected && of.is_quick {
         return;
     }

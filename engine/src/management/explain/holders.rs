@@ -45,12 +45,12 @@ impl<'a> Subject<'a> {
     }
 
     fn session_of(&self, consumer: &Consumer) -> Option<&'a ClientSession> {
-        self.cx.state.client_sessions.get(consumer.client_session?)
+        self.store.client_sessions().get(consumer.client_session?)
     }
 
     /// The MQTT session whose own subscription this queue is. Its name is the client id, a dot and the address.
     fn subscriber(&self) -> Option<&'a ClientSession> {
-        let (sessions, name) = (&self.cx.state.client_sessions, self.queue.name());
+        let (sessions, name) = (self.store.client_sessions(), self.queue.name());
         let client_id = name
             .strip_suffix(&**self.queue.address_name())?
             .strip_suffix('.')?;
@@ -87,7 +87,7 @@ pub(super) fn check_connected(of: Subject<'_>, report: &mut Report) {
 /// Reports the MQTT sessions that a queue without consumers keeps its messages for.
 pub(super) fn check_offline(of: Subject<'_>, report: &mut Report) {
     let messages = counted(of.messages, "message");
-    let sharing = of.cx.state.client_sessions.sharing(of.queue.name());
+    let sharing = of.store.client_sessions().sharing(of.queue.name());
     let text = match of.subscriber().filter(|it| it.connection.is_none()) {
         Some(session) => {
             let since = match session.left {
@@ -115,7 +115,7 @@ pub(super) fn check_offline(of: Subject<'_>, report: &mut Report) {
 
 /// Reports deliveries that are reserved for a client that has disconnected.
 pub(super) fn check_absent(of: Subject<'_>, report: &mut Report) {
-    let (queue, sessions) = (of.queue, &of.cx.state.client_sessions);
+    let (queue, sessions) = (of.queue, of.store.client_sessions());
     let delivering = queue.delivering().all.messages;
     if delivering == 0 || report.has("session-offline") {
         return;

@@ -87,7 +87,7 @@ impl Task {
     fn step<'a>(&'a mut self, of: Scene<'a>) -> (u64, Option<Report>) {
         let (units, mut report) = match &self.question {
             Question::Queue(name, user) => {
-                let queues = &of.cx.state.queues;
+                let queues = of.store.queues();
                 let last = name.rsplit("::").next().unwrap_or(name);
                 let units = of.units(queues.named(name).or_else(|| queues.named(last)));
                 (units, Some(of.explain(name, user.as_deref())))
@@ -119,13 +119,20 @@ impl Call<'_, '_> {
     pub(super) fn inquire(&mut self, question: Question) -> Json {
         let length = |it: &Option<Arc<str>>| it.as_ref().map_or(0, |it| it.len());
         let is_long = matches!(&question, Question::Queue(name, user) if name.len().max(length(user)) > NAME_MAX);
-        let (cx, cluster) = (&mut *self.router.cx, &mut *self.router.cluster);
-        let task = Task::new((cx.random.number() >> 12).cast_signed(), question);
-        let asked = message(QUESTION, &cx.node_id, task.to_json().to_string());
+        let cluster = &mut *self.router.cluster;
+        let task = Task::new(
+            (self.router.store.random().number() >> 12).cast_signed(),
+            question,
+        );
+        let asked = message(
+            QUESTION,
+            self.router.store.node_id(),
+            task.to_json().to_string(),
+        );
         let topology = &self.management.topology;
         let mut answers = OrderedMap::new();
         // With `max-hops` 0 the nodes are independent brokers that only vote for each other.
-        let connections = &cx.settings.cluster.connections;
+        let connections = &self.router.store.settings().cluster.connections;
         let members = cluster.members.values();
         for member in members.filter(|it| {
             connections
@@ -153,7 +160,7 @@ impl Call<'_, '_> {
                 cluster.outbox.push((member.node_id.clone(), asked.clone()));
             }
         }
-        let own_id = cx.node_id.clone();
+        let own_id = self.router.store.node_id().clone();
         let (name, report) = (
             topology.active.as_ref().unwrap_or(&own_id).clone(),
             Err(None),
@@ -166,7 +173,7 @@ impl Call<'_, '_> {
             until: self.turn.now.monotonic.after(TIMEOUT),
         };
         let (units, result) = inquiry.step(self.look(&()));
-        self.router.cx.spend(units);
+        self.router.store.spend(units);
         result.unwrap_or_else(|| {
             self.later = Some(Content::Inquiry(Box::new(inquiry)));
             Json::Null
@@ -191,7 +198,7 @@ impl Inquiry {
             .filter(|it| it.report.is_err())
         {
             let (spent, Some(report)) = self.task.step(Scene::new(look)) else {
-                return (look.cx.state.work.budget(), None);
+                return (look.store.budget(), None);
             };
             (units, own.report) = (spent, Ok(report));
         }
@@ -318,7 +325,7 @@ impl Management {
             ..Scene::new(self.look(managed, now))
         });
         let router = &mut managed.router;
-        router.cx.spend(units);
+        router.store.spend(units);
         let Some(mut report) = report else {
             return self.questions.0.push_back((node, task));
         };
@@ -326,7 +333,7 @@ impl Management {
             let members = [("number", task.number.into()), ("report", report.to_json())];
             let text = Json::object(members).to_string();
             if text.len() <= ANSWER_MAX {
-                let answer = message(ANSWER, &router.cx.node_id, text);
+                let answer = message(ANSWER, router.store.node_id(), text);
                 return router.cluster.outbox.push((node, answer));
             }
             if report.findings.is_empty() && std::mem::take(&mut report.notes).is_empty() {

@@ -7,17 +7,17 @@ use hind_model::address::name::WildcardSyntax;
 
 use super::report::Report;
 use super::{EXAMINED_MAX, Scene};
-use crate::context::Context;
 use crate::routing::plan::is_read_as_stream;
+use crate::store::Store;
 
 /// Longer names are not compared.
 const NAME_MAX: usize = 255;
 
 pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
-    let (state, why) = (&of.cx.state, |name: &str| of.shell.why(name));
-    let address = state.addresses.named(asked);
-    let bound = address.and_then(|it| state.queues.get(*it.queues.first()?));
-    let nearest = || nearest(asked, state.queues.names_around(asked, EXAMINED_MAX / 2));
+    let (state, why) = (of.store.state(), |name: &str| of.shell.why(name));
+    let address = state.addresses().named(asked);
+    let bound = address.and_then(|it| state.queues().get(*it.queues.first()?));
+    let nearest = || nearest(asked, state.queues().names_around(asked, EXAMINED_MAX / 2));
     let create = |routing: &str| {
         format!(
             "{} --{routing} --durable --auto-create-address --silent",
@@ -33,13 +33,13 @@ pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
             )
         }
         (Some(address), None)
-            if is_read_as_stream(of.cx, asked)
-                && of.router.pages.is_sure_of_history(of.cx, address) =>
+            if is_read_as_stream(of.store, asked)
+                && of.router.pages.is_sure_of_history(of.store, address) =>
         {
             let detail = " That is an address whose history keeps its durable messages for stream consumers.";
             (detail.to_owned(), of.shell.route(asked))
         }
-        (None, _) if let Some(address) = topic_address(of.cx, asked) => (
+        (None, _) if let Some(address) = topic_address(of.store, asked) => (
             format!(" As an MQTT topic, that is the address {address}."),
             of.shell.route(&address),
         ),
@@ -65,9 +65,9 @@ pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
 }
 
 /// The address of a name that is no address, and looks like an MQTT topic.
-pub(in crate::management) fn topic_address(cx: &Context, name: &str) -> Option<String> {
-    let address = WildcardSyntax::MQTT.convert(name, &cx.settings.wildcard);
-    let is_topic = name.contains('/') && address != name && cx.state.addresses.id(name).is_none();
+pub(in crate::management) fn topic_address(store: &Store, name: &str) -> Option<String> {
+    let address = WildcardSyntax::MQTT.convert(name, &store.settings().wildcard);
+    let is_topic = name.contains('/') && address != name && store.addresses().id(name).is_none();
     is_topic.then(|| address.into_owned())
 }
 

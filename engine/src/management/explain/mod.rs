@@ -132,13 +132,13 @@ impl<'a> Scene<'a> {
         Some(Subject {
             scene: self,
             queue,
-            address: self.cx.state.addresses.get(queue.address_id())?,
-            messages: self.cx.state.message_count(queue.id()),
+            address: self.store.address(queue.address_id())?,
+            messages: self.store.message_count(queue.id()),
         })
     }
 
     fn queues_of(&self, address: &'a Address) -> impl Iterator<Item = &'a Queue> + use<'a> {
-        let (ids, queues) = (address.queues.iter(), &self.cx.state.queues);
+        let (ids, queues) = (address.queues.iter(), self.store.queues());
         let ids = ids.take(self.examined_max());
         ids.filter_map(move |id| queues.get(*id))
     }
@@ -152,9 +152,9 @@ impl<'a> Scene<'a> {
 
     /// What this node knows about the queue or address of this name.
     fn explain(self, asked: &'a str, user: Option<&str>) -> Report {
-        let (state, (address, part)) = (&self.cx.state, split_fqqn(asked));
-        let queue = state.queues.named(asked);
-        let queue = queue.or_else(|| state.queues.named(part?));
+        let (state, (address, part)) = (self.store.state(), split_fqqn(asked));
+        let queue = state.queues().named(asked);
+        let queue = queue.or_else(|| state.queues().named(part?));
         let mut report = Report::about(asked);
         if let Some(of) = queue.and_then(|it| self.subject(it)) {
             report.counts = Some((of.messages, of.queue.consumers().len()));
@@ -175,7 +175,7 @@ impl<'a> Scene<'a> {
             if remote.iter().any(|it| !it.consumers.is_empty()) {
                 similar::check_messages(self, address, false, &mut report);
             }
-            if let Some(address) = state.addresses.named(address) {
+            if let Some(address) = state.addresses().named(address) {
                 self.check_address(address, &mut report);
             }
             permissions::check_missing(self, asked, user, &mut report);
@@ -194,10 +194,10 @@ impl<'a> Scene<'a> {
 
     /// An upper bound of the work of one explanation, so that a turn runs few.
     fn units(&self, queue: Option<&Queue>) -> u64 {
-        let (cx, remote) = (self.cx, self.router.cluster.members.values());
-        let names = cx.state.queues.count() + cx.state.addresses.len();
+        let remote = self.router.cluster.members.values();
+        let names = self.store.queues().count() + self.store.addresses().len();
         let names = names + remote.map(|it| it.bindings).sum::<usize>();
-        let examined = cx.client_count() + names + queue.map_or(0, Queue::len);
+        let examined = self.clients.client_count() + names + queue.map_or(0, Queue::len);
         let consumers = queue.map_or(0, |it| it.consumers().len());
         (examined.min(EXAMINED_MAX) + consumers.min(EXAMINED_MAX)) as u64
     }
@@ -224,8 +224,8 @@ impl<'a> Subject<'a> {
     fn is_for_dead_letters(&self) -> bool {
         let (own, name) = (&self.address.settings, Some(&**self.queue.address_name()));
         let others = self
-            .cx
-            .settings
+            .store
+            .settings()
             .address_settings
             .values()
             .take(self.examined_max());

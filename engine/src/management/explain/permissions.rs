@@ -13,28 +13,29 @@ use hind_model::settings::matches::Principal;
 use super::report::Report;
 use super::wording::{duration, excerpt};
 use super::{EXAMINED_MAX, Scene, Subject};
-use crate::context::Context;
-use crate::context::denials::Denial;
+use crate::clients::Clients;
+use crate::clients::denials::Denial;
 use crate::incident::RECENT;
 use crate::session::{Session, rule_on};
 use crate::settings::ClusteredSettings;
+use crate::store::Store;
 
 const CAUSE: &str = "permission-denied";
 /// The most recent denials that are reported.
 const SHOWN: usize = 3;
 
 pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
-    let (cx, queue) = (of.cx, of.queue);
-    if !cx.settings.security_enabled {
+    let queue = of.queue;
+    if !of.store.settings().security_enabled {
         return;
     }
     let concerns = |name: &str| {
         let (address, part) = split_fqqn(name);
         *address == **queue.address_name() && part.is_none_or(|it| *it == **queue.name())
     };
-    let denied = recent(cx, concerns, user, of.wall, report);
+    let denied = recent(of.store, of.clients, concerns, user, of.wall, report);
     let fqqn = format!("{}{QUALIFIER}{}", *queue.address_name(), queue.name()).into();
-    let asker = Asker::named(cx, user);
+    let asker = Asker::named(of.store, of.clients, user);
     for (permission, name, is_unused) in [
         (
             Permission::Send,
@@ -51,7 +52,7 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
                 report.add(CAUSE, text + &asker.rule(name), asker.advice(permission, name));
             }
             // Without a user, a match with a placeholder may grant it.
-            (None, _) if cx.settings.security.has_personal() => {}
+            (None, _) if of.store.settings().security.has_personal() => {}
             (_, None) if roles.is_empty() && (is_unused || user.is_some()) => {
                 let text = format!("No role has the permission {verb} on {name}.");
                 report.add(CAUSE, text + &asker.rule(name), asker.advice(permission, name));
@@ -71,28 +72,29 @@ pub(super) fn check_missing(of: Scene<'_>, queue: &str, user: Option<&str>, repo
         let (address, part) = split_fqqn(name);
         part.unwrap_or(address) == queue
     };
-    recent(of.cx, concerns, user, of.wall, report);
+    recent(of.store, of.clients, concerns, user, of.wall, report);
 }
 
 /// The latest denials, on any address.
 pub(super) fn check_recent(of: Scene<'_>, report: &mut Report) {
-    recent(of.cx, |_| true, None, of.wall, report);
+    recent(of.store, of.clients, |_| true, None, of.wall, report);
 }
 
 /// Reports the recent denials that would happen again, and returns their permissions.
 fn recent(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     concerns: impl Fn(&str) -> bool,
     user: Option<&str>,
     wall: u64,
     report: &mut Report,
 ) -> Vec<Permission> {
     let age = |at: Option<u64>| wall.saturating_sub(at.unwrap_or(wall));
-    let denials = cx.denials.iter().filter(|it| {
+    let denials = clients.denials().iter().filter(|it| {
         age(it.at) < RECENT
             && concerns(&it.name)
             && user.is_none_or(|user| *user == *it.identity.user)
-            && Asker::of_denial(cx, it).may(it.permission, &it.name) == Some(false)
+            && Asker::of_denial(store, it).may(it.permission, &it.name) == Some(false)
     });
     let mut permissions = Vec::new();
     for denial in denials.take(SHOWN) {
@@ -106,7 +108,7 @@ fn recent(
             duration(age(denial.at)),
         );
         let text = format!("{who} was denied the permission {verb} on {name} {ago} ago.");
-        let asker = Asker::of_denial(cx, denial);
+        let asker = Asker::of_denial(store, denial);
         report.add(
             CAUSE,
             text + &asker.rule(name),
@@ -127,28 +129,32 @@ pub(in crate::management) struct Asker<'a> {
 }
 
 impl<'a> Asker<'a> {
-    pub fn named(cx: &'a Context, user: Option<&'a str>) -> Self {
-        let sessions = cx
-            .clients
-            .values()
+    pub fn named(store: &'a Store, clients: &'a Clients, user: Option<&'a str>) -> Self {
+        let sessions = clients
+            .iter()
             .take(EXAMINED_MAX)
-            .flat_map(|it| it.sessions.values());
+            .flat_map(|(_, it)| it.sessions.values());
         let connected = sessions
             .take(EXAMINED_MAX)
             .map(|it| (&it.identity, &it.client_id));
-        let mut known = connected.chain(cx.denials.iter().map(|it| (&it.identity, &it.client_id)));
+        let mut known = connected.chain(
+            clients
+                .denials()
+                .iter()
+                .map(|it| (&it.identity, &it.client_id)),
+        );
         let found = user.and_then(|user| known.find(|(it, _)| *it.user == *user));
         Self {
-            settings: &cx.settings,
+            settings: store.settings(),
             user: user.unwrap_or_default(),
             identity: found.map(|it| it.0),
             client_id: found.and_then(|it| it.1.as_ref()),
         }
     }
 
-    fn of_denial(cx: &'a Context, denial: &'a Denial) -> Self {
+    fn of_denial(store: &'a Store, denial: &'a Denial) -> Self {
         Self {
-            settings: &cx.settings,
+            settings: store.settings(),
             user: &denial.identity.user,
             identity: Some(&denial.identity),
             client_id: denial.client_id.as_ref(),

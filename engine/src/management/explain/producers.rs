@@ -92,13 +92,13 @@ fn address_closed(of: Scene<'_>, address: &Address, report: &mut Report) {
 }
 
 fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
-    let effect = match admission_of(of.cx, of.router.pages, address) {
+    let effect = match admission_of(of.store, of.router.pages, address) {
         Admission::Accept => return,
         Admission::Block => "Its producers are blocked",
         Admission::Drop => "New messages are dropped",
         Admission::Refuse => "New messages are refused",
     };
-    let fill = of.cx.fill(address.record.id);
+    let fill = of.store.fill(address.record.id);
     let limits = [
         ("max-size-bytes", fill.bytes_max, fill.bytes),
         ("max-size-messages", fill.messages_max, fill.messages),
@@ -119,7 +119,7 @@ fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
     };
     let name = &address.record.name;
     let text = format!("The address {name} is full: {setting} is reached{usage}. {effect}.");
-    let count = |it: &Queue| of.cx.state.message_count(it.id());
+    let count = |it: &Queue| of.store.message_count(it.id());
     let longest = of.queues_of(address).max_by_key(|it| count(it));
     let remedy = match longest.filter(|_| !setting.starts_with("global")) {
         None => format!(

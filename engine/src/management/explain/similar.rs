@@ -57,7 +57,7 @@ pub(in crate::management) fn consumed_name<'a>(
     if of.is_quick || address.len() > NAME_MAX {
         return None;
     }
-    let local = of.cx.state.queues.by_id().take(EXAMINED_MAX);
+    let local = of.store.queues().by_id().take(EXAMINED_MAX);
     let local = local.filter(|it| !it.consumers().is_empty());
     let local = local.map(|it| (&**it.address_name(), it.counters().added == 0));
     let remote = of.router.cluster.bindings.iter().take(EXAMINED_MAX);
@@ -74,11 +74,11 @@ pub(in crate::management) fn consumed_name<'a>(
 pub(super) fn check_messages(of: Scene<'_>, address: &str, is_unused: bool, report: &mut Report) {
     let has_unconsumed = |it: &Address| {
         let queues = it.queues.iter().take(16);
-        let mut queues = queues.filter_map(|id| of.cx.state.queues.get(*id));
+        let mut queues = queues.filter_map(|id| of.store.queue(*id));
         it.incidents.recent(Incident::Unrouted, of.wall).is_some()
             || queues.any(|it| !it.is_empty() && it.consumers().is_empty())
     };
-    let mut others = of.cx.state.addresses.iter().take(EXAMINED_MAX);
+    let mut others = of.store.addresses().iter().take(EXAMINED_MAX);
     let found =
         others.find(|it| of.misses(address, &it.record.name, is_unused) && has_unconsumed(it));
     if let Some(other) = found {
@@ -91,7 +91,7 @@ pub(super) fn check_messages(of: Scene<'_>, address: &str, is_unused: bool, repo
 impl Scene<'_> {
     /// Whether a consumer on one address gets no message from another, but was probably meant to.
     fn misses(&self, consumed: &str, sent_to: &str, is_unused: bool) -> bool {
-        let syntax = &self.cx.settings.wildcard;
+        let syntax = &self.store.settings().wildcard;
         if consumed.len().max(sent_to.len()) > NAME_MAX || !syntax.is_wildcard(consumed) {
             return is_similar(consumed, sent_to, is_unused);
         }

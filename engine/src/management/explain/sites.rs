@@ -10,9 +10,9 @@ use super::wording::{counted, excerpt};
 use super::{Scene, Subject};
 use crate::bridge::{Bridge, Control};
 use crate::cluster::outbound::is_announced;
-use crate::context::facts::Subject as Watched;
 use crate::management::broker_connection::Site;
 use crate::site::{LinkState, Stage};
+use crate::store::facts::Subject as Watched;
 
 /// The start of the name of a queue that collects an address's messages for a bridge.
 const BRIDGE_QUEUE: &str = "amqp-bridge-";
@@ -20,7 +20,9 @@ const BRIDGE_QUEUE: &str = "amqp-bridge-";
 /// Reports why the queue's messages do not leave for another site. Returns whether that explains the queue.
 pub(super) fn check_outgoing(of: Subject<'_>, report: &mut Report) -> bool {
     // Local consumers take the messages meanwhile.
-    let is_consumed = of.consumers().any(|(key, _)| !of.cx.is_outgoing(key.0));
+    let is_consumed = of
+        .consumers()
+        .any(|(key, _)| !of.clients.role(key.0).is_outgoing());
     let mut found = Report::default();
     for site in Site::all(of.look).take(of.examined_max()) {
         check_links(of, site, Direction::To, &mut found);
@@ -108,7 +110,7 @@ fn outage(of: Scene<'_>, bridge: &Bridge) -> Option<(&'static str, String, Strin
 
 /// Whether the connection would have a link of the queue in this direction.
 fn uses(of: Subject<'_>, bridge: &Bridge, direction: Direction) -> bool {
-    let (queue, settings) = (of.queue, &of.cx.settings);
+    let (queue, settings) = (of.queue, of.store.settings());
     let Some(connection) = bridge.site() else {
         return false;
     };

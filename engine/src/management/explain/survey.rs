@@ -44,7 +44,7 @@ impl Survey {
     /// Does one turn's work. Returns its units and, at the end, the report.
     pub fn step(&mut self, of: Scene<'_>) -> (u64, Option<Report>) {
         let mut units = 0;
-        while units < of.cx.state.work.budget() {
+        while units < of.store.budget() {
             if let Some(last) = self.last {
                 units += QUICK_UNITS;
                 self.last = last.next(of);
@@ -53,7 +53,7 @@ impl Survey {
                 }
             } else if let Some(((.., item), ())) = self.suspects.pop_first() {
                 let queue = match item {
-                    Item::Queue(id) => of.cx.state.queues.get(id),
+                    Item::Queue(id) => of.store.queue(id),
                     Item::Address(_) => None,
                 };
                 units += QUICK_UNITS + of.units(queue);
@@ -87,11 +87,15 @@ impl Survey {
 
 impl Item {
     fn next(self, of: Scene<'_>) -> Option<Self> {
-        let state = &of.cx.state;
-        let address = |after| Some(Self::Address(state.addresses.next_after(after)?.record.id));
+        let state = of.store.state();
+        let address = |after| {
+            Some(Self::Address(
+                state.addresses().next_after(after)?.record.id,
+            ))
+        };
         match self {
             Self::Queue(id) => {
-                let next = state.queues.next_after(id).map(|it| Self::Queue(it.id()));
+                let next = state.queues().next_after(id).map(|it| Self::Queue(it.id()));
                 next.or_else(|| address(AddressId(0)))
             }
             Self::Address(id) => address(id),
@@ -100,10 +104,10 @@ impl Item {
 
     /// The first of its findings that needs attention.
     fn finding(self, of: Scene<'_>) -> Option<Finding> {
-        let (state, mut report) = (&of.cx.state, Report::default());
+        let (state, mut report) = (of.store.state(), Report::default());
         let (queue, address) = match self {
             Self::Queue(id) => {
-                let subject = of.subject(state.queues.get(id)?)?;
+                let subject = of.subject(state.queues().get(id)?)?;
                 subject.check(&mut report);
                 if subject.holds_by_design() {
                     report.findings.retain(|it| it.cause != "no-consumer");
@@ -111,7 +115,7 @@ impl Item {
                 (Some(subject.queue.name()), subject.address)
             }
             Self::Address(id) => {
-                let address = state.addresses.get(id)?;
+                let address = state.addresses().get(id)?;
                 of.check_address(address, &mut report);
                 (None, address)
             }
@@ -138,7 +142,7 @@ const NAME_MAX: usize = 1_024;
 impl Subject<'_> {
     /// Whether the queue is meant to hold messages without a consumer.
     pub(super) fn holds_by_design(&self) -> bool {
-        let (settings, queue) = (&self.cx.settings, self.queue);
+        let (settings, queue) = (self.store.settings(), self.queue);
         let is_own = queue.is_internal() || !is_announced(settings, queue.address_name());
         queue.options().non_destructive
             || is_own && !is_store_and_forward(settings, queue.name())

@@ -40,7 +40,7 @@ fn suspect_transaction(of: Subject<'_>, report: &mut Report) {
 /// Reports the oldest prepared branch, whichever queues it concerns, if its transaction manager seems to be gone.
 pub(super) fn check_forgotten_branch(of: Scene<'_>, report: &mut Report) {
     const FORGOTTEN_AFTER: u64 = 60_000;
-    let oldest = of.cx.state.prepared().of_clients().next();
+    let oldest = of.store.prepared().of_clients().next();
     if let Some((record, _)) = oldest.filter(|(it, _)| of.age(it.at) >= FORGOTTEN_AFTER)
         && !report.has("prepared-transaction")
     {
@@ -87,7 +87,7 @@ fn timed(of: Subject<'_>, report: &mut Report) {
 
 /// Reports the oldest prepared branch that concerns the queue.
 fn prepared(of: Subject<'_>, report: &mut Report) {
-    let branches = of.cx.state.prepared();
+    let branches = of.store.prepared();
     let mut budget = EXAMINED_MAX;
     for (record, _) in branches.of_clients().take(of.examined_max()) {
         // A transaction manager commits a branch at once.
@@ -125,7 +125,7 @@ fn resolve(of: Scene<'_>, xid: &Xid) -> String {
 
 /// Reports one open transaction that concerns the queue.
 fn open(of: Subject<'_>, report: &mut Report) {
-    let clients = of.cx.clients.iter().take(of.examined_max());
+    let clients = of.clients.iter().take(of.examined_max());
     let local = clients.flat_map(|(id, it)| it.transactions.values().map(move |it| (Some(id), it)));
     let branches = of.transactions.open_branches().map(|it| (None, it));
     let mut budget = EXAMINED_MAX;

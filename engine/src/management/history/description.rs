@@ -4,20 +4,20 @@
 use hind_model::json::Json;
 
 use crate::address::histories::History;
-use crate::context::Context;
 use crate::history::streams::Streams;
 use crate::management::operation::Look;
 use crate::paging::history::history_settings;
 use crate::storage::record::HistoryId;
+use crate::store::Store;
 
 /// The most histories, or stored offsets, in one result.
 const ROWS_MAX: usize = 1_000;
 
 /// Some of the histories, oldest first, and the units of work that took.
 pub(super) fn list(of: Look<'_, ()>, skipped: usize, count: usize) -> (Json, u64) {
-    let histories = &of.cx.state.histories;
+    let histories = of.store.histories();
     let wanted = histories.after(HistoryId(0)).skip(skipped);
-    let row = |it: &History| Json::object(summary(of.cx, &it.bounds().address, it));
+    let row = |it: &History| Json::object(summary(of.store, &it.bounds().address, it));
     let rows = Vec::from_iter(wanted.take(count.min(ROWS_MAX)).map(row));
     let units = 8 * rows.len() + skipped.min(histories.len()) / 16;
     let members = [
@@ -29,13 +29,13 @@ pub(super) fn list(of: Look<'_, ()>, skipped: usize, count: usize) -> (Json, u64
 
 /// The history of an address with its consumers. An address without one has no messages, and `exists` is false.
 pub(super) fn of_address(of: Look<'_, ()>, streams: &Streams, address: &str) -> Json {
-    let (cx, empty) = (of.cx, History::default());
-    let found = cx.state.histories.named(address);
+    let empty = History::default();
+    let found = of.store.histories().named(address);
     let history = found.unwrap_or(&empty);
     let (first, end) = (history.bounds().first, history.end());
-    let offsets = cx
-        .state
-        .histories
+    let offsets = of
+        .store
+        .histories()
         .offsets(history)
         .take(ROWS_MAX)
         .map(|it| {
@@ -43,7 +43,7 @@ pub(super) fn of_address(of: Look<'_, ()>, streams: &Streams, address: &str) -> 
                 ("consumer", (&it.name).into()),
                 ("offset", it.offset.into()),
                 ("lag", end.saturating_sub(it.offset.max(first)).into()),
-                ("connected", streams.uses(cx, it.id).into()),
+                ("connected", streams.uses(of.store, it.id).into()),
             ])
         });
     let own = [
@@ -54,13 +54,16 @@ pub(super) fn of_address(of: Look<'_, ()>, streams: &Streams, address: &str) -> 
         ),
         ("storedOffsets", Json::List(offsets.collect())),
     ];
-    Json::object(summary(cx, address, history).into_iter().chain(own))
+    Json::object(summary(of.store, address, history).into_iter().chain(own))
 }
 
-fn summary(cx: &Context, address: &str, history: &History) -> [(&'static str, Json); 11] {
-    let (bounds, settings) = (history.bounds(), history_settings(&cx.settings, address));
+fn summary(store: &Store, address: &str, history: &History) -> [(&'static str, Json); 11] {
+    let (bounds, settings) = (
+        history.bounds(),
+        history_settings(store.settings(), address),
+    );
     let oldest = history.pages().next();
-    let first_time = oldest.and_then(|(_, id)| Some(cx.state.pages.of_history(id)?.1.first_time));
+    let first_time = oldest.and_then(|(_, id)| Some(store.pages().of_history(id)?.1.first_time));
     let max_age = settings
         .max_age
         .map(|it| it.as_millis().try_into().unwrap_or(u64::MAX));

@@ -15,12 +15,12 @@ use super::purge::Purge;
 use super::replay::Replay;
 use super::scan::Scan;
 use super::search::Search;
-use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::management::request::Reply;
 use crate::management::send_reply;
 use crate::paging::Depager;
 use crate::routing::Router;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The replays that may run at the same time, and the searches and purges.
@@ -76,9 +76,9 @@ impl HistoryJobs {
     }
 
     /// When [`HistoryJobs::run`] can go on.
-    pub fn deadline(&self, cx: &Context, now: Instant) -> Option<Instant> {
+    pub fn deadline(&self, store: &Store, now: Instant) -> Option<Instant> {
         let deadlines = self.running.iter().filter_map(|(task, _)| match task {
-            Task::Replay(replay) => replay.deadline(cx, now),
+            Task::Replay(replay) => replay.deadline(store, now),
             _ => (!task.is_reading()).then_some(now),
         });
         deadlines.min()
@@ -109,26 +109,27 @@ impl HistoryJobs {
         turn: &mut Turn<'_>,
     ) {
         for _ in 0..self.running.len() {
-            let Some((mut task, waiter)) = self.running.pop_front_if(|_| !router.cx.is_exhausted())
+            let Some((mut task, waiter)) =
+                self.running.pop_front_if(|_| !router.store.is_exhausted())
             else {
                 return;
             };
             let outcome = match &mut task {
                 Task::Replay(replay) => replay.run(router, flow, depager, turn),
-                Task::Search(search) => search.run(router.cx, depager, turn).map(Ok),
-                Task::Purge(purge) => purge.run(router.cx, turn).map(Ok),
+                Task::Search(search) => search.run(router.store, depager, turn).map(Ok),
+                Task::Purge(purge) => purge.run(router.store, turn).map(Ok),
             };
             let Some(outcome) = outcome else {
                 self.running.push_back((task, waiter));
                 continue;
             };
             if let Task::Replay(replay) = &task {
-                self.ended.push_front(replay.progress(router.cx, true));
+                self.ended.push_front(replay.progress(router.store, true));
                 self.ended.truncate(ENDED_MAX);
             }
             if let Some(waiter) = waiter {
                 if matches!(task, Task::Purge(_)) {
-                    router.cx.wait_for_everything(waiter.from, turn);
+                    router.store.wait_for_everything(waiter.from, turn);
                 }
                 // There is no reply if the client has disconnected or may not send to the reply address.
                 let _ = send_reply(
@@ -173,10 +174,10 @@ impl HistoryJobs {
     }
 
     /// The replays that run and then those that have ended, each newest first.
-    pub(super) fn replays(&self, cx: &Context) -> Json {
+    pub(super) fn replays(&self, store: &Store) -> Json {
         let mut running = Vec::from_iter(self.running_replays());
         running.sort_by_key(|it| it.id());
-        let running = running.iter().rev().map(|it| it.progress(cx, false));
+        let running = running.iter().rev().map(|it| it.progress(store, false));
         Json::List(running.chain(self.ended.iter().cloned()).collect())
     }
 

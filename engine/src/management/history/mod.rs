@@ -23,12 +23,12 @@ use super::filter;
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Outcome};
 use crate::address::histories::History;
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::paging::history::history_settings;
 use crate::routing::replay::ReplayRoute;
 use crate::session::Session;
 use crate::storage::record::{HistoryRecord, Record};
+use crate::store::Store;
 use purge::Purge;
 use replay::Replay;
 use scan::{Scan, Selection};
@@ -46,7 +46,7 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
     }),
     operation("startReplay", |call, (), with| call.start_replay(with)),
     operation("listReplays", |call, (), _| {
-        let replays = call.management.history_jobs.replays(call.router.cx);
+        let replays = call.management.history_jobs.replays(call.router.store);
         Ok(replays.to_string().into())
     }),
     operation("cancelReplay", |call, (), with| {
@@ -56,7 +56,7 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
     operation("listHistories", |call, (), with| {
         let place = |at| Ok::<_, Failure>(usize::try_from(with.count(at)?).unwrap_or(0));
         let (list, examined) = description::list(call.look(&()), place(0)?, place(1)?);
-        call.router.cx.spend(examined);
+        call.router.store.spend(examined);
         Ok(list.to_string().into())
     }),
     operation("getHistoryInfo", |call, (), with| {
@@ -65,7 +65,7 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
     }),
     operation("browseHistory", |call, (), with| call.browse_history(with)),
     operation("purgeHistory", |call, (), with| {
-        let purge = Purge::new(history(call.router.cx, &with.name(0)?)?);
+        let purge = Purge::new(history(call.router.store, &with.name(0)?)?);
         call.await_task(Task::Purge(purge))
     }),
     operation("removeStoredOffset", |call, (), with| {
@@ -82,8 +82,7 @@ impl Call<'_, '_> {
     /// Artemis's `replay`, whose reply waits for the end. Its parameters begin with no or two `dates`, and end with the
     /// target and the filter.
     fn replay(&mut self, address: Arc<str>, with: Arguments<'_>, dates: usize) -> Outcome {
-        let cx = &*self.router.cx;
-        let zone = TimeZone::of(&cx.settings.management);
+        let zone = TimeZone::of(&self.router.store.settings().management);
         let date = |place| {
             let text = with.text(place).map(str::trim);
             let text = text.filter(|it| place < dates && !it.is_empty());
@@ -99,11 +98,11 @@ impl Call<'_, '_> {
             to: date(1)?.map(|it| Start::Time(*it.end())),
             filter: filter(with.text(with.0.len() - 1))?,
         };
-        if cx.state.histories.named(&address).is_none() {
-            if !cx.settings.address_settings.has_history() {
+        if self.router.store.histories().named(&address).is_none() {
+            if !self.router.store.settings().address_settings.has_history() {
                 return Err(Failure::new(NO_RETENTION));
             }
-            if history_settings(&cx.settings, &address).enabled {
+            if history_settings(self.router.store.settings(), &address).enabled {
                 return Ok(Json::Null);
             }
         }
@@ -133,18 +132,25 @@ impl Call<'_, '_> {
         self.management.history_jobs.admit_replay()?;
         let target = target.filter(|it| !it.trim().is_empty());
         let target = target.map_or_else(|| Arc::clone(&source), Arc::from);
-        if target == self.router.cx.settings.management.address {
+        if target == self.router.store.settings().management.address {
             let why = "The management address cannot be the target of a replay";
             return Err(Failure::new(why));
         }
         self.caller_with(Permission::Browse, &source)?;
         let identity = self.caller_with(Permission::Send, &target)?;
-        let cx = &mut *self.router.cx;
-        let history = history(cx, &source)?;
+        let history = history(self.router.store, &source)?;
         // It includes the sends that are not durable yet.
         let end = history.bounds().next;
-        let scan = Scan::new(&cx.state, (history, end), selection, self.turn.now.wall)?;
-        let (id, route) = (cx.new_id(self.turn), ReplayRoute { source, target });
+        let scan = Scan::new(
+            self.router.store.state(),
+            (history, end),
+            selection,
+            self.turn.now.wall,
+        )?;
+        let (id, route) = (
+            self.router.store.new_id(self.turn),
+            ReplayRoute { source, target },
+        );
         let replay = Replay::new(id, scan, (route, identity), is_dry_run, self.turn);
         Ok(Box::new(replay))
     }
@@ -156,10 +162,9 @@ impl Call<'_, '_> {
             Options::parse(with.text(1), &["limit", "details"])?,
         );
         let identity = self.caller_with(Permission::Browse, &address)?;
-        let cx = &*self.router.cx;
-        let (history, wall) = (history(cx, &address)?, self.turn.now.wall);
+        let (history, wall) = (history(self.router.store, &address)?, self.turn.now.wall);
         let scan = Scan::new(
-            &cx.state,
+            self.router.store.state(),
             (history, history.end()),
             options.selection()?,
             wall,
@@ -167,9 +172,9 @@ impl Call<'_, '_> {
         let limit = options.get("limit", |it| usize::try_from(it.as_number()?).ok())?;
         let has_details = options.get("details", Json::as_flag)? == Some(true);
         let search = Search::new(
-            cx,
+            self.router.store,
             &address,
-            scan.seen_by(cx, &identity),
+            scan.seen_by(self.router.store, &identity),
             limit,
             has_details,
         );
@@ -178,18 +183,23 @@ impl Call<'_, '_> {
 
     /// `removeStoredOffset(address, consumer)`: whether there was one.
     fn remove_stored_offset(&mut self, address: &Arc<str>, consumer: &str) -> Outcome {
-        let cx = &mut *self.router.cx;
-        let stored = cx.state.histories.offset(history(cx, address)?, consumer);
+        let stored = self
+            .router
+            .store
+            .histories()
+            .offset(history(self.router.store, address)?, consumer);
         let Some(id) = stored.map(|it| it.id) else {
             return Ok(false.into());
         };
-        if self.streams.uses(cx, id) {
+        if self.streams.uses(self.router.store, id) {
             return Err(Failure::new(format!(
                 "Stream consumer {consumer} is in use; close it before you remove its offset"
             )));
         }
         let removed = Record::History(HistoryRecord::Removed(id));
-        cx.commit(Some(self.from), &[removed], true, self.turn);
+        self.router
+            .store
+            .commit(Some(self.from), &[removed], true, self.turn);
         Ok(true.into())
     }
 
@@ -208,10 +218,21 @@ impl Call<'_, '_> {
         permission: Permission,
         name: &Arc<str>,
     ) -> Result<Identity, Failure> {
-        let cx = &mut *self.router.cx;
-        let of_query = cx.callers.get(self.from).map(|it| it.identity.clone());
+        let of_query = self
+            .router
+            .clients
+            .caller(self.from)
+            .map(|it| it.identity.clone());
         let identity = of_query
-            .or_else(|| Some(cx.session_mut(self.from, self.session)?.identity.clone()))
+            .or_else(|| {
+                Some(
+                    self.router
+                        .clients
+                        .session_mut(self.from, self.session)?
+                        .identity
+                        .clone(),
+                )
+            })
             .unwrap_or_default();
         // A job must not keep the permit of a session that has closed.
         let identity = Identity {
@@ -220,15 +241,17 @@ impl Call<'_, '_> {
         };
         let session = Session::new(identity.clone(), None);
         self.router.on_behalf(session, |router, from, session| {
-            router.cx.authorize(from, session, permission, name)
+            router
+                .clients
+                .authorize(router.store, from, session, permission, name)
         })?;
         Ok(identity)
     }
 }
 
-fn history<'a>(cx: &'a Context, address: &str) -> Result<&'a History, Failure> {
-    cx.state.histories.named(address).ok_or_else(|| {
-        let why = match history_settings(&cx.settings, address).enabled {
+fn history<'a>(store: &'a Store, address: &str) -> Result<&'a History, Failure> {
+    store.histories().named(address).ok_or_else(|| {
+        let why = match history_settings(store.settings(), address).enabled {
             true => "no durable message has been sent to it",
             false => "set history-enabled for it",
         };

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use hind_model::json::Json;
 
 use crate::address::histories::History;
-use crate::context::Context;
 use crate::history::retention::delete_oldest_page;
 use crate::notice::Notice;
 use crate::notice::history::HistoryEvent;
 use crate::storage::record::{HistoryBounds, HistoryRecord, Record};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The history as it was when the purge began.
@@ -23,24 +23,23 @@ impl Purge {
     }
 
     /// Goes on as far as the work budget allows, and returns the number of deleted messages at the end.
-    pub(super) fn run(&self, cx: &mut Context, turn: &mut Turn<'_>) -> Option<Json> {
+    pub(super) fn run(&self, store: &mut Store, turn: &mut Turn<'_>) -> Option<Json> {
         let Self(before) = self;
-        let oldest = |cx: &Context| cx.state.histories.get(before.id)?.pages().next();
-        while oldest(cx).is_some_and(|(first, _)| first < before.next) {
-            if cx.is_exhausted() {
+        let oldest = |store: &Store| store.histories().get(before.id)?.pages().next();
+        while oldest(store).is_some_and(|(first, _)| first < before.next) {
+            if store.is_exhausted() {
                 return None;
             }
-            delete_oldest_page(cx, before.id, turn);
+            delete_oldest_page(store, before.id, turn);
         }
-        let now = cx
-            .state
-            .histories
+        let now = store
+            .histories()
             .get(before.id)
             .map(|it| it.bounds().clone());
         let messages = now.as_ref().map_or(before.next, |it| it.first) - before.first;
         // The deletions of retention are not synced.
         let synced = now.map(|it| Record::History(HistoryRecord::Bounds(it)));
-        cx.commit(None, synced.as_slice(), true, turn);
+        store.commit(None, synced.as_slice(), true, turn);
         let address = Arc::clone(&before.address);
         let event = HistoryEvent::Purged { address, messages };
         turn.notices.push(Notice::History(event.into()));

@@ -13,7 +13,6 @@ use hind_model::security::user::Identity;
 use hind_model::time::Instant;
 
 use super::scan::{Progress, Scan};
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::management::operation::Outcome;
@@ -24,6 +23,7 @@ use crate::routing::Router;
 use crate::routing::replay::{ReplayRoute, Replayed, is_full};
 use crate::session::Session;
 use crate::storage::Position;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// How soon a waiting replay looks again, if nothing else causes a turn.
@@ -106,17 +106,17 @@ impl Replay {
     }
 
     /// When [`Replay::run`] can go on; `None` while it waits for the disk or the backup.
-    pub(super) fn deadline(&self, cx: &Context, now: Instant) -> Option<Instant> {
+    pub(super) fn deadline(&self, store: &Store, now: Instant) -> Option<Instant> {
         match self.end {
-            Some(_) => cx.gate.is_open(self.written[1]).then_some(now),
-            None if self.awaits_storage(cx) => None,
+            Some(_) => store.gate().is_open(self.written[1]).then_some(now),
+            None if self.awaits_storage(store) => None,
             None if self.obstacle.is_some() => Some(now.after(RETRY)),
             None => Some(now),
         }
     }
 
-    fn awaits_storage(&self, cx: &Context) -> bool {
-        self.scan.cursor.is_waiting() || !cx.gate.is_open(self.written[0])
+    fn awaits_storage(&self, store: &Store) -> bool {
+        self.scan.cursor.is_waiting() || !store.gate().is_open(self.written[0])
     }
 
     /// Sends the next portion. Returns the outcome after the end, once everything is durable.
@@ -127,7 +127,7 @@ impl Replay {
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> Option<Outcome> {
-        if self.end.is_none() && !self.awaits_storage(router.cx) {
+        if self.end.is_none() && !self.awaits_storage(router.store) {
             self.obstacle = self.lasting_obstacle(router, flow);
             if self.obstacle.is_none() {
                 let (session, before) = (Session::new(self.identity.clone(), None), self.messages);
@@ -140,13 +140,13 @@ impl Replay {
                 }
             }
             if !self.has_warned
-                && let Some(why) = self.waits_for(router.cx)
+                && let Some(why) = self.waits_for(router.store)
             {
                 self.has_warned = true;
                 self.log(|report| HistoryEvent::ReplayWaits(report, why), turn);
             }
         }
-        let end = (self.end.clone()).filter(|_| router.cx.gate.is_open(self.written[1]))?;
+        let end = (self.end.clone()).filter(|_| router.store.gate().is_open(self.written[1]))?;
         self.log(
             |report| HistoryEvent::ReplayEnded(report, end.clone()),
             turn,
@@ -164,14 +164,16 @@ impl Replay {
     }
 
     fn lasting_obstacle(&self, router: &Router<'_>, flow: &FlowControl) -> Option<Obstacle> {
-        let (cx, pages) = (&*router.cx, &*router.pages);
+        let pages = &*router.pages;
         let is_still_full =
-            |id| (cx.state.addresses.get(id)).is_some_and(|it| is_full(cx, pages, it));
+            |id| (router.store.address(id)).is_some_and(|it| is_full(router.store, pages, it));
         match self.obstacle {
             _ if self.is_dry_run => None,
             _ if flow.is_disk_full() => Some(Obstacle::FullDisk),
             Some(Obstacle::FullAddress(id)) if is_still_full(id) => self.obstacle,
-            _ => pages.is_backlogged(cx).then_some(Obstacle::Writes),
+            _ => pages
+                .is_backlogged(router.store)
+                .then_some(Obstacle::Writes),
         }
     }
 
@@ -183,9 +185,9 @@ impl Replay {
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) {
-        while !router.cx.is_exhausted() {
+        while !router.store.is_exhausted() {
             if self.scan.found.is_empty() {
-                match self.scan.advance(&mut router.cx.state, depager, turn) {
+                match self.scan.advance(router.store, depager, turn) {
                     Progress::Made => {}
                     Progress::Reading => return,
                     Progress::Early => return self.obstacle = Some(Obstacle::Writes),
@@ -198,7 +200,7 @@ impl Replay {
             };
             if !self.is_dry_run {
                 router
-                    .cx
+                    .store
                     .spend(COPY + found.message.size() / BYTES_PER_UNIT);
                 match self.route.send(router, sender, &found.message, turn) {
                     Ok(Replayed::Queued) => {}
@@ -218,10 +220,10 @@ impl Replay {
     }
 
     /// The obstacle, if only a consumer or an operator can remove it.
-    fn waits_for(&self, cx: &Context) -> Option<String> {
+    fn waits_for(&self, store: &Store) -> Option<String> {
         match self.obstacle.filter(|_| self.end.is_none())? {
             Obstacle::FullAddress(id) => {
-                let address = &cx.state.addresses.get(id)?.record.name;
+                let address = &store.address(id)?.record.name;
                 Some(format!("address {address} is full or blocked"))
             }
             Obstacle::FullDisk => Some("the disk is full".to_owned()),
@@ -248,8 +250,11 @@ impl Replay {
     }
 
     /// Its row in `listReplays`. Until it `has_ended`, its last messages may not be durable.
-    pub(super) fn progress(&self, cx: &Context, has_ended: bool) -> Json {
-        let (state, reason) = match (self.end.as_ref().filter(|_| has_ended), self.waits_for(cx)) {
+    pub(super) fn progress(&self, store: &Store, has_ended: bool) -> Json {
+        let (state, reason) = match (
+            self.end.as_ref().filter(|_| has_ended),
+            self.waits_for(store),
+        ) {
             (Some(ReplayEnd::Done), _) => ("done", None),
             (Some(ReplayEnd::Cancelled), _) => ("cancelled", None),
             (Some(ReplayEnd::Failed(why)), _) => ("failed", Some(why.clone())),

@@ -9,12 +9,12 @@ use hind_model::security::user::Identity;
 use hind_model::selector::Selector;
 
 use crate::address::histories::History;
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::history::cursor::{CHUNK, Cursor, Found, Step, Wanted, offset_after};
 use crate::paging::Depager;
 use crate::queue::role_filter::RoleFilter;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The messages that an operator asks for. Both bounds are inclusive.
@@ -106,9 +106,14 @@ impl Scan {
     }
 
     /// Leaves out the messages that require a role which this user lacks.
-    pub fn seen_by(mut self, cx: &Context, user: &Identity) -> Self {
-        let properties =
-            Vec::from_iter(cx.settings.management.role_properties().map(str::to_owned));
+    pub fn seen_by(mut self, store: &Store, user: &Identity) -> Self {
+        let properties = Vec::from_iter(
+            store
+                .settings()
+                .management
+                .role_properties()
+                .map(str::to_owned),
+        );
         let applies = !properties.is_empty() && !user.is_member;
         self.roles = applies.then(|| RoleFilter::new(properties, user.roles.clone(), None));
         self
@@ -123,7 +128,7 @@ impl Scan {
     /// Examines the next portion, after [`Scan::found`] has been emptied.
     pub fn advance(
         &mut self,
-        state: &mut State,
+        store: &mut Store,
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> Progress {
@@ -138,7 +143,7 @@ impl Scan {
             bytes: CHUNK,
             filter: (filter.is_some() || roles.is_some()).then_some(&takes),
         };
-        match self.cursor.advance(state, depager, &wanted, turn) {
+        match self.cursor.advance(store, depager, &wanted, turn) {
             Step::Found(mut found) => {
                 if let Some(late) = found.iter().position(|it| it.time > self.not_after) {
                     self.end = found[late].offset;
@@ -149,7 +154,7 @@ impl Scan {
             Step::Deleted(offsets) => self.deleted += offsets.end - offsets.start,
             Step::Waiting => return Progress::Reading,
             Step::End if self.offset() == self.end => return Progress::Ended,
-            Step::End if state.histories.get(self.cursor.history()).is_some() => {
+            Step::End if store.histories().get(self.cursor.history()).is_some() => {
                 return Progress::Early;
             }
             Step::End => {

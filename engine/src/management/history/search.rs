@@ -4,10 +4,10 @@
 use hind_model::json::Json;
 
 use super::scan::{Progress, Scan};
-use crate::context::Context;
 use crate::history::cursor::Found;
 use crate::management::details::{Extent, to_details};
 use crate::paging::Depager;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// The messages in a result: by default, at most, and at most with their details.
@@ -32,7 +32,7 @@ pub(crate) struct Search {
 
 impl Search {
     pub(super) fn new(
-        cx: &Context,
+        store: &Store,
         address: &str,
         scan: Scan,
         limit: Option<usize>,
@@ -46,7 +46,7 @@ impl Search {
             scan,
             limit: limit.unwrap_or(ROWS).clamp(1, rows_max),
             extent,
-            value_size_max: (cx.settings_for(address)).management_message_attribute_size_limit,
+            value_size_max: (store.settings_for(address)).management_message_attribute_size_limit,
             reads: 0,
             rows: Vec::new(),
         }
@@ -55,15 +55,15 @@ impl Search {
     /// Goes on as far as the work budget allows, and returns the result if it is complete.
     pub(super) fn run(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> Option<Json> {
         while !self.is_at_limit() {
-            if cx.is_exhausted() || self.scan.cursor.is_waiting() {
+            if store.is_exhausted() || self.scan.cursor.is_waiting() {
                 return None;
             }
-            match self.scan.advance(&mut cx.state, depager, turn) {
+            match self.scan.advance(store, depager, turn) {
                 Progress::Reading => return None,
                 Progress::Early | Progress::Ended => break,
                 Progress::Made => self.reads += 1,
@@ -71,7 +71,7 @@ impl Search {
             while self.rows.len() < self.limit
                 && let Some(found) = self.scan.found.pop_front()
             {
-                cx.spend(4);
+                store.spend(4);
                 self.rows.push(self.row(&found));
             }
         }

@@ -73,7 +73,7 @@ impl Standby {
 impl Call<'_, '_> {
     /// Takes the facts that the engine otherwise gets only when it starts to serve.
     pub(super) fn adopt(&mut self, standby: &Standby) {
-        self.router.cx.node_id = Arc::clone(&standby.node_id);
+        self.router.store.set_node_id(Arc::clone(&standby.node_id));
         if self.management.started == 0 {
             self.management.started = standby.since;
         }

@@ -19,9 +19,10 @@ use super::operation::{Call, Lookup, Outcome};
 use super::request::{Ask, Request};
 use super::resource::Resource;
 use super::{Executed, Management, explain};
-use crate::context::Context;
-use crate::context::callers::Concluded;
+use crate::clients::Clients;
+use crate::clients::callers::Concluded;
 use crate::storage::Position;
+use crate::store::Store;
 
 pub use availability::{Availability, Standby};
 use permission::Permissions;
@@ -107,7 +108,8 @@ impl Management {
     /// Appends the answers that are complete and durable. With `abandon`, all other queries fail.
     pub(crate) fn take_answers(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         abandon: bool,
         answers: &mut Vec<Answered>,
     ) {
@@ -115,14 +117,14 @@ impl Management {
         if queries.is_empty() {
             return;
         }
-        for concluded in cx.callers.outcomes.drain(..) {
+        for concluded in clients.take_outcomes() {
             if let Some(query) = queries.get_mut(&concluded.from) {
                 query.add(concluded);
             }
         }
         queries.retain(|from, query| {
             let is_complete =
-                query.awaited == 0 && query.position.is_none_or(|it| cx.gate.is_open(it));
+                query.awaited == 0 && query.position.is_none_or(|it| store.gate().is_open(it));
             if !is_complete && !abandon {
                 return true;
             }
@@ -133,7 +135,7 @@ impl Management {
                 Err(abandoned())
             };
             answers.push((query.ticket, answer));
-            cx.callers.remove(*from);
+            clients.remove_caller(*from);
             false
         });
     }
@@ -166,7 +168,7 @@ impl Call<'_, '_> {
             }
             api::Query::Invoke(resource, operation, parameters) => {
                 let found = self.find(&resource, availability)?;
-                permissions.require(self.router.cx, &resource, &operation)?;
+                permissions.require(self.router.store, &resource, &operation)?;
                 let outcome =
                     self.invoke_if_available(found, &operation, &parameters, availability);
                 if let Some(outcome) = outcome {
@@ -176,7 +178,13 @@ impl Call<'_, '_> {
                     resource: message_name(&resource),
                     ask: Ask::Operation(operation.clone(), parameters.clone()),
                 };
-                audit_call(self.router.cx, self.from, &request, self.turn);
+                audit_call(
+                    self.router.store,
+                    self.router.clients,
+                    self.from,
+                    &request,
+                    self.turn,
+                );
                 let outcome = self.invoke(found, &operation, &parameters);
                 // The jobs of a suspended broker do not run, and must not pile up.
                 let is_unfinished =

@@ -9,8 +9,8 @@ use hind_model::security::permissions::Permission;
 use hind_model::settings::MessageRbac;
 
 use super::Availability;
-use crate::context::Context;
 use crate::session::Session;
+use crate::store::Store;
 
 /// The units of work of one check, which builds an address and matches it against the security settings.
 const CHECK: u64 = 2;
@@ -40,43 +40,44 @@ impl Permissions {
     }
 
     /// Whether the caller may call a method of a resource or, without a method, see the resource in a list.
-    pub fn allows(&self, cx: &mut Context, resource: &Resource, method: Option<&str>) -> bool {
-        self.check(cx, resource, method).is_ok()
+    pub fn allows(&self, store: &mut Store, resource: &Resource, method: Option<&str>) -> bool {
+        self.check(store, resource, method).is_ok()
     }
 
     /// Fails unless the caller may call a method of a resource.
     pub fn require(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
         resource: &Resource,
         method: &str,
     ) -> Result<(), Fault> {
-        self.check(cx, resource, Some(method)).map_err(|refusal| {
-            if self.reports
-                && let Refusal::NotAuthorized {
-                    user,
-                    permission,
-                    address,
-                    ..
-                } = &refusal
-            {
-                cx.note_denied(Arc::clone(user), *permission, address);
-            }
-            Fault::new(Cause::Denied, refusal.to_string())
-        })
+        self.check(store, resource, Some(method))
+            .map_err(|refusal| {
+                if self.reports
+                    && let Refusal::NotAuthorized {
+                        user,
+                        permission,
+                        address,
+                        ..
+                    } = &refusal
+                {
+                    store.note_denied(Arc::clone(user), *permission, address);
+                }
+                Fault::new(Cause::Denied, refusal.to_string())
+            })
     }
 
     fn check(
         &self,
-        cx: &mut Context,
+        store: &mut Store,
         resource: &Resource,
         method: Option<&str>,
     ) -> Result<(), Refusal> {
         let Some(session) = &self.session else {
             return Ok(());
         };
-        cx.spend(CHECK);
-        let rbac = &cx.settings.management.rbac;
+        store.spend(CHECK);
+        let rbac = &store.settings().management.rbac;
         let permission = match method.is_none_or(|method| is_view(rbac, method)) {
             true => Permission::View,
             false => Permission::Edit,
@@ -90,7 +91,7 @@ impl Permissions {
         ];
         let address = Vec::from_iter(words.into_iter().flatten()).join(".");
         // A `::` in a resource's name must not cut the method off, as it would in an FQQN.
-        session.check_address(&cx.settings, permission, &address)
+        session.check_address(store.settings(), permission, &address)
     }
 }
 

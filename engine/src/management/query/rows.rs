@@ -52,7 +52,7 @@ impl Call<'_, '_> {
     ) -> Result<Begun, Fault> {
         let columns = self.columns(resource.kind, attributes)?;
         for column in &columns {
-            permissions.require(self.router.cx, resource, &column.getter)?;
+            permissions.require(self.router.store, resource, &column.getter)?;
         }
         let mut awaited = 0;
         let values = (0..).zip(&columns).map(|(place, column)| {
@@ -83,21 +83,22 @@ impl Call<'_, '_> {
         while let Some((last, _)) = chunk.last().cloned() {
             for (name, found) in chunk {
                 let resource = api::Resource { kind, name };
-                self.router.cx.spend(1);
-                if permissions.allows(self.router.cx, &resource, None) {
+                self.router.store.spend(1);
+                if permissions.allows(self.router.store, &resource, None) {
                     let values = (0..).zip(&columns).map(|(place, column)| {
                         let getter = Some(column.getter.as_str());
-                        if !permissions.allows(self.router.cx, &resource, getter) {
+                        if !permissions.allows(self.router.store, &resource, getter) {
                             return Json::Null;
                         }
                         self.cell(found, column, SessionId(place), &mut awaited, availability)
                     });
                     let (name, values) = (Arc::clone(&resource.name), values.collect());
                     rows.push(Row { name, values });
-                    let work = &mut self.router.cx.state.work;
-                    work.spend_each(columns.len() / VALUES_PER_UNIT);
+                    self.router
+                        .store
+                        .spend_each(columns.len() / VALUES_PER_UNIT);
                 }
-                if awaited > 0 || self.router.cx.is_exhausted() {
+                if awaited > 0 || self.router.store.is_exhausted() {
                     let next = Some(resource.name);
                     return Ok(Begun::Read(Answer::Rows { rows, next }, awaited));
                 }
@@ -160,23 +161,29 @@ impl Call<'_, '_> {
 
     /// The next resources in the order of their names; none at the end.
     fn resources_after(&self, kind: Kind, after: Option<&str>) -> Vec<(Arc<str>, Resource)> {
-        let cx = &*self.router.cx;
         let from = after.map_or(Unbounded, Excluded);
         let mut all: Vec<(Arc<str>, Resource)> = match kind {
             Kind::Queue => {
-                let queues = cx.state.queues.by_name_from(from).take(CHUNK);
+                let queues = self.router.store.queues().by_name_from(from).take(CHUNK);
                 let named = |it: &Queue| (Arc::clone(it.name()), Resource::Queue(it.id()));
                 return queues.map(named).collect();
             }
             Kind::Address => {
-                let addresses = cx.state.addresses.by_name_from(from).take(CHUNK);
+                let addresses = self.router.store.addresses().by_name_from(from).take(CHUNK);
                 let records = addresses.map(|it| &it.record);
                 let named = records.map(|it| (Arc::clone(&it.name), Resource::Address(it.id)));
                 return named.collect();
             }
             Kind::Broker => vec![("".into(), Resource::Broker)],
             Kind::Acceptor => {
-                let acceptors = cx.settings.management.acceptors.iter().enumerate();
+                let acceptors = self
+                    .router
+                    .store
+                    .settings()
+                    .management
+                    .acceptors
+                    .iter()
+                    .enumerate();
                 let named =
                     acceptors.map(|(at, it)| (Arc::clone(&it.name), Resource::Acceptor(at)));
                 named.collect()
@@ -199,8 +206,10 @@ impl Call<'_, '_> {
                 )
             }
             Kind::ClusterConnection => {
-                let names = cx
-                    .settings
+                let names = self
+                    .router
+                    .store
+                    .settings()
                     .cluster
                     .connections
                     .iter()
@@ -213,8 +222,10 @@ impl Call<'_, '_> {
                 Vec::from_iter(names.zip((0..).map(Resource::ConnectionRouter)))
             }
             Kind::BroadcastGroup => {
-                let names = cx
-                    .settings
+                let names = self
+                    .router
+                    .store
+                    .settings()
                     .cluster
                     .broadcast_groups
                     .iter()
@@ -236,27 +247,23 @@ impl Call<'_, '_> {
         awaited: &mut usize,
         availability: &Availability,
     ) -> Json {
-        let state = &self.router.cx.state;
+        let state = self.router.store.state();
         let value = match (column.source, of) {
             (Source::Queue(attribute), Resource::Queue(id)) => state
-                .queues
+                .queues()
                 .get(id)
                 .map(|it| (attribute.read)(self.look(it))),
             (Source::Address(attribute), Resource::Address(id)) => {
-                let address = state.addresses.get(id);
+                let address = state.addresses().get(id);
                 let value = address.map(|it| (attribute.read)(self.look(it)));
                 // Many attributes of an address are sums over its queues.
                 let queues = address.map_or(0, |it| it.queues.len());
-                self.router
-                    .cx
-                    .state
-                    .work
-                    .spend_each(queues / VALUES_PER_UNIT);
+                self.router.store.spend_each(queues / VALUES_PER_UNIT);
                 value
             }
             (Source::FirstMessage(getter), Resource::Queue(id)) => {
-                let listed = state.queues.get(id).map_or(0, |it| it.len().min(1_024));
-                self.router.cx.state.work.spend_each(1 + listed / 16);
+                let listed = state.queues().get(id).map_or(0, |it| it.len().min(1_024));
+                self.router.store.spend_each(1 + listed / 16);
                 let value = getter.call(self, id, &[]).ok();
                 // The jobs of a suspended broker do not run.
                 if let Some(bulk) = self.deferred.take()

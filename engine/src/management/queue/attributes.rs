@@ -14,7 +14,7 @@ use crate::routing::retroactive::is_retroactive;
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("getAddress", |of| (of.at.address_name()).into()),
     get("isAutoDelete", |of| {
-        is_auto_delete(&of.cx.state, of.at).into()
+        is_auto_delete(of.store.state(), of.at).into()
     }),
     get("isConfigurationManaged", |of| of.at.is_configured().into()),
     get("getConsumerCount", |of| of.at.consumers().len().into()),
@@ -86,7 +86,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
         or_none(of.at.options().max_consumers)
     }),
     get("getMessageCount", |of| {
-        of.cx.state.message_count(of.at.id()).into()
+        of.store.message_count(of.at.id()).into()
     }),
     get("getMessagesAcknowledged", |of| {
         of.at.counters().acknowledged.into()
@@ -102,7 +102,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("isPersistedPause", |of| of.at.record().paused.into()),
     get("getPersistentSize", |of| of.at.held().whole_size().into()),
     get("getPreparedTransactionMessageCount", |of| {
-        let prepared = of.cx.state.prepared();
+        let prepared = of.store.prepared();
         let branches = prepared
             .of_clients()
             .flat_map(|(it, _)| prepared.contents(it.id));
@@ -149,13 +149,13 @@ fn millis(duration: Duration) -> u64 {
 
 /// Messages that are on the queue and not in memory.
 fn in_pages(of: Look<'_, Queue>) -> u64 {
-    of.cx.state.message_count(of.at.id()) - of.at.len() as u64
+    of.store.message_count(of.at.id()) - of.at.len() as u64
 }
 
 fn settings(
     of: Look<'_, Queue>,
     value: fn(&hind_model::address::settings::AddressSettings) -> Option<String>,
 ) -> Json {
-    let address = of.cx.state.addresses.get(of.at.address_id());
+    let address = of.store.address(of.at.address_id());
     address.and_then(|address| value(&address.settings)).into()
 }

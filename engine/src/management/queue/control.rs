@@ -19,15 +19,15 @@ use crate::queue_operation::update::update_queue;
 
 pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     overload("pause", 0, |call, id, _| {
-        pause_queue(call.router.cx, id, false, call.turn);
+        pause_queue(call.router.store, id, false, call.turn);
         Ok(Json::Null)
     }),
     overload("pause", 1, |call, id, with| {
-        pause_queue(call.router.cx, id, with.truth(0)?, call.turn);
+        pause_queue(call.router.store, id, with.truth(0)?, call.turn);
         Ok(Json::Null)
     }),
     operation("resume", |call, id, _| {
-        resume_queue(call.router.cx, id, call.turn);
+        resume_queue(call.router.store, id, call.turn);
         Ok(Json::Null)
     }),
     operation("enable", |call, id, _| call.enable(id, true)),
@@ -89,7 +89,7 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     operation("sendMessage", |call, id, with| call.send_to_queue(id, with)),
     operation("listConsumersAsJSON", |call, id, _| {
         let queue = call.queue(id)?;
-        let consumers = consumer_rows(call.router.cx, ALL);
+        let consumers = consumer_rows(call.router.store, call.router.clients, ALL);
         let consumers = consumers.filter(|it| it.queue == *queue.name());
         let shown = consumers.map(|it| it.to_json()).collect();
         Ok(Json::List(shown).to_string().into())
@@ -126,7 +126,7 @@ impl Call<'_, '_> {
     /// Removes every message that no consumer holds.
     fn purge(&mut self, id: QueueId) -> Outcome {
         let router = &mut self.router;
-        let purged = self.purges.purge_queue(router.cx, id, self.turn);
+        let purged = self.purges.purge_queue(router.store, id, self.turn);
         Ok(purged.into())
     }
 
@@ -138,7 +138,7 @@ impl Call<'_, '_> {
             },
             ..QueueUpdate::default()
         };
-        update_queue(self.router.cx, id, update, self.turn)?;
+        update_queue(self.router.store, id, update, self.turn)?;
         Ok(Json::Null)
     }
 
@@ -170,8 +170,8 @@ impl Call<'_, '_> {
 
     /// Artemis expires nothing on a queue whose address is its own expiry address.
     fn expires_to_itself(&self, id: QueueId) -> bool {
-        self.router.cx.state.queues.get(id).is_some_and(|queue| {
-            let settings = self.router.cx.settings_for(queue.address_name());
+        self.router.store.queue(id).is_some_and(|queue| {
+            let settings = self.router.store.settings_for(queue.address_name());
             settings.expiry_address.as_deref() == Some(&**queue.address_name())
         })
     }
@@ -179,7 +179,7 @@ impl Call<'_, '_> {
     /// The parameters are `filter, otherQueueName, rejectDuplicates, messageCount`. The flush limit that may precede them has
     /// no meaning here: each message moves in a unit of its own.
     fn move_all(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
-        let own = self.router.cx.state.queues.get(id).map(|it| &**it.name());
+        let own = self.router.store.queue(id).map(|it| &**it.name());
         if own == with.text(1) {
             return Err(Failure::new("Cannot move messages onto itself"));
         }
@@ -204,7 +204,7 @@ impl Call<'_, '_> {
     /// As in Artemis, the address of an FQQN is ignored.
     fn other_queue(&self, name: Option<&str>) -> Result<QueueId, Failure> {
         let name = name.unwrap_or("null");
-        let queues = &self.router.cx.state.queues;
+        let queues = self.router.store.queues();
         let queue = queues.named(name);
         let queue = queue.or_else(|| queues.named(split_fqqn(name).1?));
         let missing = || Failure::new(format!("AMQ229049: No queue found for {name}"));
@@ -218,7 +218,7 @@ impl Call<'_, '_> {
     }
 
     fn reset(&mut self, id: QueueId, reset: fn(&mut Queue)) -> Outcome {
-        if let Some(queue) = self.router.cx.state.queues.get_mut(id) {
+        if let Some(queue) = self.router.store.queue_mut(id) {
             reset(queue);
         }
         Ok(Json::Null)

@@ -13,11 +13,11 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     operation("listGroupsAsJSON", |call, id, _| call.groups(id)),
     operation("resetGroup", |call, id, with| {
         let group = with.name(0)?;
-        reset_group(call.router.cx, id, Some(&group));
+        reset_group(call.router.store, id, Some(&group));
         Ok(Json::Null)
     }),
     operation("resetAllGroups", |call, id, _| {
-        reset_group(call.router.cx, id, None);
+        reset_group(call.router.store, id, None);
         Ok(Json::Null)
     }),
 ];

@@ -83,7 +83,7 @@ impl Call<'_, '_> {
                 let held = queue
                     .consumers()
                     .values()
-                    .flat_map(|consumer| self.router.cx.state.unsettled_of(id, consumer));
+                    .flat_map(|consumer| self.router.store.state().unsettled_of(id, consumer));
                 for entry in held.take(ROWS_MAX).filter_map(|id| queue.entry(id)) {
                     listing.add(&entry.message, entry.attempts, false);
                 }

@@ -42,13 +42,13 @@ struct Listing {
 impl Call<'_, '_> {
     fn counter(&mut self, id: QueueId) -> Result<&mut MessageCounter, Failure> {
         let wall = self.turn.now.wall;
-        let queue = self.router.cx.state.queues.get_mut(id);
+        let queue = self.router.store.queue_mut(id);
         let queue = queue.ok_or_else(|| Failure::new("The queue no longer exists"))?;
         Ok(queue.start_message_counter(wall))
     }
 
     fn list_counter(&mut self, id: QueueId) -> Result<Listing, Failure> {
-        let depth = self.router.cx.state.message_count(id);
+        let depth = self.router.store.message_count(id);
         let totals = &mut self.counter(id)?.totals;
         let listing = Listing {
             totals: *totals,
@@ -103,15 +103,14 @@ impl Call<'_, '_> {
         let (head, row) = (cells("th", HEAD.split(',')), row.concat());
         Ok(format!(
             "<table class=\"activemq-message-counter\">\n<tr>{head}</tr>\n<tr bgcolor=\"#FFFFFF\">{row}</tr>\n</table>\n"
-        )
-        .into())
+        ).into())
     }
 
     fn history(&mut self, id: QueueId) -> Result<Vec<Day>, Failure> {
         let (wall, days) = (self.turn.now.wall, self.management.sampler.days());
         let days = self.counter(id)?.days(wall, days);
         let days: Vec<_> = days.map(|(day, hours)| (short_date(day), hours)).collect();
-        self.router.cx.state.work.spend_each(8 * days.len());
+        self.router.store.spend_each(8 * days.len());
         Ok(days)
     }
 
@@ -143,8 +142,7 @@ impl Call<'_, '_> {
         Ok(format!(
             "<ul>\n<li>\n  <ul>\n    <li>Queue '{name}'</li>\n    <li><table class=\"activemq-message-counter-history\">\n\
              <tr><th>Date</th>{hours}<th>Total</th></tr>\n{rows}</table></li>\n  </ul>\n</li>\n</ul>\n"
-        )
-        .into())
+        ).into())
     }
 }
 

@@ -148,7 +148,7 @@ impl Call<'_, '_> {
     }
 
     fn count(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
-        match total(&form, with.text(0), self.router.cx.state.message_count(id)) {
+        match total(&form, with.text(0), self.router.store.message_count(id)) {
             Some(total) => Ok(total),
             None => self.list_ready(id, form, with.text(0)),
         }
@@ -183,7 +183,7 @@ impl Call<'_, '_> {
         let limit = settings.management_message_attribute_size_limit;
         let (mut held, mut left, mut is_truncated) = (Vec::new(), ROWS_MAX, false);
         for ((client, consumer), of) in queue.consumers() {
-            let held_ids = self.router.cx.state.unsettled_of(id, of);
+            let held_ids = self.router.store.state().unsettled_of(id, of);
             let mut entries = held_ids.filter_map(|id| queue.entry(id));
             let shown = entries.by_ref().take(left);
             let maps: Vec<Json> = shown.map(|entry| to_map(&entry.message, limit)).collect();

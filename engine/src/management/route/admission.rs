@@ -24,8 +24,8 @@ const NO_QUEUE: &str = "It has no anycast queue, and none is created (auto-creat
 impl Trace<'_> {
     /// The destination of a message that is accepted.
     pub(super) fn admit(&mut self, view: &mut View<'_>, probe: &Probe) -> Result<Target, End> {
-        let (cx, name) = (self.look.cx, &probe.message.address);
-        if *name == cx.settings.management.address {
+        let name = &probe.message.address;
+        if *name == self.look.store.settings().management.address {
             return self.refuse(name, "This is the management address. It takes only management requests, and stores none.");
         }
         self.authorize(probe, Permission::Send, name)?;
@@ -37,7 +37,7 @@ impl Trace<'_> {
             return self.refuse(name, NO_QUEUE);
         }
         self.admit_to_disk(address)?;
-        if is_duplicate(&cx.state, &probe.message) {
+        if is_duplicate(self.look.store.state(), &probe.message) {
             self.step(
                 "duplicate",
                 address,
@@ -74,15 +74,15 @@ impl Trace<'_> {
         permission: Permission,
         name: &Arc<str>,
     ) -> Result<(), End> {
-        let (cx, verb) = (self.look.cx, permission.xml());
-        if !cx.settings.security_enabled {
+        let verb = permission.xml();
+        if !self.look.store.settings().security_enabled {
             return Ok(());
         }
         let user = probe.user.as_deref();
-        let asker = Asker::named(cx, user);
+        let asker = Asker::named(self.look.store, self.look.clients, user);
         let roles = asker.roles_with(permission, name);
         // Without a user, a match with a placeholder may grant it.
-        let is_certain = user.is_some() || !cx.settings.security.has_personal();
+        let is_certain = user.is_some() || !self.look.store.settings().security.has_personal();
         let passes = asker
             .may(permission, name)
             .or((roles.is_empty() && is_certain).then_some(false));
@@ -125,7 +125,7 @@ impl Trace<'_> {
                     creator: Creator::Client,
                 } => {
                     self.authorize(probe, Permission::CreateAddress, name)?;
-                    let change = match view.cx.state.addresses.id(name) {
+                    let change = match view.store.addresses().id(name) {
                         Some(_) => format!("It would also become {routing}."),
                         None => format!("It would be created, as {routing}."),
                     };
@@ -150,13 +150,15 @@ impl Trace<'_> {
     }
 
     fn admit_to_disk(&mut self, address: &str) -> Result<(), End> {
-        let (cx, flow) = (self.look.cx, self.look.flow);
+        let flow = self.look.flow;
         if !flow.is_disk_full() {
             return Ok(());
         }
-        let policy = match cx.state.addresses.id(address) {
-            Some(id) => flow.policy_for_send_in_flight(&cx.state, id),
-            None => cx
+        let policy = match self.look.store.addresses().id(address) {
+            Some(id) => flow.policy_for_send_in_flight(self.look.store.state(), id),
+            None => self
+                .look
+                .store
                 .settings_for(address)
                 .disk_full_policy
                 .unwrap_or(DiskFullPolicy::Block),

@@ -216,7 +216,7 @@ impl Trace<'_> {
         if sent.target.queue.is_some_and(|named| named != queue.id()) {
             return no("The message names another queue.");
         }
-        if let Some(exclusion) = sent.exclusion(view.cx, queue) {
+        if let Some(exclusion) = sent.exclusion(view.clients, queue) {
             return no(&describe(queue, exclusion));
         }
         if !sent.fits(view, queue) {
@@ -306,7 +306,7 @@ impl Trace<'_> {
             .filter(|(_, it, _)| it.queue == *queue.name());
         let mut bridges = Vec::from_iter(bridges);
         bridges.dedup_by_key(|(.., it)| it.name.clone());
-        let mut text = match self.look.cx.state.queues.get(queue.id()) {
+        let mut text = match self.look.store.queue(queue.id()) {
             Some(_) => "It gets the message".to_owned(),
             None => "It would be created, and gets the message".to_owned(),
         };

@@ -71,9 +71,9 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
     };
     let end = trace.follow(&probe);
     let units =
-        trace.examined + 4 * trace.steps.len() + look.cx.state.queues.count().min(EXAMINED_MAX);
+        trace.examined + 4 * trace.steps.len() + look.store.queues().count().min(EXAMINED_MAX);
     let result = trace.finish(&probe.message.address, end);
-    call.router.cx.state.work.spend_each(units);
+    call.router.store.spend_each(units);
     Ok(result.to_string().into())
 }
 
@@ -188,7 +188,7 @@ impl Trace<'_> {
             self.notes
                 .push(format!("A consumer waits on the similar name {other}."));
         }
-        if let Some(topic) = topic_address(self.look.cx, address) {
+        if let Some(topic) = topic_address(self.look.store, address) {
             self.notes.push(format!("An MQTT client that publishes to {address} sends to the address {topic}. Ask for that one."));
         }
         let queues = Vec::from_iter(self.queues.iter().take(LISTED_MAX));

@@ -16,9 +16,10 @@ use hind_model::time::date;
 use super::Shown::{Plain, Text};
 use super::job::Row;
 use super::{Column, List, Shown};
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::management::operation::Look;
 use crate::session::facts::{ConnectionFacts, OPENWIRE};
+use crate::store::Store;
 
 /// A connection, as lists show it.
 #[derive(Clone, Debug)]
@@ -248,16 +249,21 @@ pub(in crate::management) type Connections = RangeInclusive<ConnectionId>;
 
 /// Rows of connections are copies, so they need no handle of their own.
 macro_rules! row {
-    ($($row:ty: $rows:ident),+) => {$(
+    ($($row:ty: $rows:expr),+) => {$(
         impl Row for $row {
             type Cursor = ConnectionId;
             type Handle = Self;
 
-            fn visit_next(cx: &Context, next: &mut ConnectionId, visit: &mut dyn FnMut(&Self)) -> bool {
-                let Some((id, _)) = cx.clients.from(*next).next() else {
+            fn visit_next(
+                store: &Store,
+                clients: &Clients,
+                next: &mut ConnectionId,
+                visit: &mut dyn FnMut(&Self),
+            ) -> bool {
+                let Some((id, _)) = clients.from(*next).next() else {
                     return false;
                 };
-                $rows(cx, id..=id).for_each(|row| visit(&row));
+                $rows(store, clients, id..=id).for_each(|row| visit(&row));
                 *next = ConnectionId(id.0 + 1);
                 true
             }
@@ -266,21 +272,26 @@ macro_rules! row {
                 self.clone()
             }
 
-            fn find<'a>(_: &'a Context, row: &'a Self) -> Option<&'a Self> {
+            fn find<'a>(_: &'a Store, row: &'a Self) -> Option<&'a Self> {
                 Some(row)
             }
         }
     )+};
 }
 
-row!(ConnectionRow: connection_rows, SessionRow: session_rows, ProducerRow: producer_rows, ConsumerRow: consumer_rows);
+row!(
+    ConnectionRow: |_, clients, of| connection_rows(clients, of),
+    SessionRow: session_rows,
+    ProducerRow: producer_rows,
+    ConsumerRow: consumer_rows
+);
 
 /// The rows of these connections.
 pub(in crate::management) fn connection_rows(
-    cx: &Context,
+    clients: &Clients,
     of: Connections,
 ) -> impl Iterator<Item = ConnectionRow> {
-    let clients = cx.accepted(*of.start());
+    let clients = clients.accepted(*of.start());
     clients
         .take_while(move |(id, _)| id <= of.end())
         .map(|(id, client)| {
@@ -303,12 +314,13 @@ pub(in crate::management) fn connection_rows(
 
 /// The sessions of these connections.
 pub(in crate::management) fn session_rows(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     of: Connections,
 ) -> impl Iterator<Item = SessionRow> {
-    connection_rows(cx, of).flat_map(move |connection| {
+    connection_rows(clients, of).flat_map(move |connection| {
         let connection = Arc::new(connection);
-        let client = cx.clients.get(connection.id);
+        let client = clients.get(connection.id);
         let sessions = client.into_iter().flat_map(|client| &client.sessions);
         sessions.map(move |(id, session)| SessionRow {
             connection: connection.clone(),
@@ -316,7 +328,7 @@ pub(in crate::management) fn session_rows(
             user: session.identity.user.clone(),
             since: session.since,
             metadata: session.metadata.clone(),
-            consumers: cx.consumers_of(connection.id, *id).count(),
+            consumers: clients.consumers_of(store, connection.id, *id).count(),
             producers: session.producers.len() + usize::from(connection.sends_to.is_some()),
         })
     })
@@ -324,10 +336,11 @@ pub(in crate::management) fn session_rows(
 
 /// The producers of these connections.
 pub(in crate::management) fn producer_rows(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     of: Connections,
 ) -> impl Iterator<Item = ProducerRow> {
-    session_rows(cx, of).flat_map(move |session| {
+    session_rows(store, clients, of).flat_map(move |session| {
         let session = Arc::new(session);
         let inferred = session.connection.sends_to.clone();
         let inferred = inferred.map(|address| ProducerRow {
@@ -337,7 +350,7 @@ pub(in crate::management) fn producer_rows(
             address,
             since: session.since,
         });
-        let client = cx.clients.get(session.connection.id);
+        let client = clients.get(session.connection.id);
         let declared = client.and_then(|client| client.sessions.get(&session.id));
         let declared = declared.into_iter().flat_map(|it| it.producers.values());
         let declared = declared.map(move |(producer, since)| ProducerRow {
@@ -356,13 +369,14 @@ pub(in crate::management) fn producer_rows(
 
 /// The consumers of these connections.
 pub(in crate::management) fn consumer_rows(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     of: Connections,
 ) -> impl Iterator<Item = ConsumerRow> {
-    session_rows(cx, of).flat_map(move |session| {
+    session_rows(store, clients, of).flat_map(move |session| {
         let session = Arc::new(session);
-        let packets = packets_by_queue(cx, session.connection.id);
-        let consumers = cx.consumers_of(session.connection.id, session.id);
+        let packets = packets_by_queue(store, clients, session.connection.id);
+        let consumers = clients.consumers_of(store, session.connection.id, session.id);
         consumers.map(move |(id, queue, consumer)| {
             let by_packet = packets.get(&queue.id()).into_iter().flatten().copied();
             let held = consumer.unsettled.iter().chain(by_packet);
@@ -399,10 +413,14 @@ pub(in crate::management) fn consumer_rows(
 }
 
 /// The messages that an MQTT connection has not acknowledged. Its session holds them, and not its consumers.
-fn packets_by_queue(cx: &Context, of: ConnectionId) -> OrderedMap<QueueId, Vec<MessageId>> {
-    let session = cx
+fn packets_by_queue(
+    store: &Store,
+    clients: &Clients,
+    of: ConnectionId,
+) -> OrderedMap<QueueId, Vec<MessageId>> {
+    let session = clients
         .client_session_of(of)
-        .and_then(|id| cx.state.client_sessions.get(id));
+        .and_then(|id| store.client_sessions().get(id));
     let mut packets = OrderedMap::<_, Vec<_>>::new();
     for flight in session
         .into_iter()

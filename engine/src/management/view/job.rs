@@ -12,9 +12,10 @@ use hind_model::ordered::OrderedMap;
 
 use super::{List, Query};
 use crate::address::registry::Address;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::management::operation::Look;
 use crate::queue::Queue;
+use crate::store::Store;
 
 /// The units of work for filtering and sorting one row.
 const SELECTING: u64 = 4;
@@ -29,13 +30,18 @@ pub(in crate::management) trait Row: fmt::Debug + 'static {
     type Handle: fmt::Debug + Send;
 
     /// Visits the rows of the next queue, address or connection. Returns false at the end.
-    fn visit_next(cx: &Context, cursor: &mut Self::Cursor, visit: &mut dyn FnMut(&Self)) -> bool;
+    fn visit_next(
+        store: &Store,
+        clients: &Clients,
+        cursor: &mut Self::Cursor,
+        visit: &mut dyn FnMut(&Self),
+    ) -> bool;
     fn handle(&self) -> Self::Handle;
     /// `None` if the row no longer exists.
-    fn find<'a>(cx: &'a Context, handle: &'a Self::Handle) -> Option<&'a Self>;
+    fn find<'a>(store: &'a Store, handle: &'a Self::Handle) -> Option<&'a Self>;
 
     /// The units of work of columns whose cost grows with the row.
-    fn extra_units(&self, _: &Context) -> u64 {
+    fn extra_units(&self, _: &Store) -> u64 {
         0
     }
 }
@@ -120,12 +126,12 @@ impl<T: Row> Listing<T> {
 
 impl<T: Row> ListJob for Listing<T> {
     fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>) {
-        let (budget, mut units) = (look.cx.state.work.budget(), 0);
+        let (budget, mut units) = (look.store.budget(), 0);
         while units < budget {
             units += 1;
             if let Some(mut cursor) = self.cursor.take() {
-                let has_more = T::visit_next(look.cx, &mut cursor, &mut |row| {
-                    units += SELECTING + self.row_units + row.extra_units(look.cx);
+                let has_more = T::visit_next(look.store, look.clients, &mut cursor, &mut |row| {
+                    units += SELECTING + self.row_units + row.extra_units(look.store);
                     self.select(look.on(row));
                 });
                 self.cursor = has_more.then_some(cursor);
@@ -137,8 +143,9 @@ impl<T: Row> ListJob for Listing<T> {
             };
             if self.skipped > 0 {
                 self.skipped -= 1;
-            } else if let Some(row) = T::find(look.cx, &handle) {
-                units += self.list.columns.len() as u64 + self.row_units + row.extra_units(look.cx);
+            } else if let Some(row) = T::find(look.store, &handle) {
+                units +=
+                    self.list.columns.len() as u64 + self.row_units + row.extra_units(look.store);
                 let comma = if self.text.is_empty() { "" } else { "," };
                 let row = self.list.row(look.on(row));
                 write!(self.text, "{comma}{row}").expect("a string accepts any text");
@@ -169,10 +176,10 @@ impl<T: Row> AllRows<T> {
 
 impl<T: Row> ListJob for AllRows<T> {
     fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>) {
-        let (budget, mut units) = (look.cx.state.work.budget(), 0);
+        let (budget, mut units) = (look.store.budget(), 0);
         while units < budget {
             units += 1;
-            let has_more = T::visit_next(look.cx, &mut self.cursor, &mut |row| {
+            let has_more = T::visit_next(look.store, look.clients, &mut self.cursor, &mut |row| {
                 units += SHOWING;
                 let comma = if self.text == "[" { "" } else { "," };
                 write!(self.text, "{comma}{}", (self.show)(row))
@@ -191,9 +198,14 @@ impl Row for Queue {
     type Cursor = Option<Arc<str>>;
     type Handle = QueueId;
 
-    fn visit_next(cx: &Context, cursor: &mut Self::Cursor, visit: &mut dyn FnMut(&Self)) -> bool {
+    fn visit_next(
+        store: &Store,
+        _: &Clients,
+        cursor: &mut Self::Cursor,
+        visit: &mut dyn FnMut(&Self),
+    ) -> bool {
         let after = cursor.as_deref().map_or(Unbounded, Excluded);
-        let next = cx.state.queues.by_name_from(after).next();
+        let next = store.queues().by_name_from(after).next();
         *cursor = next.map(|queue| queue.name().clone());
         next.map(visit).is_some()
     }
@@ -202,8 +214,8 @@ impl Row for Queue {
         self.id()
     }
 
-    fn find<'a>(cx: &'a Context, id: &QueueId) -> Option<&'a Self> {
-        cx.state.queues.get(*id)
+    fn find<'a>(store: &'a Store, id: &QueueId) -> Option<&'a Self> {
+        store.queue(*id)
     }
 }
 
@@ -211,9 +223,14 @@ impl Row for Address {
     type Cursor = Option<Arc<str>>;
     type Handle = AddressId;
 
-    fn visit_next(cx: &Context, cursor: &mut Self::Cursor, visit: &mut dyn FnMut(&Self)) -> bool {
+    fn visit_next(
+        store: &Store,
+        _: &Clients,
+        cursor: &mut Self::Cursor,
+        visit: &mut dyn FnMut(&Self),
+    ) -> bool {
         let after = cursor.as_deref().map_or(Unbounded, Excluded);
-        let next = cx.state.addresses.by_name_from(after).next();
+        let next = store.addresses().by_name_from(after).next();
         *cursor = next.map(|address| address.record.name.clone());
         next.map(visit).is_some()
     }
@@ -222,7 +239,7 @@ impl Row for Address {
         self.record.id
     }
 
-    fn find<'a>(cx: &'a Context, id: &AddressId) -> Option<&'a Self> {
-        cx.state.addresses.get(*id)
+    fn find<'a>(store: &'a Store, id: &AddressId) -> Option<&'a Self> {
+        store.address(*id)
     }
 }

@@ -104,7 +104,7 @@ impl Call<'_, '_> {
     /// Takes the first step of a list, and leaves the rest for later turns.
     fn start_list(&mut self, mut listing: impl ListJob + 'static) -> Outcome {
         let (units, result) = listing.step(self.look(&()));
-        self.router.cx.spend(units);
+        self.router.store.spend(units);
         if result.is_none() {
             self.later = Some(Content::List(Box::new(listing)));
         }

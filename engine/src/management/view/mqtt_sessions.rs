@@ -10,10 +10,11 @@ use hind_model::json::Json;
 use super::job::Row;
 use super::{Column, List, Shown};
 use crate::client_session::ClientSession;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::management::operation::Look;
 use crate::state::State;
 use crate::storage::record::SubscriptionRecord;
+use crate::store::Store;
 
 /// The topic filters that a row shows.
 const FILTERS_MAX: usize = 5;
@@ -29,16 +30,16 @@ pub(in crate::management) const MQTT_SESSIONS: List<ClientSession> = List {
         column("expiryInterval", |of| of.at.expiry.0.into()),
         column("will", |of| of.at.will.is_some().into()),
         column("subscriptionCount", |of| {
-            subscriptions(&of.cx.state, of.at).count().into()
+            subscriptions(of.store.state(), of.at).count().into()
         }),
         column("topicFilters", |of| {
-            let first = subscriptions(&of.cx.state, of.at).take(FILTERS_MAX);
+            let first = subscriptions(of.store.state(), of.at).take(FILTERS_MAX);
             Vec::from_iter(first.map(|it| &it.subscription.filter)).into()
         }),
         column("messageCount", |of| {
-            let state = &of.cx.state;
-            let queues =
-                subscriptions(&of.cx.state, of.at).filter_map(|it| state.queues.named(&it.queue));
+            let state = of.store.state();
+            let queues = subscriptions(of.store.state(), of.at)
+                .filter_map(|it| state.queues().named(&it.queue));
             queues
                 .map(|queue| state.message_count(queue.id()))
                 .sum::<u64>()
@@ -60,16 +61,21 @@ fn subscriptions<'a>(
     state: &'a State,
     session: &ClientSession,
 ) -> impl Iterator<Item = &'a SubscriptionRecord> + use<'a> {
-    state.client_sessions.subscriptions_by_filter(session.id)
+    state.client_sessions().subscriptions_by_filter(session.id)
 }
 
 impl Row for ClientSession {
     type Cursor = Option<Arc<str>>;
     type Handle = ClientSessionId;
 
-    fn visit_next(cx: &Context, cursor: &mut Self::Cursor, visit: &mut dyn FnMut(&Self)) -> bool {
+    fn visit_next(
+        store: &Store,
+        _: &Clients,
+        cursor: &mut Self::Cursor,
+        visit: &mut dyn FnMut(&Self),
+    ) -> bool {
         let after = cursor.as_deref().map_or(Unbounded, Excluded);
-        let next = cx.state.client_sessions.by_client_from(after).next();
+        let next = store.client_sessions().by_client_from(after).next();
         *cursor = next.map(|session| session.client_id.clone());
         next.map(visit).is_some()
     }
@@ -78,11 +84,11 @@ impl Row for ClientSession {
         self.id
     }
 
-    fn find<'a>(cx: &'a Context, id: &ClientSessionId) -> Option<&'a Self> {
-        cx.state.client_sessions.get(*id)
+    fn find<'a>(store: &'a Store, id: &ClientSessionId) -> Option<&'a Self> {
+        store.client_sessions().get(*id)
     }
 
-    fn extra_units(&self, cx: &Context) -> u64 {
-        subscriptions(&cx.state, self).count() as u64
+    fn extra_units(&self, store: &Store) -> u64 {
+        subscriptions(store.state(), self).count() as u64
     }
 }

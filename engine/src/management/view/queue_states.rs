@@ -47,7 +47,7 @@ impl Call<'_, '_> {
         listing.row_units = explain::QUICK_UNITS;
         let rates = &mut self.management.rates;
         rates.begin_sampling(self.turn.now.wall);
-        if rates.continue_sampling(&mut self.router.cx.state) {
+        if rates.continue_sampling(self.router.store) {
             return self.start_list(listing);
         }
         self.later = Some(Content::List(Box::new(listing)));

@@ -100,7 +100,7 @@ pub(crate) fn route_forwards(
         if let Some((from, paged)) = from.zip(copy.paged.first()) {
             router
                 .pages
-                .wait_for_pages(router.cx, from, paged.address, turn);
+                .wait_for_pages(router.store, router.clients, from, paged.address, turn);
         }
         copies.push(copy);
     }
@@ -122,7 +122,7 @@ impl Routed {
                 properties: without_routes(&message.properties, 0).finish(),
                 ..message.clone()
             };
-            return Self::moved(router.cx, copy, (id, scheduled), turn);
+            return Self::moved(router.store, copy, (id, scheduled), turn);
         };
         let ids = RemoteIds {
             is_moved: true,
@@ -156,14 +156,14 @@ fn route_copy(
         properties.push(MOVED, Value::Boolean(true));
     }
     let mut queue = member.queue;
-    if router.cx.state.queues.get(queue).is_none() {
+    if router.store.queue(queue).is_none() {
         let name = member.queue_name.clone();
-        queue = ensure_queue(router, &name, turn);
+        queue = ensure_queue(router.store, &name, turn);
         router.cluster.members.get_mut(&id)?.queue = queue;
     }
     let copy = Message {
         properties: properties.finish(),
         ..message.clone()
     };
-    Routed::moved(router.cx, copy, (queue, scheduled), turn)
+    Routed::moved(router.store, copy, (queue, scheduled), turn)
 }

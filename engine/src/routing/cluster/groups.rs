@@ -8,14 +8,15 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::properties::ROUTE_TO;
 
+use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::grouping_handler::REPEAT;
-use crate::context::Context;
 use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
 use crate::routing::plan::groups::{Assignment, Status, is_grouped};
+use crate::store::Store;
 use crate::turn::Turn;
 
 const TIMED_OUT: Refusal = Refusal::LimitReached("time to wait for the LOCAL grouping handler");
@@ -32,14 +33,15 @@ pub(crate) enum Admission {
 impl Cluster {
     fn wait_for_group(
         &mut self,
-        cx: &mut Context,
+        store: &Store,
+        clients: &mut Clients,
         from: ConnectionId,
         undecided: Option<Arc<str>>,
         turn: &mut Turn<'_>,
     ) -> Admission {
         let grouping = &mut self.grouping;
         let (Some(handler), Some(client)) =
-            (&cx.settings.cluster.grouping, cx.clients.get_mut(from))
+            (&store.settings().cluster.grouping, clients.get_mut(from))
         else {
             return Admission::Proceed;
         };
@@ -59,27 +61,32 @@ impl Cluster {
         grouping
             .waiting
             .insert(from, key, deadline.min(now.after(REPEAT)));
-        cx.begin_job(Some(from));
+        clients.begin_job(Some(from));
         Admission::Wait
     }
 
     /// Uses or proposes the queues that a plan has chosen for a group.
     pub(in crate::routing) fn assign_groups(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
+        clients: &Clients,
         pages: &mut PageStore,
         groups: &[Assignment],
         turn: &mut Turn<'_>,
     ) {
         for Assignment { key, status, .. } in groups {
             match status {
-                Status::Assigned => self.use_assignment(cx, pages, key, turn),
-                Status::Unassigned(queue) => self.propose(cx, pages, key, queue.clone(), turn),
-                Status::Orphaned(queue) => {
-                    self.withdraw_assignment(cx, pages, key, turn);
-                    self.propose(cx, pages, key, queue.clone(), turn);
+                Status::Assigned => self.use_assignment(store, clients, pages, key, turn),
+                Status::Unassigned(queue) => {
+                    self.propose(store, clients, pages, key, queue.clone(), turn)
                 }
-                Status::Unannounced(queue) => self.propose_replacement(cx, pages, key, queue, turn),
+                Status::Orphaned(queue) => {
+                    self.withdraw_assignment(store, clients, pages, key, turn);
+                    self.propose(store, clients, pages, key, queue.clone(), turn);
+                }
+                Status::Unannounced(queue) => {
+                    self.propose_replacement(store, clients, pages, key, queue, turn)
+                }
                 Status::Exempt => {}
             }
         }
@@ -95,7 +102,7 @@ pub(crate) fn await_decision(
     turn: &mut Turn<'_>,
 ) -> Admission {
     // A forwarded message has its queues already.
-    if !is_grouped(&router.cx.settings, &send.message)
+    if !is_grouped(router.store.settings(), &send.message)
         || send.message.properties.get(ROUTE_TO).is_some()
     {
         return Admission::Proceed;
@@ -115,10 +122,16 @@ pub(crate) fn await_decision(
     let advances = router
         .plan(Arc::clone(&send.message), arrival, turn)
         .advances;
-    let (cx, cluster) = (&mut *router.cx, &mut *router.cluster);
-    cx.state.work.spend_each(advances.work);
+    let cluster = &mut *router.cluster;
+    router.store.spend_each(advances.work);
     cluster.advance_namesakes(&advances.namesakes);
-    cluster.assign_groups(cx, router.pages, &advances.groups, turn);
+    cluster.assign_groups(
+        router.store,
+        router.clients,
+        router.pages,
+        &advances.groups,
+        turn,
+    );
     let grouping = &cluster.grouping;
     let is_open = |it: &Assignment| match (&it.status, grouping.assignments.get(&it.key)) {
         (Status::Exempt, _) => false,
@@ -126,5 +139,11 @@ pub(crate) fn await_decision(
         (_, Some(assignment)) => assignment.decided_in != Some(grouping.epoch),
     };
     let undecided = advances.groups.into_iter().find(is_open);
-    cluster.wait_for_group(cx, from, undecided.map(|it| it.key), turn)
+    cluster.wait_for_group(
+        router.store,
+        router.clients,
+        from,
+        undecided.map(|it| it.key),
+        turn,
+    )
 }

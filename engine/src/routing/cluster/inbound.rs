@@ -35,7 +35,7 @@ impl Router<'_> {
         properties: &Properties,
         turn: &mut Turn<'_>,
     ) {
-        self.cx.spend(CHANGE);
+        self.store.spend(CHANGE);
         let id = self.cluster.find_member(connection, node_id);
         let Some((id, member)) = id.and_then(|id| Some((id, self.cluster.members.get_mut(&id)?)))
         else {
@@ -67,17 +67,25 @@ fn apply(
     let filter = properties.text(FILTER).unwrap_or_default();
     let known = known.map(|it| it.id);
     if let Some(id) = known {
-        router.cluster.note_remote_change(&mut router.cx.state, id);
+        router.cluster.note_remote_change(router.store, id);
     }
     match (kind, known) {
         (PROPOSAL | PROPOSAL_RESPONSE | UNPROPOSAL, _) => {
+            router.cluster.handle_proposal(
+                router.store,
+                router.clients,
+                router.pages,
+                member,
+                kind,
+                properties,
+                turn,
+            );
+        }
+        (SESSION_CREATED, _) => {
             router
                 .cluster
-                .handle_proposal(router.cx, router.pages, member, kind, properties, turn);
+                .handle_session(router.store, router.clients, member, properties, turn)
         }
-        (SESSION_CREATED, _) => router
-            .cluster
-            .handle_session(router.cx, member, properties, turn),
         (BINDING_ADDED, known) => {
             if let Some(announced) = Announcement::read(properties) {
                 binding_added(router, member, known, announced, turn);
@@ -110,9 +118,9 @@ fn binding_added(
     turn: &mut Turn<'_>,
 ) {
     // With `max-hops` above 1, this node's own queues come back.
-    let node_id = &*router.cx.node_id;
+    let node_id = &**router.store.node_id();
     let is_own = !node_id.is_empty() && announced.cluster_name.ends_with(node_id);
-    if is_own || !is_announced(&router.cx.settings, &announced.address) {
+    if is_own || !is_announced(router.store.settings(), &announced.address) {
         return;
     }
     let known = known.and_then(|id| router.cluster.bindings.get(id));
@@ -137,7 +145,7 @@ fn add_binding(
     announced: Announcement,
     turn: &mut Turn<'_>,
 ) {
-    if router.cluster.bindings.weight() >= router.cx.settings.limits.binding_bytes {
+    if router.cluster.bindings.weight() >= router.store.settings().limits.binding_bytes {
         let why = "the queues of other nodes have reached their memory limit".to_owned();
         return router.cluster.note_ignored(member, &announced, why, turn);
     }
@@ -149,7 +157,7 @@ fn add_binding(
                 .note_ignored(member, &announced, error.to_string(), turn);
         }
     };
-    let id = QueueId(router.cx.new_id(turn));
+    let id = QueueId(router.store.new_id(turn));
     let Some(of) = router.cluster.members.get_mut(&member) else {
         return;
     };
@@ -166,7 +174,7 @@ fn add_binding(
         consumers: RemoteConsumers::default(),
         generation: of.generation,
     }));
-    router.cluster.store_binding(router.cx, id, false, turn);
+    router.cluster.store_binding(router.store, id, false, turn);
     pass_on_path_change(router, &name, former, turn);
     router
         .cluster
@@ -222,7 +230,7 @@ fn update_binding(router: &mut Router<'_>, id: QueueId, new: Announcement, turn:
     binding.filter = filter;
     let has_moved = former.address != binding.announced.address;
     router.cluster.bindings.insert(binding);
-    router.cluster.store_binding(router.cx, id, false, turn);
+    router.cluster.store_binding(router.store, id, false, turn);
     if has_moved {
         // Artemis takes only the filter from an update.
         pass_on(router, id, BINDING_REMOVED, None, turn);
@@ -237,7 +245,7 @@ fn update_binding(router: &mut Router<'_>, id: QueueId, new: Announcement, turn:
 }
 
 fn remove_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
-    router.cluster.note_remote_change(&mut router.cx.state, id);
+    router.cluster.note_remote_change(router.store, id);
     let bindings = &mut router.cluster.bindings;
     let name = bindings.get(id).map(|it| &it.announced.cluster_name);
     let former = name.and_then(|name| bindings.nearest(name));
@@ -249,7 +257,7 @@ fn remove_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
         member.bindings -= 1;
         member.confirmed -= usize::from(binding.generation == member.generation);
     }
-    router.cluster.store_binding(router.cx, id, false, turn);
+    router.cluster.store_binding(router.store, id, false, turn);
     pass_on_path_change(router, &binding.announced.cluster_name, former, turn);
     binding_vanished(router, &binding.announced, turn);
     let name = &binding.announced.cluster_name;
@@ -297,9 +305,9 @@ impl Cluster {
 /// their member no longer has. It also withdraws the consumers of members whose link is down.
 pub(crate) fn continue_review(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     while let Some(review) = &mut router.cluster.review
-        && !router.cx.is_exhausted()
+        && !router.store.is_exhausted()
     {
-        router.cx.spend(1);
+        router.store.spend(1);
         let Some(binding) = router.cluster.bindings.next_after(review.after) else {
             router.cluster.review = None;
             return;
@@ -308,7 +316,7 @@ pub(crate) fn continue_review(router: &mut Router<'_>, turn: &mut Turn<'_>) {
         review.after = id;
         let member = router.cluster.members.get(&binding.member);
         if member.is_none_or(|it| it.has_dropped(&binding.announced, binding.generation)) {
-            router.cx.spend(CHANGE);
+            router.store.spend(CHANGE);
             remove_binding(router, id, turn);
             continue;
         }
@@ -316,7 +324,7 @@ pub(crate) fn continue_review(router: &mut Router<'_>, turn: &mut Turn<'_>) {
             clear_consumers(router, id, turn);
         }
         if stores_again {
-            router.cluster.store_binding(router.cx, id, true, turn);
+            router.cluster.store_binding(router.store, id, true, turn);
         }
     }
 }

@@ -16,10 +16,10 @@ use crate::bindings::delete_queue;
 use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
-use crate::context::Context;
 use crate::routing::Router;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
+use crate::store::Store;
 use crate::turn::Turn;
 
 impl Router<'_> {
@@ -31,9 +31,9 @@ impl Router<'_> {
         node_id: &str,
         turn: &mut Turn<'_>,
     ) -> Arc<str> {
-        let settings = self.cx.settings.clone();
+        let settings = self.store.settings().clone();
         let name: Arc<str> = format!("{}{node_id}", name_prefix(&settings, connection)).into();
-        let queue = ensure_queue(self, &name, turn);
+        let queue = ensure_queue(self.store, &name, turn);
         let known = self.cluster.find_member(connection, node_id);
         if let Some(member) = known.and_then(|id| self.cluster.members.get_mut(&id)) {
             member.queue = queue;
@@ -42,7 +42,7 @@ impl Router<'_> {
         let of = settings.cluster.connections.get(connection);
         let balancing = of.map_or(MessageLoadBalancing::Off, |it| it.message_load_balancing);
         let member = Member::new(connection, node_id.into(), (queue, name.clone()), balancing);
-        let id = MemberId(self.cx.new_id(turn));
+        let id = MemberId(self.store.new_id(turn));
         self.cluster.members.insert(id, member);
         self.cluster.begin_outage(id, turn.now.monotonic);
         name
@@ -53,20 +53,20 @@ impl Router<'_> {
     pub(crate) fn remove_member(&mut self, connection: usize, node_id: &str, turn: &mut Turn<'_>) {
         let id = self.cluster.find_member(connection, node_id);
         self.cluster
-            .set_member_connected(self.cx, connection, node_id, false, false, turn);
+            .set_member_connected(self.store, connection, node_id, false, false, turn);
         let Some(member) = id.and_then(|id| self.cluster.members.remove(&id)) else {
             return;
         };
-        self.cluster.resend_retained(self.cx);
+        self.cluster.resend_retained(self.store);
         if member.bindings > 0 {
             self.cluster.begin_review(false);
         }
-        let address = self.cx.state.addresses.id(&member.queue_name);
-        if self.cx.state.message_count(member.queue) == 0 {
-            delete_queue(self.cx, None, member.queue, turn);
-            let address = address.and_then(|id| self.cx.state.addresses.get(id));
+        let address = self.store.addresses().id(&member.queue_name);
+        if self.store.message_count(member.queue) == 0 {
+            delete_queue(self.store, self.clients, None, member.queue, turn);
+            let address = address.and_then(|id| self.store.address(id));
             if let Some(address) = address.filter(|it| it.queues.is_empty()) {
-                delete_address(self.cx, None, address.record.id, turn);
+                delete_address(self.store, None, address.record.id, turn);
             }
         }
     }
@@ -76,7 +76,7 @@ impl Cluster {
     /// Records that the bridge to a member has connected or lost its connection. The member's bindings stay either way.
     pub(crate) fn set_member_connected(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         connection: usize,
         node_id: &str,
         is_connected: bool,
@@ -99,7 +99,7 @@ impl Cluster {
         if !is_connected && self.feeds.iter().any(|feed| feed.max_hops > 1) {
             self.begin_review(false);
         }
-        self.note_link(cx, id);
+        self.note_link(store, id);
     }
 
     /// Records that a member is stopping in order, or has left the topology. Its non-durable queues end with it, so nothing is kept for them.
@@ -126,9 +126,9 @@ impl Cluster {
 /// After recovery: adds a member for each store-and-forward queue of a configured cluster connection, with its stored
 /// bindings. They are then in `Router::cluster.members`, not connected.
 pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
-    let settings = router.cx.settings.clone();
+    let settings = router.store.settings().clone();
     let prefix = format!("{}{INFIX}", settings.cluster.internal_prefix);
-    let addresses = router.cx.state.addresses.by_name_from(Included(&prefix));
+    let addresses = router.store.addresses().by_name_from(Included(&prefix));
     let addresses = addresses.filter(|address| !address.queues.is_empty());
     let names = addresses.map(|address| address.record.name.clone());
     let names = Vec::from_iter(names.take_while(|name| is_store_and_forward(&settings, name)));
@@ -143,7 +143,7 @@ pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
             router.add_member(connection, node_id, turn);
         }
     }
-    router.cluster.restore_bindings(router.cx, turn);
+    router.cluster.restore_bindings(router.store, turn);
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.
@@ -157,18 +157,14 @@ pub(crate) fn name_prefix(settings: &ClusteredSettings, connection: usize) -> St
 }
 
 /// The store-and-forward queue of this name, created if it is missing.
-pub(super) fn ensure_queue(
-    router: &mut Router<'_>,
-    name: &Arc<str>,
-    turn: &mut Turn<'_>,
-) -> QueueId {
-    router.cx.separate_ids(turn.now.wall);
-    let existing = router.cx.state.queues.named(name).map(|it| it.id());
+pub(super) fn ensure_queue(store: &mut Store, name: &Arc<str>, turn: &mut Turn<'_>) -> QueueId {
+    store.separate_ids(turn.now.wall);
+    let existing = store.queues().named(name).map(|it| it.id());
     let id = existing.unwrap_or_else(|| {
         let routing = RoutingType::Multicast;
         let new = NewQueue {
             name: name.clone(),
-            address: ensure_address(router.cx, None, name, &[routing], false, turn),
+            address: ensure_address(store, None, name, &[routing], false, turn),
             routing,
             filter: Arc::default(),
             user: Arc::default(),
@@ -176,8 +172,8 @@ pub(super) fn ensure_queue(
             durable: true,
             auto_created: false,
         };
-        create_queue(router.cx, None, new, turn)
+        create_queue(store, None, new, turn)
     });
-    router.cx.state.reserve_for_broker(id);
+    store.reserve_for_broker(id);
     id
 }

@@ -19,14 +19,14 @@ pub(super) fn pass_on(
     selector: Option<&str>,
     turn: &mut Turn<'_>,
 ) {
-    router.cx.spend(1);
+    router.store.spend(1);
     let Some(binding) = router.cluster.bindings.get(id) else {
         return;
     };
     let to = router
         .cluster
         .followers(ListPosition::Remote(id), binding.distance());
-    let observed = router.cx.notification_address();
+    let observed = router.store.notification_address();
     if to.is_empty() && observed.is_none() || !router.cluster.bindings.is_nearest(binding) {
         return;
     }
@@ -35,11 +35,17 @@ pub(super) fn pass_on(
         Some(selector) => announced.consumer_properties(selector),
         None => announced.binding_properties(),
     };
-    router
-        .cluster
-        .send_to_feeds(router.cx, router.pages, &to, kind, properties(), turn);
+    router.cluster.send_to_feeds(
+        router.store,
+        router.clients,
+        router.pages,
+        &to,
+        kind,
+        properties(),
+        turn,
+    );
     if let Some(address) = observed {
-        router.cx.spend(NOTIFICATION);
+        router.store.spend(NOTIFICATION);
         router.notify(address, kind, properties(), turn);
     }
 }
@@ -76,14 +82,15 @@ pub(super) fn pass_on_path_change(
         .followers(ListPosition::Remote(QueueId(former.id)), former.distance);
     to.retain(|queue| !replaced.contains(queue));
     router.cluster.send_to_feeds(
-        router.cx,
+        router.store,
+        router.clients,
         router.pages,
         &to,
         BINDING_REMOVED,
         former.binding_properties(),
         turn,
     );
-    if let Some(address) = router.cx.notification_address().filter(|_| has_vanished) {
+    if let Some(address) = router.store.notification_address().filter(|_| has_vanished) {
         router.notify(address, BINDING_REMOVED, former.binding_properties(), turn);
     }
 }

@@ -18,7 +18,6 @@ use crate::cluster::member::MemberId;
 use crate::cluster::outbound::routing_name;
 use crate::cluster::redistribution::Stall;
 use crate::cluster::registry::Namesakes;
-use crate::context::Context;
 use crate::paging::search::forget_left_behind;
 use crate::queue::Queue;
 use crate::queue::redistributor::Demand;
@@ -27,6 +26,7 @@ use crate::routing::Router;
 use crate::routing::deploy::Deployment;
 use crate::routing::plan::balance::routing_of;
 use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Redistribution to a member pauses while its store-and-forward queue has this many messages or bytes, and continues at half
@@ -64,22 +64,22 @@ impl Cluster {
     }
 
     /// Notes that a remote queue or its consumers are about to change.
-    pub(super) fn note_remote_change(&mut self, state: &mut State, binding: QueueId) {
+    pub(super) fn note_remote_change(&mut self, store: &mut Store, binding: QueueId) {
         let Some(announced) = self.bindings.get(binding).map(|it| &it.announced) else {
             return;
         };
-        let address = state.addresses.named(&announced.address);
+        let address = store.addresses().named(&announced.address);
         let Some(address) = address.filter(|it| it.settings.redistribution_delay.is_some()) else {
             return;
         };
         let changed = &mut self.redistribution.changed;
-        changed.extend(state.queues.named(&announced.routing_name).map(Queue::id));
+        changed.extend(store.queues().named(&announced.routing_name).map(Queue::id));
         if announced.routing_name == announced.address && address.record.anycast {
-            let queues = address.queues.iter().filter_map(|id| state.queues.get(*id));
+            let queues = address.queues.iter().filter_map(|id| store.queue(*id));
             let anycast = queues.filter(|it| it.routing() == RoutingType::Anycast);
             changed.extend(anycast.map(Queue::id));
             let examined = address.queues.len();
-            state.work.spend_each(examined / 4);
+            store.spend_each(examined / 4);
         }
     }
 
@@ -101,26 +101,26 @@ impl Cluster {
     /// Starts, changes or ends the redistribution of the queues that need it, until the work budget ends.
     pub(crate) fn review_queues(
         &mut self,
-        cx: &mut Context,
+        store: &mut Store,
         deployment: &Deployment,
         turn: &mut Turn<'_>,
     ) {
         let now = turn.now.monotonic;
-        while let Some(member) = self.next_unstalled(&cx.state) {
+        while let Some(member) = self.next_unstalled(store.state()) {
             let redistribution = &mut self.redistribution;
             if let Some(Stall { queues, until }) = redistribution.stalled.remove(&member) {
-                cx.state.work.spend_each(queues.len() / 8);
+                store.spend_each(queues.len() / 8);
                 match until {
-                    Some(_) => cx.dirty.extend(queues),
+                    Some(_) => queues.into_iter().for_each(|it| store.mark_dirty(it)),
                     None => redistribution.changed.extend(queues),
                 }
             }
         }
         self.redistribution.end_waits(now);
-        while !cx.is_exhausted()
-            && let Some(queue) = self.next_to_review(&cx.state, deployment, now)
+        while !store.is_exhausted()
+            && let Some(queue) = self.next_to_review(store.state(), deployment, now)
         {
-            self.review_queue(cx, queue, now);
+            self.review_queue(store, queue, now);
         }
     }
 
@@ -136,27 +136,27 @@ impl Cluster {
         due.or_else(|| redistribution.changed.pop_first())
             .or_else(|| {
                 let after = redistribution.scan.filter(|_| !is_deploying)?;
-                redistribution.scan = state.queues.next_after(after).map(Queue::id);
+                redistribution.scan = state.queues().next_after(after).map(Queue::id);
                 redistribution.scan
             })
     }
 
-    fn review_queue(&mut self, cx: &mut Context, id: QueueId, now: Instant) {
-        let state = &cx.state;
-        let queue = state.queues.get(id).filter(|it| it.may_have_unwanted());
-        let address = queue.and_then(|it| state.addresses.get(it.address_id()));
+    fn review_queue(&mut self, store: &mut Store, id: QueueId, now: Instant) {
+        let state = store.state();
+        let queue = state.queues().get(id).filter(|it| it.may_have_unwanted());
+        let address = queue.and_then(|it| state.addresses().get(it.address_id()));
         let delay = match self.draining.precedence(id) {
             Some(_) => address.map(|_| Duration::ZERO),
             None => address.and_then(|it| it.settings.redistribution_delay),
         };
         let demands = match delay {
-            Some(_) => self.demands_for(&cx.state, id),
+            Some(_) => self.demands_for(store.state(), id),
             None => Vec::new(),
         };
         let cost: usize = demands.iter().map(Demand::cost).sum();
-        cx.state.work.spend_each(2 + cost);
+        store.spend_each(2 + cost);
         let redistribution = &mut self.redistribution;
-        let Some(queue) = cx.state.queues.get_mut(id) else {
+        let Some(queue) = store.queue_mut(id) else {
             return redistribution.cancel_delay(id);
         };
         match delay {
@@ -169,16 +169,16 @@ impl Cluster {
                     return;
                 }
                 queue.redistribute_for(demands);
-                cx.mark_dirty(id);
+                store.mark_dirty(id);
             }
             None => queue.stop_redistribution(),
         }
         redistribution.cancel_delay(id);
-        forget_left_behind(cx, id);
+        forget_left_behind(store, id);
     }
 
     fn demands_for(&mut self, state: &State, id: QueueId) -> Vec<Demand> {
-        let Some(queue) = state.queues.get(id) else {
+        let Some(queue) = state.queues().get(id) else {
             return Vec::new();
         };
         // Other nodes may not know this queue's selectors either, and would send back what none of them takes.
@@ -249,7 +249,7 @@ impl Cluster {
     /// Whether a member's store-and-forward queue fills less than the window divided by `divisor`.
     pub(crate) fn is_below_window(&self, state: &State, member: MemberId, divisor: u64) -> bool {
         let member = self.members.get(&member);
-        let Some(queue) = member.and_then(|it| state.queues.get(it.queue)) else {
+        let Some(queue) = member.and_then(|it| state.queues().get(it.queue)) else {
             return true;
         };
         // Scheduled messages may stay there for days.
@@ -262,25 +262,25 @@ impl Cluster {
 /// Moves one portion of the messages of a queue whose redistribution has started.
 pub(crate) fn redistribute(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let is_suspended = router.cluster.redistribution.is_suspended;
-    let queue = router.cx.state.queues.get(id);
+    let queue = router.store.queue(id);
     let Some(queue) =
         queue.filter(|it| it.is_redistributing() && !it.is_handed_over() && !is_suspended)
     else {
         return;
     };
     let cost = 1 + queue.redistribution_cost() / 4;
-    let mut budget = (router.cx.state.work.portion() / cost).max(2);
-    while !router.cx.is_exhausted() {
-        let (before, queue) = (budget, router.cx.state.queues.get_mut(id));
+    let mut budget = (router.store.portion() / cost).max(2);
+    while !router.store.is_exhausted() {
+        let (before, queue) = (budget, router.store.queue_mut(id));
         let next = queue.and_then(|it| it.next_to_redistribute(&mut budget));
-        router.cx.state.work.spend_each((before - budget) * cost);
+        router.store.spend_each((before - budget) * cost);
         match next {
             Some(message) if move_message(router, id, message, turn) => {}
             None if budget == 0 => break,
             _ => return,
         }
     }
-    router.cx.mark_dirty(id);
+    router.store.mark_dirty(id);
 }
 
 /// Stores a copy for another node and acknowledges the original, in one unit. Returns false if the message has to wait.
@@ -290,7 +290,7 @@ fn move_message(
     message: MessageId,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let queue = router.cx.state.queues.get_mut(id);
+    let queue = router.store.queue_mut(id);
     let Some((original, queue)) =
         queue.and_then(|it| Some((it.entry(message)?.message.clone(), it)))
     else {
@@ -298,17 +298,24 @@ fn move_message(
     };
     if original.is_expired(turn.now.wall) {
         queue.hold(message);
-        router.cx.expired.push_back((id, message));
+        router.store.mark_expired(id, message);
         return true;
     }
     let wanted_by = queue.bindings_that_want(&original);
     let copy = router
         .cluster
-        .next_target(&router.cx.state, id, &wanted_by, turn.now.monotonic)
+        .next_target(router.store.state(), id, &wanted_by, turn.now.monotonic)
         .and_then(|binding| Routed::to_binding(router, &original, binding, turn));
     let Some(copy) = copy else {
         return false;
     };
-    Routed::replace(router.cx, router.pages, (id, message), [copy].into(), turn);
+    Routed::replace(
+        router.store,
+        router.clients,
+        router.pages,
+        (id, message),
+        [copy].into(),
+        turn,
+    );
     true
 }

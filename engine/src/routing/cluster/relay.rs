@@ -37,7 +37,7 @@ pub(crate) fn relay(
     mut unit: Unit,
     turn: &mut Turn<'_>,
 ) {
-    let settings = &router.cx.settings;
+    let settings = router.store.settings();
     let node = source.rsplit('.').next().unwrap_or(source);
     let prefix = &source[..source.len() - node.len()];
     let mut connections = 0..settings.cluster.connections.len();
@@ -57,16 +57,16 @@ pub(crate) fn relay(
         ..message.clone()
     };
     let scheduled = scheduled_time(message).unwrap_or(0);
-    let queue = router.cx.state.queues.named(&name).map(|it| it.id());
+    let queue = router.store.queues().named(&name).map(|it| it.id());
     let routed = queue
-        .and_then(|it| Routed::moved(router.cx, copy, (it, scheduled), turn))
+        .and_then(|it| Routed::moved(router.store, copy, (it, scheduled), turn))
         .expect("a member's queue exists after `add_member`");
     if let Some(paged) = routed.paged.first() {
         router
             .pages
-            .wait_for_pages(router.cx, from, paged.address, turn);
+            .wait_for_pages(router.store, router.clients, from, paged.address, turn);
     }
     routed.records(&mut unit);
-    router.cx.commit(Some(from), &unit, true, turn);
-    routed.enqueue(router.cx, router.pages, Some(from), turn);
+    router.store.commit(Some(from), &unit, true, turn);
+    routed.enqueue(router.store, router.clients, router.pages, Some(from), turn);
 }

@@ -11,10 +11,10 @@ use crate::bindings::temporary::delete_temporary_address;
 use crate::cluster::Cluster;
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::notification::Announcement;
-use crate::context::Context;
 use crate::routing::Router;
 use crate::routing::advisory::Advisories;
 use crate::storage::record::{AddressRecord, Record};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// An address as the remote queues on it show it.
@@ -78,12 +78,12 @@ pub(crate) fn remote_temporary<'a>(
 
 impl Cluster {
     /// An address that exists on another node, and that a client of this one cannot or should not create for itself.
-    pub(crate) fn remote_address(&self, cx: &Context, name: &Arc<str>) -> Option<RemoteAddress> {
-        if !has_remote_queues(self, name) || cx.state.addresses.id(name).is_some() {
+    pub(crate) fn remote_address(&self, store: &Store, name: &Arc<str>) -> Option<RemoteAddress> {
+        if !has_remote_queues(self, name) || store.addresses().id(name).is_some() {
             return None;
         }
         let is_temporary = remote_temporary(self, name).is_some();
-        if !is_temporary && cx.settings_for(name).auto_create_addresses {
+        if !is_temporary && store.settings_for(name).auto_create_addresses {
             return None;
         }
         let has = |routing: &RoutingType| {
@@ -97,11 +97,11 @@ impl Cluster {
     }
 
     /// Creates the local counterpart of a [`Cluster::remote_address`], which routing needs.
-    pub(crate) fn adopt_address(&self, cx: &mut Context, name: &Arc<str>, turn: &mut Turn<'_>) {
-        let Some(remote) = self.remote_address(cx, name) else {
+    pub(crate) fn adopt_address(&self, store: &mut Store, name: &Arc<str>, turn: &mut Turn<'_>) {
+        let Some(remote) = self.remote_address(store, name) else {
             return;
         };
-        let id = AddressId(cx.new_id(turn));
+        let id = AddressId(store.new_id(turn));
         let record = AddressRecord {
             id,
             name: name.clone(),
@@ -111,8 +111,8 @@ impl Cluster {
             paused: false,
             temporary: remote.is_temporary,
         };
-        cx.commit(None, &[Record::Address(record)], false, turn);
-        if let Some(address) = cx.state.addresses.get_mut(id) {
+        store.commit(None, &[Record::Address(record)], false, turn);
+        if let Some(address) = store.address_mut(id) {
             address.unused_since = Some(turn.now.wall);
         }
     }
@@ -150,10 +150,10 @@ pub(super) fn binding_vanished(
     if !announced.is_temporary() || remote_temporary(router.cluster, name).is_some() {
         return;
     }
-    if router.cx.state.queues.named(name).is_none() {
+    if router.store.queues().named(name).is_none() {
         router.own.advisories.temporary.remove(name, turn.events);
     }
-    if let Some(address) = router.cx.state.addresses.id(name) {
-        delete_temporary_address(router.cx, None, address, turn);
+    if let Some(address) = router.store.addresses().id(name) {
+        delete_temporary_address(router.store, None, address, turn);
     }
 }

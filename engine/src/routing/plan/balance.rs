@@ -75,7 +75,7 @@ impl Planner<'_> {
         });
         if !replaced.is_empty() {
             replaced.sort_unstable();
-            chosen.remove(&replaced, &view.cx.state.queues);
+            chosen.remove(&replaced, view.store.queues());
         }
     }
 }
@@ -98,12 +98,12 @@ impl View<'_> {
         let Some(address) = self.address(sent.target.address).map(|it| &it.record.name) else {
             return 0;
         };
-        let (cx, named) = (self.cx, sent.target.queue.and_then(|id| self.queue(id)));
+        let named = sent.target.queue.and_then(|id| self.queue(id));
         let mut examined = 0;
         for (key, namesakes) in self.cluster.bindings.reach(address) {
             examined += namesakes.bindings.len();
             // A wildcard must not take the messages of the broker's own addresses to other nodes.
-            if key.0 != *address && !is_announced(&cx.settings, address)
+            if key.0 != *address && !is_announced(self.store.settings(), address)
                 || named.is_some_and(|it| key.0 != *it.address_name() || key.1 != *routing_name(it))
             {
                 continue;
@@ -135,12 +135,12 @@ impl View<'_> {
 impl<'a> Candidates<'a> {
     /// Adds the queues of one routing type, or with `named` only those with its name. Returns whether one is remote.
     fn collect(&mut self, view: &'a View<'_>, sent: Sent<'_>, named: Option<&'a Queue>) -> bool {
-        let (cx, cluster, routing) = (view.cx, view.cluster, self.routing);
-        let publisher = || cx.clients.get(sent.from?)?.client_id();
+        let (cluster, routing) = (view.cluster, self.routing);
+        let publisher = || view.clients.get(sent.from?)?.client_id();
         let message = sent.message;
         let fields = WithPublisher { message, publisher };
         let remote = cluster.bindings.of(self.namesakes).filter(|binding| {
-            routing_of(&cx.state, binding, sent.routing) == routing
+            routing_of(view.store.state(), binding, sent.routing) == routing
                 && match routing {
                     RoutingType::Anycast => takes_anycast(cluster, binding),
                     RoutingType::Multicast => cluster.member_of(binding).is_some(),
@@ -167,7 +167,7 @@ impl<'a> Candidates<'a> {
         let local = local.filter(|queue| {
             *queue.address_name() == *address
                 && sent.fits(view, queue)
-                && takes(cx, queue, message, Some(routing), sent.from)
+                && takes(view.clients, queue, message, Some(routing), sent.from)
         });
         self.queues.insert_many(0, local.map(Candidate::Local));
         true
@@ -256,7 +256,7 @@ pub(crate) fn routing_of(
 ) -> RoutingType {
     let announced = &binding.announced;
     let local = || {
-        let queue = state.queues.named(&announced.address)?;
+        let queue = state.queues().named(&announced.address)?;
         (*queue.address_name() == announced.address).then(|| queue.routing())
     };
     let routing = announced.routing.or_else(local).or(asked);

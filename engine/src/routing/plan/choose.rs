@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use super::view::View;
 use super::{Planner, Sent};
 use crate::address::full_policy::Admission;
-use crate::context::Context;
+use crate::clients::Clients;
 use crate::queue::Queue;
 use crate::queue::admission::Exclusion;
 use crate::routed::Chosen;
@@ -23,21 +23,21 @@ use crate::routing::origin::Origin;
 /// Whether a queue of the message's address, or of a wildcard address that matches it, takes the message.
 #[inline]
 pub(crate) fn takes(
-    cx: &Context,
+    clients: &Clients,
     queue: &Queue,
     message: &Message,
     routing: Option<RoutingType>,
     from: Option<ConnectionId>,
 ) -> bool {
-    let publisher = || cx.clients.get(from?)?.client_id();
+    let publisher = || clients.get(from?)?.client_id();
     queue.exclusion(message, routing, from, publisher).is_none()
 }
 
 impl Sent<'_> {
     /// Why a queue does not accept the message.
     #[inline]
-    pub fn exclusion(self, cx: &Context, queue: &Queue) -> Option<Exclusion> {
-        let publisher = || cx.clients.get(self.from?)?.client_id();
+    pub fn exclusion(self, clients: &Clients, queue: &Queue) -> Option<Exclusion> {
+        let publisher = || clients.get(self.from?)?.client_id();
         match self.target.queue {
             Some(_) => queue.exclusion_by_name(self.message, publisher),
             None => queue.exclusion(self.message, self.routing, self.from, publisher),
@@ -90,7 +90,7 @@ impl Planner<'_> {
             .filter_map(|id| view.queue(*id))
             .filter(|it| sent.fits(view, it))
         {
-            let exclusion = sent.exclusion(view.cx, queue);
+            let exclusion = sent.exclusion(view.clients, queue);
             if let Some(has_matched) = queue.filter_result(exclusion) {
                 advances.filters.push((queue.id(), has_matched));
             }
@@ -120,7 +120,7 @@ impl Planner<'_> {
     ) {
         let (view, message) = (&self.view, sent.message);
         let is_reached =
-            |address| origin.is_replica() || reaches(&view.cx.settings, message, address);
+            |address| origin.is_replica() || reaches(view.store.settings(), message, address);
         for id in named {
             if let Some(queue) = view.queue(*id) {
                 if !sent.overflows

@@ -107,7 +107,8 @@ impl Planner<'_> {
         }
         let mut copy = copy_of(message, address, divert, Arc::clone(to));
         stamp_copy(
-            self.view.cx,
+            self.view.store,
+            self.view.clients,
             address,
             arrival.from,
             &mut copy,

@@ -17,12 +17,12 @@ use super::{Planner, Sent};
 use crate::cluster::Cluster;
 use crate::cluster::notification::Lifetime;
 use crate::cluster::outbound::{cluster_name, is_announced, routing_name};
-use crate::context::Context;
 use crate::queue::Queue;
 use crate::queue::group::group_of;
 use crate::routed::Chosen;
 use crate::routing::cluster::forward::Forwards;
 use crate::settings::ClusteredSettings;
+use crate::store::Store;
 
 /// The queue that gets a message under one routing name.
 #[derive(Debug)]
@@ -70,7 +70,7 @@ impl Planner<'_> {
         let choices = self.choose_for_group(sent);
         let mut replaced = Vec::from_iter(choices.iter().flat_map(|it| it.local.iter().copied()));
         replaced.sort_unstable();
-        chosen.remove(&replaced, &self.view.cx.state.queues);
+        chosen.remove(&replaced, self.view.store.queues());
         for choice in &choices {
             if let Some(queue) = self.view.queue(choice.queue) {
                 chosen.add(queue, sent.message);
@@ -84,11 +84,7 @@ impl Planner<'_> {
     /// Chooses a queue for each routing name.
     fn choose_for_group(&mut self, sent: Sent<'_>) -> Vec<Assignment> {
         let (view, earlier, now) = (&self.view, &self.advances.groups[..], self.now.monotonic);
-        let (cx, cluster, mut positions) = (
-            view.cx,
-            view.cluster,
-            Positions::new(&mut self.advances.namesakes),
-        );
+        let (cluster, mut positions) = (view.cluster, Positions::new(&mut self.advances.namesakes));
         let reach = match &sent.target.queue {
             Some(queue) => Cow::Borrowed(std::slice::from_ref(queue)),
             None => view.reach(sent.target.address),
@@ -97,7 +93,7 @@ impl Planner<'_> {
         view.visit_candidates(sent, |all| {
             let pick = || all.pick(cluster, sent, &mut positions);
             choices.extend(cluster.choose_among(
-                cx,
+                view.store,
                 (&group, &all.key.1),
                 &all.queues,
                 (earlier, now),
@@ -112,7 +108,7 @@ impl Planner<'_> {
             if may_be_shared(queue)
                 && covered.binary_search(&queue.id()).is_err()
                 && sent.fits(view, queue)
-                && takes(cx, queue, sent.message, sent.routing, sent.from)
+                && takes(view.clients, queue, sent.message, sent.routing, sent.from)
             {
                 let is_anycast = queue.routing() == RoutingType::Anycast;
                 let queues = alone.entry((routing_name(queue), is_anycast)).or_default();
@@ -133,7 +129,13 @@ impl Planner<'_> {
                     .or(queues.get(first))
                     .copied()
             };
-            choices.extend(cluster.choose_among(cx, (&group, name), &queues, (earlier, now), pick));
+            choices.extend(cluster.choose_among(
+                view.store,
+                (&group, name),
+                &queues,
+                (earlier, now),
+                pick,
+            ));
         }
         self.advances.work += reach.len() + 4 * choices.len();
         choices
@@ -144,7 +146,7 @@ impl Cluster {
     /// The choice among the queues of one routing name. `pick` is called unless the group has one of them.
     fn choose_among<'a>(
         &'a self,
-        cx: &'a Context,
+        store: &'a Store,
         (group, routing_name): (&str, &str),
         candidates: &[Candidate<'a>],
         (earlier, now): (&[Assignment], Instant),
@@ -162,7 +164,7 @@ impl Cluster {
             .find(|it| it.key == key && !matches!(it.status, Status::Exempt));
         let assigned = proposed.map(|it| Some(it.queue));
         let assigned =
-            assigned.or_else(|| assignment.map(|it| self.locate_assignment(cx, &it.queue)));
+            assigned.or_else(|| assignment.map(|it| self.locate_assignment(store, &it.queue)));
         let (queue, status) = match assigned {
             Some(Some(queue)) if candidates.iter().any(|it| id_of(it) == queue) => {
                 (queue, Status::Assigned)
@@ -170,13 +172,13 @@ impl Cluster {
             _ => {
                 let picked = pick()?;
                 let name = match picked {
-                    Candidate::Local(queue) => cluster_name(cx, queue.name()),
+                    Candidate::Local(queue) => cluster_name(store, queue.name()),
                     Candidate::Remote(binding) => binding.announced.cluster_name.clone(),
                 };
                 let status = match assigned {
                     Some(Some(_)) => Status::Exempt,
                     _ if is_private_subscription(candidates) => Status::Exempt,
-                    _ if assignment.is_some_and(|it| self.may_be_announced(cx, it, now)) => {
+                    _ if assignment.is_some_and(|it| self.may_be_announced(store, it, now)) => {
                         Status::Unannounced(name)
                     }
                     Some(None) => Status::Orphaned(name),

@@ -48,7 +48,7 @@ impl View<'_> {
         name: &Arc<str>,
         routing: Option<RoutingType>,
     ) -> Result<AddressId, Refusal> {
-        if let Some(remote) = self.cluster.remote_address(self.cx, name) {
+        if let Some(remote) = self.cluster.remote_address(self.store, name) {
             self.draft_address(name, &remote.routing, Creation::Remote(Arc::clone(name)));
         }
         let (id, routing) = self.address_for_use(name, routing)?;
@@ -61,7 +61,7 @@ impl View<'_> {
             && self.queue_named(name).is_none()
             && remote_temporary(self.cluster, name).is_none()
         {
-            check_new_binding(self.cx, name)?;
+            check_new_binding(self.store, name)?;
             self.draft_queue(id, (name, routing, ""), Creator::Client);
         }
         Ok(id)
@@ -89,8 +89,8 @@ impl View<'_> {
                 wanted
             }
             None => {
-                check_new_binding(self.cx, name)?;
-                let settings = self.cx.settings_for(name);
+                check_new_binding(self.store, name)?;
+                let settings = self.store.settings_for(name);
                 if !settings.auto_create_addresses {
                     return Err(Refusal::AddressMissing(Arc::clone(name)));
                 }
@@ -119,11 +119,11 @@ impl View<'_> {
                 .then(|| existing.id())
                 .ok_or_else(|| Refusal::QueueMissing(fqqn.into()));
         }
-        if !self.cx.settings_for(address).auto_create_queues {
+        if !self.store.settings_for(address).auto_create_queues {
             return Err(Refusal::QueueMissing(queue.into()));
         }
         let (id, routing) = self.address_for_use(&address.into(), routing)?;
-        check_new_binding(self.cx, queue)?;
+        check_new_binding(self.store, queue)?;
         let filter = if routing == Multicast { filter } else { "" };
         let created = self.draft_queue(id, (queue, routing, filter), Creator::Client);
         created.ok_or_else(|| Refusal::AddressMissing(queue.into()))
@@ -184,7 +184,7 @@ impl View<'_> {
         {
             return Some(address.record.id);
         }
-        let settings = self.cx.settings_for(name);
+        let settings = self.store.settings_for(name);
         if !settings.auto_create_addresses {
             return self.bound_address(name);
         }
@@ -233,7 +233,7 @@ impl View<'_> {
     /// Creates a dead-letter or expiry queue and its address, unless the queue exists.
     fn undelivered_queue(&mut self, address: &str, queue: &str, filter: &str) {
         if self.queue_named(queue).is_none() {
-            let routing = self.cx.settings_for(address).default_queue_routing_type;
+            let routing = self.store.settings_for(address).default_queue_routing_type;
             let address = self.add_routing(&address.into(), routing, Creator::Broker);
             self.draft_queue(address, (queue, routing, filter), Creator::Broker);
         }

@@ -28,9 +28,9 @@ use super::origin::{Origin, Recorded, WhenFull};
 use super::undelivered::{Cause, dead_copy_of};
 use crate::address::divert::Divert;
 use crate::cluster::registry::RoutingKey;
-use crate::context::Context;
 use crate::fate::DeadReason;
 use crate::routed::{Chosen, SeenId};
+use crate::store::Store;
 use diverts::Path;
 use groups::{Assignment, is_grouped};
 use view::View;
@@ -215,7 +215,7 @@ impl<'a> Planner<'a> {
             Some(named) => self.choose_named(sent, (named, origin), &mut queues, &mut nodes),
             None => {
                 self.choose(sent, matches, &mut queues);
-                if origin.is_balanced() && is_grouped(&self.view.cx.settings, &message) {
+                if origin.is_balanced() && is_grouped(self.view.store.settings(), &message) {
                     self.follow_group(sent, &mut queues, &mut nodes);
                 } else if origin.is_balanced() && !self.view.cluster.bindings.is_empty() {
                     self.balance(sent, &mut queues, &mut nodes);
@@ -255,7 +255,7 @@ impl<'a> Planner<'a> {
     /// Plans a copy, which gets the next id.
     fn route_copy(&mut self, mut copy: Message, arrival: Arrival) -> Hop {
         self.advances.ids += 1;
-        let id = MessageId(self.view.cx.last_id().0 + self.advances.ids);
+        let id = MessageId(self.view.store.last_id().0 + self.advances.ids);
         let settings = self
             .view
             .address(arrival.target.address)
@@ -266,9 +266,9 @@ impl<'a> Planner<'a> {
 
     #[inline]
     fn history(&self, message: &Message, arrival: Arrival, is_placed: bool) -> InHistory {
-        let (cx, recorded) = (self.view.cx, arrival.origin.recorded());
+        let recorded = arrival.origin.recorded();
         if !message.durable
-            || !cx.settings.address_settings.has_history()
+            || !self.view.store.settings().address_settings.has_history()
             || recorded == Recorded::Never
         {
             return InHistory::No;
@@ -276,8 +276,8 @@ impl<'a> Planner<'a> {
         let address = self.view.address(arrival.target.address);
         let is_stream = address.is_some_and(|it| {
             self.view.queues_on(it).next().is_none()
-                && is_read_as_stream(cx, &it.record.name)
-                && self.view.pages.is_sure_of_history(cx, it)
+                && is_read_as_stream(self.view.store, &it.record.name)
+                && self.view.pages.is_sure_of_history(self.view.store, it)
         });
         match recorded {
             _ if is_stream => InHistory::Stream,
@@ -306,7 +306,14 @@ impl<'a> Planner<'a> {
         let hop = target.ok_or(NotCopied::Missing(None)).map(|target| {
             let mut copy = dead_copy_of(message, None, DeadReason::Unroutable, self.now.wall);
             let origin = std::mem::replace(&mut copy.address, to.into());
-            stamp_copy(self.view.cx, &origin, None, &mut copy, self.now.wall);
+            stamp_copy(
+                self.view.store,
+                self.view.clients,
+                &origin,
+                None,
+                &mut copy,
+                self.now.wall,
+            );
             self.route_copy(copy, Arrival::of(target, Origin::DeadLetter))
         });
         Some(Copied {
@@ -351,11 +358,11 @@ pub(crate) fn prepare(
 
 /// Whether an address without queues needs none, because its history is asked for by an address setting and not only by
 /// `journal-retention-directory`.
-pub(crate) fn is_read_as_stream(cx: &Context, address: &str) -> bool {
-    let matches = &cx.settings.address_settings;
+pub(crate) fn is_read_as_stream(store: &Store, address: &str) -> bool {
+    let matches = &store.settings().address_settings;
     matches.retention().is_none()
         || matches
-            .merged_history(&cx.settings.lookup_name(address))
+            .merged_history(&store.settings().lookup_name(address))
             .enabled
             .is_some()
 }

@@ -12,13 +12,14 @@ use hind_model::id::{AddressId, QueueId};
 use crate::address::divert::Diverts;
 use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
 use crate::queue::Queue;
 use crate::routing::cluster::remote_address::reaches_remote_queues;
 use crate::storage::record::{AddressRecord, QueueRecord};
+use crate::store::Store;
 
 /// Read access to what routing depends on.
 ///
@@ -26,7 +27,8 @@ use crate::storage::record::{AddressRecord, QueueRecord};
 /// be computed again once they exist.
 #[derive(Debug)]
 pub(crate) struct View<'a> {
-    pub cx: &'a Context,
+    pub store: &'a Store,
+    pub clients: &'a Clients,
     pub pages: &'a PageStore,
     pub cluster: &'a Cluster,
     pub diverts: &'a Diverts,
@@ -80,13 +82,15 @@ pub(crate) enum Creator {
 impl<'a> View<'a> {
     #[inline]
     pub fn new(
-        cx: &'a Context,
+        store: &'a Store,
+        clients: &'a Clients,
         pages: &'a PageStore,
         cluster: &'a Cluster,
         diverts: &'a Diverts,
     ) -> Self {
         Self {
-            cx,
+            store,
+            clients,
             pages,
             cluster,
             diverts,
@@ -120,7 +124,7 @@ impl<'a> View<'a> {
                 .iter()
                 .find(|it| it.record.id == id)
         };
-        self.cx.state.addresses.get(id).or_else(drafted)
+        self.store.address(id).or_else(drafted)
     }
 
     pub fn address_named(&self, name: &str) -> Option<&Address> {
@@ -131,7 +135,7 @@ impl<'a> View<'a> {
                 .iter()
                 .find(|it| *it.record.name == *name)
         };
-        self.cx.state.addresses.named(name).or_else(drafted)
+        self.store.addresses().named(name).or_else(drafted)
     }
 
     /// Whether an address has a routing type.
@@ -147,20 +151,17 @@ impl<'a> View<'a> {
     #[inline]
     pub fn queue(&self, id: QueueId) -> Option<&Queue> {
         let drafted = || self.drafted_queues().find(|it| it.id() == id);
-        self.cx.state.queues.get(id).or_else(drafted)
+        self.store.queue(id).or_else(drafted)
     }
 
     pub fn queue_named(&self, name: &str) -> Option<&Queue> {
         let drafted = || self.drafted_queues().find(|it| **it.name() == *name);
-        self.cx.state.queues.named(name).or_else(drafted)
+        self.store.queues().named(name).or_else(drafted)
     }
 
     /// The queues of one address, oldest first.
     pub fn queues_on<'s>(&'s self, address: &'s Address) -> impl Iterator<Item = &'s Queue> {
-        let existing = address
-            .queues
-            .iter()
-            .filter_map(|id| self.cx.state.queues.get(*id));
+        let existing = address.queues.iter().filter_map(|id| self.store.queue(*id));
         existing.chain(
             self.drafted_queues()
                 .filter(|it| it.address_id() == address.record.id),
@@ -175,9 +176,8 @@ impl<'a> View<'a> {
     #[inline]
     pub fn reach(&self, id: AddressId) -> Cow<'a, [QueueId]> {
         match self
-            .cx
-            .state
-            .addresses
+            .store
+            .addresses()
             .cached_reach(id)
             .filter(|_| self.draft.is_none())
         {
@@ -204,11 +204,11 @@ impl<'a> View<'a> {
 
     /// The other addresses that match a name.
     fn wildcards_of<'s>(&'s self, name: &'s str) -> impl Iterator<Item = &'s Address> {
-        let syntax = &self.cx.settings.wildcard;
+        let syntax = &self.store.settings().wildcard;
         let drafted = self.draft.iter().flat_map(|it| &it.addresses);
         let drafted = drafted
             .filter(move |it| syntax.routing_enabled && syntax.matches(&it.record.name, name));
-        let all = self.cx.state.addresses.matching(name).chain(drafted);
+        let all = self.store.addresses().matching(name).chain(drafted);
         all.filter(move |it| *it.record.name != *name)
     }
 
@@ -227,7 +227,7 @@ impl<'a> View<'a> {
     #[inline]
     pub fn admission(&self, id: AddressId) -> Admission {
         self.address(id).map_or(Admission::Accept, |it| {
-            admission_of(self.cx, self.pages, it)
+            admission_of(self.store, self.pages, it)
         })
     }
 
@@ -259,7 +259,7 @@ impl<'a> View<'a> {
             };
             draft
                 .addresses
-                .push(Address::new(record, self.cx.settings_for(name)));
+                .push(Address::new(record, self.store.settings_for(name)));
         }
         draft
             .routing_types

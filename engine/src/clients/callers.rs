@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use crate::storage::Position;
 
 /// Operations and jobs know their originator by a [`ConnectionId`], so each query gets one that no connection has. It is not
-/// in [`Context::clients`](super::Context::clients), and so appears in no count, list or notification.
+/// among the [`Clients`](super::Clients), and so appears in no count, list or notification.
 #[derive(Debug, Default)]
 pub(crate) struct Callers {
     by_id: OrderedMap<ConnectionId, Caller>,

@@ -3,19 +3,54 @@
 
 use hind_model::id::{MessageId, QueueId};
 
+use super::Queues;
 use super::State;
 use super::cluster_entries::ClusterEntries;
 use super::duplicate_id_cache::DuplicateIdCaches;
 use super::prepared::PreparedBranches;
 use super::remote_bindings::StoredBindings;
+use crate::address::histories::Histories;
 use crate::address::ledger::Ledger;
+use crate::address::pages::Pages;
+use crate::address::registry::Addresses;
+use crate::client_session::sessions::ClientSessions;
 use crate::queue::consumer::Consumer;
 use crate::retained::Retained;
 use crate::settings::ClusteredSettings;
 use crate::settings::runtime::RuntimeSettings;
 use crate::storage::record::MergedRecord;
+use crate::work::Work;
 
 impl State {
+    #[inline]
+    pub(crate) fn addresses(&self) -> &Addresses {
+        &self.addresses
+    }
+
+    #[inline]
+    pub(crate) fn queues(&self) -> &Queues {
+        &self.queues
+    }
+
+    #[inline]
+    pub(crate) fn pages(&self) -> &Pages {
+        &self.pages
+    }
+
+    #[inline]
+    pub(crate) fn histories(&self) -> &Histories {
+        &self.histories
+    }
+
+    #[inline]
+    pub(crate) fn client_sessions(&self) -> &ClientSessions {
+        &self.client_sessions
+    }
+
+    pub(crate) fn work(&self) -> &Work {
+        &self.work
+    }
+
     /// The messages of a queue that one of its consumers has not settled. Those of an MQTT client are in its session.
     pub(crate) fn unsettled_of(
         &self,

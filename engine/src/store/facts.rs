@@ -12,8 +12,8 @@ use hind_model::selector::Selector;
 use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
 use crate::queue::consumer::Consumer;
-use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord};
+use crate::store::state::State;
 
 /// Something that notifications, advisories, the cluster or other sites must learn of. It holds what they need, because its
 /// subject may be gone by then. `from` is the client that has caused it.

@@ -3,7 +3,7 @@
 
 use hind_model::id::AddressId;
 
-use super::Context;
+use super::Store;
 use crate::address::full_policy::reached;
 use crate::address::ledger::Ledger;
 use crate::address::registry::Address;
@@ -14,7 +14,7 @@ const SHARED: u64 = 12;
 /// Paging stops only below this many sixteenths. The gap to [`SHARED`] keeps it from starting again at once.
 const SHARED_TO_STOP: u64 = 11;
 
-impl Context {
+impl Store {
     /// Whether the address or the broker has reached its memory limit.
     pub(crate) fn is_full(&self, address: &Address) -> bool {
         address.is_full() || self.is_globally_full()
@@ -91,15 +91,15 @@ impl Context {
         Fill {
             global_bytes: memory.bytes + self.state.pages.unwritten_bytes() + self.upload_buffers,
             global_messages: memory.messages,
-            global_bytes_max: self.settings.global_max_bytes,
-            global_messages_max: self.settings.global_max_messages,
+            global_bytes_max: self.state.settings().global_max_bytes,
+            global_messages_max: self.state.settings().global_max_messages,
             ..Fill::default()
         }
     }
 
     /// `global-max-size` divided by `part`, but at most `most` bytes.
     pub(crate) fn share_of_memory(&self, part: u64, most: u64) -> u64 {
-        let all = self.settings.global_max_bytes;
+        let all = self.state.settings().global_max_bytes;
         all.map_or(most, |all| most.min(all / part))
     }
 }

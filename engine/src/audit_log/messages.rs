@@ -7,10 +7,12 @@ use hind_model::event::Delivery;
 use hind_model::id::{ConnectionId, MessageId, QueueId, TransactionId};
 use hind_model::message::Message;
 
-use super::Context;
 use crate::audit::AuditLogger;
+use crate::audit_log::audit;
+use crate::clients::Clients;
 use crate::queue::dispatch::{Guarded, all_deliveries};
 use crate::session::transaction::Operation;
+use crate::store::Store;
 use crate::turn::Turn;
 
 const LOGGER: AuditLogger = AuditLogger::Message;
@@ -25,24 +27,31 @@ pub(crate) enum TransactionStep {
 }
 
 /// Audits a sent message, after it has got its id.
-pub(crate) fn audit_sent(cx: &Context, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
+pub(crate) fn audit_sent(
+    store: &Store,
+    clients: &Clients,
+    from: ConnectionId,
+    message: &Message,
+    turn: &mut Turn<'_>,
+) {
     let what = || {
         let address = &message.address;
         let message = describe_message(message);
         format!("sent a message {message}, context: {address}, transaction: null")
     };
-    cx.audit(LOGGER, 601_500, from, what, turn);
+    audit(store, clients, LOGGER, 601_500, from, what, turn);
 }
 
 /// Audits the deliveries of one dispatch: the events from index `since` on, and the `packets` that wait for the gate.
 pub(crate) fn audit_delivered(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     queue: QueueId,
     since: usize,
     packets: &[Guarded],
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = cx.state.queues.get(queue) else {
+    let Some(queue) = store.queue(queue) else {
         return;
     };
     let what = |given: &Delivery| {
@@ -52,27 +61,29 @@ pub(crate) fn audit_delivered(
     let all = all_deliveries(&turn.events[since..], packets);
     let all = Vec::from_iter(all.map(|(to, delivery)| (to, what(delivery))));
     for (to, what) in all {
-        cx.audit(LOGGER, 601_501, to, || what, turn);
+        audit(store, clients, LOGGER, 601_501, to, || what, turn);
     }
 }
 
 /// Audits acknowledgements. Call it before the messages are removed from the queue.
 pub(crate) fn audit_acknowledged(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     queue: QueueId,
     messages: &[MessageId],
     turn: &mut Turn<'_>,
 ) {
-    for message in describe_entries(cx, queue, messages) {
+    for message in describe_entries(store, queue, messages) {
         let what = || format!("acknowledged message from {message}, transaction: null");
-        cx.audit(LOGGER, 601_502, from, what, turn);
+        audit(store, clients, LOGGER, 601_502, from, what, turn);
     }
 }
 
 /// Audits a send or acknowledgement in a transaction.
 pub(crate) fn audit_operation(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     operation: &Operation,
     step: TransactionStep,
@@ -83,7 +94,7 @@ pub(crate) fn audit_operation(
         Operation::Settle {
             queue, messages, ..
         } => {
-            let all = describe_entries(cx, *queue, messages);
+            let all = describe_entries(store, *queue, messages);
             all.map(|text| (601_759, text)).collect()
         }
     };
@@ -102,17 +113,17 @@ pub(crate) fn audit_operation(
                 format!("rolled back transaction {id} involving {text}"),
             ),
         };
-        cx.audit(LOGGER, number, from, || what, turn);
+        audit(store, clients, LOGGER, number, from, || what, turn);
     }
 }
 
 /// `<queue>: <message>` for each of the messages that is still on the queue.
 fn describe_entries(
-    cx: &Context,
+    store: &Store,
     queue: QueueId,
     messages: &[MessageId],
 ) -> impl Iterator<Item = String> {
-    let queue = cx.state.queues.get(queue);
+    let queue = store.queue(queue);
     messages.iter().filter_map(move |id| {
         let queue = queue?;
         let message = &queue.entry(*id)?.message;
@@ -121,7 +132,7 @@ fn describe_entries(
 }
 
 /// Formats a message without its body.
-pub(super) fn describe_message(message: &Message) -> impl fmt::Display {
+pub(crate) fn describe_message(message: &Message) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let id = message.user_id.as_deref().unwrap_or("null");
         write!(

@@ -4,8 +4,8 @@
 use hind_model::id::{MessageId, QueueId};
 
 use crate::queue::Queue;
-use crate::state::State;
 use crate::storage::Liveness;
+use crate::store::state::State;
 
 /// Messages that leave at a time.
 const PORTION: usize = 2_048;

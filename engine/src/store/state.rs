@@ -66,6 +66,16 @@ with_released_fields! {
     #[derive(Debug)]
     pub struct State {
         released {
+            /// Addresses.
+            pub(super) addresses: Addresses,
+            /// Queues.
+            pub(super) queues: Queues,
+            /// The reference counts of large bodies.
+            pub(super) large: References,
+            /// Pages.
+            pub(super) pages: Pages,
+            /// Client sessions.
+            pub(super) client_sessions: ClientSessions,
             /// The settings that operators have created through management.
             made: RuntimeSettings,
             /// Duplicate ids.
@@ -87,22 +97,12 @@ with_released_fields! {
         configured: Arc<ClusteredSettings>,
         /// The merged settings that addresses share.
         merged_settings: MergedSettings,
-        /// Addresses.
-        pub addresses: Addresses,
-        /// Queues.
-        pub queues: Queues,
         highest_id: u64,
         logged: Logged,
         arriving: OrderedMap<MessageId, Arriving>,
-        /// The reference counts of large bodies.
-        pub large: References,
-        /// Pages.
-        pub pages: Pages,
         /// Histories.
         #[doc(hidden)]
         pub histories: Histories,
-        /// Client sessions.
-        pub client_sessions: ClientSessions,
         /// The bindings of other nodes that must be known right after a start.
         remote_bindings: StoredBindings,
         /// What the node stores about other brokers.
@@ -125,7 +125,7 @@ with_released_fields! {
         /// The addresses after this one still have the settings from before a change.
         stale_after: Option<AddressId>,
         /// The work of all subsystems. It is counted here because most of it changes this state.
-        pub(crate) work: Work,
+        pub(super) work: Work,
     }
 }
 
@@ -191,8 +191,9 @@ impl State {
     }
 
     /// The effective settings.
-    pub(crate) fn settings(&self) -> Arc<ClusteredSettings> {
-        self.settings.clone()
+    #[inline]
+    pub(crate) fn settings(&self) -> &Arc<ClusteredSettings> {
+        &self.settings
     }
 
     /// The merged settings of all matches that apply to an address.

@@ -10,18 +10,17 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::Mirror;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
-use hind_model::time::Instant;
 
-use super::Context;
+use super::Store;
 use super::facts::Subject;
 use super::mirror_spans::Spans;
-use super::mirror_sync::Holds;
+
 use super::own_address::is_announced;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
-use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::{MessageRecord, Record, Route};
+use crate::store::state::State;
 use crate::turn::{Turn, Unit};
 
 /// The mirrors, and the events that are on their way to the mirrors' queues.
@@ -41,7 +40,8 @@ pub(crate) struct MirrorWatch {
     /// The mirrored queues whose pages are being purged, each with the last message that is to be removed.
     pub purges: OrderedMap<QueueId, MessageId>,
     pub spans: Spans,
-    pub holds: Holds,
+    /// The latest event for a synchronous mirror, until the commit of its cause names the client.
+    pub unclaimed: Option<MessageId>,
 }
 
 /// One mirror.
@@ -88,6 +88,15 @@ impl Source {
         self.backlog.is_none_or(|sent| (address, message) <= sent)
     }
 
+    /// Whether a client that has caused this event, of this mirror or another, must wait for this mirror.
+    pub fn delays(&self, state: &State, event: MessageId) -> bool {
+        let Some(queue) = state.queues.get(self.queue).filter(|_| self.is_sync) else {
+            return false;
+        };
+        let has_older = queue.entries().next().is_some_and(|(id, _)| id <= event);
+        has_older || self.confirmed < event && state.message_count(self.queue) > queue.len() as u64
+    }
+
     /// The events that the target has not confirmed, and the age of the oldest in milliseconds.
     pub fn lag(&self, state: &State, wall: u64) -> (u64, u64) {
         let events = state.message_count(self.queue);
@@ -130,29 +139,23 @@ impl MirrorWatch {
         }
     }
 
-    /// Makes a client's next replies wait for the events that its command has caused.
-    #[cold]
-    pub(super) fn claim_events(&mut self, client: ConnectionId, now: Instant) {
-        if self.sources.iter().all(|it| it.connection != Some(client)) {
-            self.holds.claim(client, now);
-        }
-    }
-
     /// Makes the client of the current command wait for this event of a mirror, if that is synchronous. The mirror of another
     /// broker never waits: two of them would wait for each other.
     pub fn await_event(&mut self, source: usize, event: MessageId) {
         if self.sources[source].is_sync && self.via.is_none() {
-            self.holds.unclaimed = Some(event);
+            self.unclaimed = Some(event);
         }
     }
 }
 
-impl Context {
+impl Store {
     /// Whether mirrors concern this address: it is neither temporary nor one of the broker's own.
     pub(crate) fn is_mirrored_address(&self, id: AddressId) -> bool {
         let address = self.state.addresses.get(id);
         address.is_some_and(|it| {
-            !it.record.temporary && !it.internal && is_announced(&self.settings, &it.record.name)
+            !it.record.temporary
+                && !it.internal
+                && is_announced(self.state.settings(), &it.record.name)
         })
     }
 
@@ -179,30 +182,39 @@ impl Context {
 /// Adds to `unit` the events for a message that is about to leave a queue, where it is in memory.
 #[inline]
 pub(crate) fn mirror_removal(
-    cx: &mut Context,
+    store: &mut Store,
     (queue, message): (QueueId, MessageId),
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    if cx.mirrors.is_on()
-        && let Some(entry) = cx.state.queues.get(queue).and_then(|it| it.entry(message))
+    if store.mirrors.is_on()
+        && let Some(entry) = store
+            .state
+            .queues
+            .get(queue)
+            .and_then(|it| it.entry(message))
     {
         let message = Arc::clone(&entry.message);
-        mirror_removal_of(cx, queue, &message, fate, unit, turn);
+        mirror_removal_of(store, queue, &message, fate, unit, turn);
     }
 }
 
 /// Likewise for a message that may be in a page.
 pub(crate) fn mirror_removal_of(
-    cx: &mut Context,
+    store: &mut Store,
     queue: QueueId,
     message: &Message,
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    if let Some(source) = cx.mirrors.sources.iter_mut().find(|it| it.queue == queue) {
+    if let Some(source) = store
+        .mirrors
+        .sources
+        .iter_mut()
+        .find(|it| it.queue == queue)
+    {
         source.confirmed = source.confirmed.max(message.id);
         let time = MirrorEvent::of(message).map(|it| it.time);
         source.confirmed_time = time.unwrap_or(turn.now.wall);
@@ -214,7 +226,7 @@ pub(crate) fn mirror_removal_of(
         id: id.0,
     });
     mirror_departure(
-        cx,
+        store,
         (queue, id),
         (identity, message.durable),
         fate,
@@ -225,21 +237,26 @@ pub(crate) fn mirror_removal_of(
 
 /// Likewise for a message of which only the identity is known, and whether it is durable.
 pub(crate) fn mirror_departure(
-    cx: &mut Context,
+    store: &mut Store,
     (queue, message): (QueueId, MessageId),
     (identity, is_durable): (MirrorId<'_>, bool),
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let Some(of) = cx.state.queues.get(queue).filter(|it| cx.is_mirrored(it)) else {
+    let Some(of) = store
+        .state
+        .queues
+        .get(queue)
+        .filter(|it| store.is_mirrored(it))
+    else {
         return;
     };
     let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
     let (address_id, is_durable) = (of.address_id(), is_durable && of.is_durable());
-    let via = cx.mirrors.via.clone();
-    for index in 0..cx.mirrors.sources.len() {
-        let source = &cx.mirrors.sources[index];
+    let via = store.mirrors.via.clone();
+    for index in 0..store.mirrors.sources.len() {
+        let source = &store.mirrors.sources[index];
         let action = match fate.counter() {
             Counter::Acknowledged => Action::Acknowledge,
             // Otherwise the backlog of the expiry address could bring a second copy.
@@ -250,7 +267,7 @@ pub(crate) fn mirror_departure(
         };
         if source.settings.acknowledgements
             && source.has_passed(address_id, message)
-            && source.takes(&cx.state, &address, via.as_deref())
+            && source.takes(&store.state, &address, via.as_deref())
         {
             let event = MirrorEvent {
                 origin: identity.origin,
@@ -261,8 +278,8 @@ pub(crate) fn mirror_departure(
             };
             let mut command = event.command(&address, Bytes::new());
             command.durable = is_durable;
-            if let Some(id) = stage_event(cx, index, command, unit, turn) {
-                cx.mirrors.await_event(index, id);
+            if let Some(id) = stage_event(store, index, command, unit, turn) {
+                store.mirrors.await_event(index, id);
             }
         }
     }
@@ -271,16 +288,19 @@ pub(crate) fn mirror_departure(
 /// Puts a command on a mirror's queue, with a record in `unit` if it is journalled. It is held there until
 /// [`release_events`].
 pub(crate) fn stage_event(
-    cx: &mut Context,
+    store: &mut Store,
     source: usize,
     mut command: Message,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) -> Option<MessageId> {
-    let (queue, id) = (cx.mirrors.sources[source].queue, MessageId(cx.new_id(turn)));
+    let (queue, id) = (
+        store.mirrors.sources[source].queue,
+        MessageId(store.new_id(turn)),
+    );
     command.id = id;
     let message = Arc::new(command);
-    match cx.state.queues.get(queue)?.logs(&message) {
+    match store.state.queues.get(queue)?.logs(&message) {
         true => unit.push(Record::Message(MessageRecord {
             message,
             routes: [Route {
@@ -290,8 +310,8 @@ pub(crate) fn stage_event(
             }]
             .into(),
         })),
-        false => cx.state.put_on(queue, &message, 0, 0),
+        false => store.state.put_on(queue, &message, 0, 0),
     }
-    cx.mirrors.staged.push_back((queue, id));
+    store.mirrors.staged.push_back((queue, id));
     Some(id)
 }

@@ -8,8 +8,8 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::MirrorId;
 
+use super::Store;
 use crate::address::pages::Stage;
-use crate::context::Context;
 use crate::storage::record::{Row, RowKey, Span, Table};
 use crate::turn::Turn;
 
@@ -30,19 +30,19 @@ impl Spans {
 
 /// Records that a page holds this message, if it has the identity of a mirrored one.
 #[inline]
-pub(crate) fn note_span(cx: &mut Context, page: PageId, message: &Message, turn: &mut Turn<'_>) {
+pub(crate) fn note_span(store: &mut Store, page: PageId, message: &Message, turn: &mut Turn<'_>) {
     if let Some(identity) = MirrorId::of(message)
-        && !cx.mirrors.spans.covers(page, identity)
+        && !store.mirrors.spans.covers(page, identity)
     {
-        widen_span(cx, page, identity, turn);
+        widen_span(store, page, identity, turn);
     }
 }
 
-fn widen_span(cx: &mut Context, page: PageId, message: MirrorId<'_>, turn: &mut Turn<'_>) {
-    if !cx.mirrors.spans.0.contains_key(&page) {
-        prune_spans(cx, turn);
+fn widen_span(store: &mut Store, page: PageId, message: MirrorId<'_>, turn: &mut Turn<'_>) {
+    if !store.mirrors.spans.0.contains_key(&page) {
+        prune_spans(store, turn);
     }
-    let spans = cx.mirrors.spans.0.entry(page).or_default();
+    let spans = store.mirrors.spans.0.entry(page).or_default();
     let at = spans.iter().position(|it| *it.origin == *message.origin);
     let at = at.unwrap_or_else(|| {
         let (origin, first) = (message.origin.into(), message.id);
@@ -57,14 +57,14 @@ fn widen_span(cx: &mut Context, page: PageId, message: MirrorId<'_>, turn: &mut 
     span.first = span.first.min(message.id);
     span.last = span.last.max(message.id.saturating_add(AHEAD));
     let row = Row::MirrorSpan(page, span.clone());
-    let record = cx.row_record(row, turn.now.wall, turn);
-    cx.commit(None, &[record], false, turn);
+    let record = store.row_record(row, turn.now.wall, turn);
+    store.commit(None, &[record], false, turn);
 }
 
 /// Removes the spans of deleted pages.
-fn prune_spans(cx: &mut Context, turn: &mut Turn<'_>) {
-    let (state, mut removals) = (&cx.state, Vec::new());
-    cx.mirrors.spans.0.retain(|page, spans| {
+fn prune_spans(store: &mut Store, turn: &mut Turn<'_>) {
+    let (state, mut removals) = (&store.state, Vec::new());
+    store.mirrors.spans.0.retain(|page, spans| {
         let is_gone = state.pages.get(*page).is_none();
         for span in spans.iter().filter(|_| is_gone) {
             let key = RowKey::MirrorSpan(*page, &span.origin);
@@ -72,19 +72,19 @@ fn prune_spans(cx: &mut Context, turn: &mut Turn<'_>) {
         }
         !is_gone
     });
-    cx.commit(None, &removals, false, turn);
+    store.commit(None, &removals, false, turn);
 }
 
 /// After recovery: reads the spans, and adds any that a crash has cut off behind its message.
-pub(crate) fn restore_spans(cx: &mut Context, turn: &mut Turn<'_>) {
-    for row in cx.state.cluster_entries().rows(Table::MirrorSpans) {
+pub(crate) fn restore_spans(store: &mut Store, turn: &mut Turn<'_>) {
+    for row in store.state.cluster_entries().rows(Table::MirrorSpans) {
         if let Row::MirrorSpan(page, span) = row {
-            let spans = cx.mirrors.spans.0.entry(*page).or_default();
+            let spans = store.mirrors.spans.0.entry(*page).or_default();
             spans.push(span.clone());
         }
     }
-    prune_spans(cx, turn);
-    let open = cx
+    prune_spans(store, turn);
+    let open = store
         .state
         .pages
         .iter()
@@ -96,6 +96,6 @@ pub(crate) fn restore_spans(cx: &mut Context, turn: &mut Turn<'_>) {
     });
     let marked = open.filter(|(_, it)| MirrorId::of(it).is_some());
     for (page, message) in Vec::from_iter(marked.map(|(id, it)| (id, Arc::clone(it)))) {
-        note_span(cx, page, &message, turn);
+        note_span(store, page, &message, turn);
     }
 }

@@ -11,39 +11,48 @@ use hind_model::security::user::Identity;
 use hind_model::settings::AuditLogger;
 use hind_model::terminus::{End, TerminusCommand};
 
-use super::Context;
-use super::audit::caller;
+use super::caller;
+use crate::audit_log::audit;
+use crate::clients::Clients;
 use crate::notice::Notice;
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// Audits a command before it is executed, whatever its outcome.
 pub(crate) fn audit_command(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     command: &Command,
     turn: &mut Turn<'_>,
 ) {
     match command {
-        _ if cx.is_outgoing(from) => {}
+        _ if clients.role(from).is_outgoing() => {}
         Command::Session(id, SessionCommand::Open { identity, .. }) => {
-            audit_session(cx, from, *id, identity, turn);
+            audit_session(store, clients, from, *id, identity, turn);
         }
         Command::Consumer(_, ConsumerCommand::Open(open)) => {
-            audit_consumer(cx, from, open, turn);
+            audit_consumer(store, clients, from, open, turn);
         }
         Command::Terminus(_, TerminusCommand::Attach(attach)) => {
             if let End::Source(open) = &attach.end {
-                audit_consumer(cx, from, open, turn);
+                audit_consumer(store, clients, from, open, turn);
             }
         }
         Command::Resource(session, resource, _) => {
-            audit_resource(cx, from, *session, resource, turn);
+            audit_resource(store, clients, from, *session, resource, turn);
         }
         _ => {}
     }
 }
 
-fn audit_consumer(cx: &Context, from: ConnectionId, open: &ConsumerOpen, turn: &mut Turn<'_>) {
+fn audit_consumer(
+    store: &Store,
+    clients: &Clients,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    turn: &mut Turn<'_>,
+) {
     let on = source(from, open.session);
     let what = || {
         let (address, selector) = (&open.address, &open.selector);
@@ -51,20 +60,21 @@ fn audit_consumer(cx: &Context, from: ConnectionId, open: &ConsumerOpen, turn: &
             "is creating a core consumer on target resource {on} with parameters: [{address}, {selector}]"
         )
     };
-    cx.audit(AuditLogger::Base, 601_265, from, what, turn);
+    audit(store, clients, AuditLogger::Base, 601_265, from, what, turn);
 }
 
 fn audit_session(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     id: SessionId,
     identity: &Identity,
     turn: &mut Turn<'_>,
 ) {
-    let remote = cx.clients.get(from).map(|client| client.facts.remote());
+    let remote = clients.get(from).map(|client| client.facts.remote());
     let caller = caller(Some(identity), remote.as_deref());
     let mut log = |logger, text: String| {
-        if cx.settings.audit.is_enabled(logger) {
+        if store.settings().audit.is_enabled(logger) {
             turn.notices.push(Notice::Audit(logger, text));
         }
     };
@@ -77,7 +87,8 @@ fn audit_session(
 }
 
 fn audit_resource(
-    cx: &Context,
+    store: &Store,
+    clients: &Clients,
     from: ConnectionId,
     session: SessionId,
     resource: &ResourceCommand,
@@ -107,7 +118,7 @@ fn audit_resource(
     };
     let on = source(from, session);
     let what = || format!("{what} on target resource: {on} with parameters: [{with}]");
-    cx.audit(AuditLogger::Base, number, from, what, turn);
+    audit(store, clients, AuditLogger::Base, number, from, what, turn);
 }
 
 /// The session as the "target resource" of an audit line.

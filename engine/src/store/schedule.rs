@@ -4,13 +4,13 @@
 use hind_model::id::QueueId;
 use hind_model::time::Now;
 
-use super::Context;
+use super::Store;
 use crate::queue::Queue;
 
 /// The maximum number of scheduled messages that are released at a time.
 const SCHEDULE_PORTION: usize = 4_096;
 
-impl Context {
+impl Store {
     /// When the next scheduled message is due, in ms since 1970.
     pub(crate) fn next_alarm(&self) -> Option<u64> {
         self.alarms.first().map(|(at, _)| *at)

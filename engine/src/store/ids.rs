@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Allocates the ids of messages, queues and all else that the journal names.
+
+use hind_model::id::MessageId;
+
+use super::Store;
+use crate::storage::record::Record;
+use crate::turn::Turn;
+
+/// The number of ids that one journal record reserves.
+const ID_BLOCK: u64 = 1 << 20;
+
+/// [Separated ids](Store::separate_ids) start at this many for each millisecond since 1970. It exceeds what a broker
+/// allocates in that time, and keeps the ids below 2⁵³, which JavaScript can represent.
+const IDS_PER_MS: u64 = 1 << 11;
+
+impl Store {
+    /// After replay: new ids start above all that the journal may have used.
+    pub(crate) fn resume_ids(&mut self) {
+        self.next_id = self.state.next_free_id();
+    }
+
+    /// Continues with ids that no other run under this node id has used, because other brokers are about to see them.
+    ///
+    /// The journal alone does not guarantee that: in a split brain, or after a restore from a backup, two runs continue from
+    /// one counter. The target of a bridge would then drop a new message as a duplicate, and a member would name the wrong
+    /// queue. So the ids start from the time of the first call.
+    pub(crate) fn separate_ids(&mut self, wall: u64) {
+        if !std::mem::replace(&mut self.has_separate_ids, true) {
+            self.next_id = self.next_id.max(wall.saturating_mul(IDS_PER_MS));
+        }
+    }
+
+    /// After a split brain: skips the ids that the other broker has used, if they are [separated](Self::separate_ids).
+    pub(crate) fn skip_ids_of_peer(&mut self, wall: u64) {
+        if std::mem::take(&mut self.has_separate_ids) {
+            self.separate_ids(wall);
+        }
+    }
+
+    /// Allocates an id that has never been used. Reserves a new block in the journal when the last one is used up.
+    pub(crate) fn new_id(&mut self, turn: &mut Turn<'_>) -> u64 {
+        if self.next_id + self.id_margin >= self.state.id_counter() {
+            self.reserve_ids(turn);
+        }
+        let id = self.next_id;
+        self.next_id += 1;
+        id
+    }
+
+    /// From now on, makes each block of ids durable long before its first id is used. Otherwise a crash could give the id of
+    /// a non-durable message to another message, which matters once other brokers remember ids.
+    pub(crate) fn reserve_ids_ahead(&mut self, turn: &mut Turn<'_>) {
+        if std::mem::replace(&mut self.id_margin, ID_BLOCK / 2) == 0 {
+            self.reserve_ids(turn);
+        }
+    }
+
+    fn reserve_ids(&mut self, turn: &mut Turn<'_>) {
+        let record = Record::IdCounter(self.state.id_counter().max(self.next_id + ID_BLOCK));
+        turn.storage.append(&record, false, self.id_margin > 0);
+        self.state.apply(&record, turn.storage.live());
+    }
+
+    /// An upper bound of all message ids so far.
+    pub(crate) fn last_id(&self) -> MessageId {
+        MessageId(self.next_id - 1)
+    }
+}

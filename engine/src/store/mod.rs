@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The store: the addresses, queues and messages of a broker that serves, and the gate behind which their changes wait.
+
+mod access;
+pub(crate) mod causes;
+mod changes;
+pub(crate) mod facts;
+mod ids;
+mod memory;
+pub(crate) mod mirror_spans;
+pub(crate) mod mirrors;
+pub(crate) mod own_address;
+mod pending;
+mod schedule;
+pub mod state;
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::settings::AddressSettings;
+use hind_model::id::{AddressId, ConnectionId, DeliveryId, MessageId, QueueId, SettingId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::random::Random;
+use hind_model::security::permissions::Permission;
+use hind_model::settings::Plugins;
+use rustc_hash::FxHashMap;
+
+use crate::consumer_key::ConsumerKey;
+use crate::gate::{Gate, Held};
+use crate::settings::ClusteredSettings;
+use crate::storage::Position;
+use crate::storage::record::{ClusterEntry, Record, Row};
+use crate::tracer::Tracer;
+use crate::turn::Turn;
+use causes::Caused;
+use facts::{Fact, Facts, Subject};
+use mirrors::MirrorWatch;
+use pending::Pending;
+use state::State;
+
+/// Owns the [`State`], whose durable part changes only by [`Store::commit`]. Other modules read the state, and borrow one queue,
+/// address, page or session at a time to change what is volatile.
+///
+/// It knows a connection only by its id, and by what that must wait for.
+#[derive(Debug)]
+pub(crate) struct Store {
+    state: State,
+    gate: Gate,
+    /// The options of the built-in plugins.
+    plugins: Plugins,
+    /// `None` while tracing is off.
+    tracer: Option<Box<Tracer>>,
+    random: Random,
+    /// The node id that clients and the cluster see.
+    node_id: Arc<str>,
+    /// An entry for each connection. It is never iterated.
+    causes: FxHashMap<ConnectionId, Caused>,
+    mirrors: MirrorWatch,
+    facts: Facts,
+    pending: Pending,
+    /// Bytes in the unfinished chunks of uploads. They count against `global-max-size`.
+    upload_buffers: u64,
+    dropped: Dropped,
+    /// For each queue of an arriving MQTT session, the queue that takes its new messages meanwhile.
+    staging: OrderedMap<QueueId, QueueId>,
+    /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
+    transacted: OrderedMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
+    /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
+    alarms: OrderedSet<(u64, QueueId)>,
+    next_id: u64,
+    /// How many ids before the end of a block the next one is reserved; see [`Store::reserve_ids_ahead`].
+    id_margin: u64,
+    /// Whether [`Store::separate_ids`] has been called.
+    has_separate_ids: bool,
+}
+
+/// The sums of the addresses' counts of dropped messages, including those of deleted addresses.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Dropped {
+    pub full: u64,
+    pub expired: u64,
+    pub dead: u64,
+}
+
+impl Store {
+    pub(crate) fn new(settings: ClusteredSettings, seed: u64) -> Self {
+        Self {
+            plugins: settings.management.plugins(),
+            state: State::clustered(Arc::new(settings)),
+            gate: Gate::default(),
+            tracer: None,
+            random: Random::new(seed),
+            node_id: Arc::default(),
+            causes: FxHashMap::default(),
+            mirrors: MirrorWatch::default(),
+            facts: Facts::default(),
+            pending: Pending::default(),
+            upload_buffers: 0,
+            dropped: Dropped::default(),
+            staging: OrderedMap::new(),
+            transacted: OrderedMap::new(),
+            alarms: OrderedSet::new(),
+            next_id: 1,
+            id_margin: 0,
+            has_separate_ids: false,
+        }
+    }
+
+    /// Appends records as one unit and applies them. With `sync`, they are durable only after a disk sync. The next replies to
+    /// `from` wait for them.
+    pub(crate) fn commit(
+        &mut self,
+        from: Option<ConnectionId>,
+        unit: &[Record],
+        sync: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        for (index, record) in unit.iter().enumerate() {
+            let more = index + 1 < unit.len();
+            turn.storage.append(record, more, sync);
+        }
+        for record in unit {
+            self.state.apply(record, turn.storage.live());
+        }
+        if let Some(client) = from {
+            if self.mirrors.unclaimed.is_some() {
+                self.claim_mirror_event(client, turn.now.monotonic);
+            }
+            if self.gate.delays(unit) {
+                self.wait_for_everything(client, turn);
+            }
+        }
+    }
+
+    /// The record that stores a row, and replaces any with its key.
+    pub(crate) fn row_record(&mut self, row: Row, time: u64, turn: &mut Turn<'_>) -> Record {
+        Record::ClusterEntry(ClusterEntry::new(SettingId(self.new_id(turn)), time, row))
+    }
+
+    /// Appends a fact, which the engine passes on after the present command or task.
+    pub(crate) fn note(&mut self, fact: Fact) {
+        match &fact {
+            Fact::AddressPut {
+                record,
+                before: None,
+                ..
+            } => self.mirrors.note_created(Subject::Address(record.id)),
+            Fact::QueueCreated { queue, .. } => {
+                self.mirrors.note_created(Subject::Queue(queue.record.id))
+            }
+            _ => {}
+        }
+        self.facts.push(fact);
+    }
+
+    /// Notes a denied permission, to be audited and notified.
+    pub(crate) fn note_denied(&mut self, user: Arc<str>, permission: Permission, name: &Arc<str>) {
+        let address = split_fqqn(name).0.into();
+        self.note(Fact::Denied {
+            user,
+            permission,
+            address,
+        });
+    }
+
+    /// See [`Facts::preview`].
+    pub(crate) fn preview_fact(&mut self) -> Option<&Fact> {
+        self.facts.preview()
+    }
+
+    /// See [`Facts::take`].
+    pub(crate) fn take_fact(&mut self) -> Option<Fact> {
+        self.facts.take()
+    }
+
+    #[inline]
+    pub(crate) fn has_facts(&self) -> bool {
+        !self.facts.is_empty()
+    }
+
+    /// See [`Facts::mark_moved`].
+    pub(crate) fn mark_moved(&mut self) {
+        self.facts.mark_moved();
+    }
+
+    /// The settings that apply to an address, which need not exist.
+    pub(crate) fn settings_for(&self, address: &str) -> Arc<AddressSettings> {
+        match self.state.addresses.named(address) {
+            Some(address) => address.settings.clone(),
+            None => State::merged_settings_of(self.state.settings(), address),
+        }
+    }
+
+    /// The notification address, if it has a queue other than those of cluster members.
+    pub(crate) fn notification_address(&self) -> Option<AddressId> {
+        let name = &self.state.settings().management.notification_address;
+        let address = self.state.addresses.named(name)?;
+        let mut queues = address
+            .queues
+            .iter()
+            .filter_map(|id| self.state.queues.get(*id));
+        queues
+            .any(|queue| !queue.is_unroutable())
+            .then_some(address.record.id)
+    }
+
+    /// See [`Gate::hold`].
+    pub(crate) fn hold(&mut self, position: Position, what: Held) -> Position {
+        self.gate.hold(position, what)
+    }
+
+    /// Reports that the journal is durable up to `position`.
+    pub(crate) fn open_gate(&mut self, position: Position) {
+        self.gate.open_to(position);
+    }
+
+    /// The next effect whose position is durable. What exceeds the work budget is left for a later turn.
+    #[inline]
+    pub(crate) fn next_released(&mut self) -> Option<Held> {
+        if self.is_exhausted() {
+            self.gate.pause();
+            return None;
+        }
+        let held = self.gate.release()?;
+        self.spend(1);
+        Some(held)
+    }
+
+    /// See [`Gate::is_stalled`].
+    pub(crate) fn stall_gate(&mut self, is_stalled: bool) {
+        self.gate.set_stalled(is_stalled);
+    }
+
+    /// See [`Gate::shut_for_ever`].
+    pub(crate) fn shut_gate(&mut self) {
+        self.gate.shut_for_ever();
+    }
+
+    /// Gives the new messages of a queue to another, or ends that.
+    pub(crate) fn set_staging(
+        &mut self,
+        queue: QueueId,
+        staging: Option<QueueId>,
+    ) -> Option<QueueId> {
+        match staging {
+            Some(staging) => self.staging.insert(queue, staging),
+            None => self.staging.remove(&queue),
+        }
+    }
+
+    /// Notes the consumer and the delivery to which a message returns on rollback.
+    pub(crate) fn keep_transacted(
+        &mut self,
+        message: (QueueId, MessageId),
+        delivery: (ConsumerKey, DeliveryId),
+    ) {
+        self.transacted.insert(message, delivery);
+    }
+
+    /// Undoes [`Store::keep_transacted`].
+    pub(crate) fn take_transacted(
+        &mut self,
+        message: (QueueId, MessageId),
+    ) -> Option<(ConsumerKey, DeliveryId)> {
+        self.transacted.remove(&message)
+    }
+
+    /// Forgets the timer and the transacted messages of a queue that is about to be deleted.
+    pub(crate) fn forget_queue(&mut self, id: QueueId) {
+        self.clear_alarm(id);
+        let transacted = (id, MessageId(0))..=(id, MessageId(u64::MAX));
+        while let Some((&key, _)) = self.transacted.range(transacted.clone()).next() {
+            self.transacted.remove(&key);
+        }
+    }
+
+    /// Counts a dropped message in the sum that `of` chooses.
+    pub(crate) fn count_dropped(&mut self, of: fn(&mut Dropped) -> &mut u64) {
+        *of(&mut self.dropped) += 1;
+    }
+}
