@@ -38,7 +38,7 @@ mod deferred;
 mod disk;
 mod dispatch;
 mod facts;
-mod jobs;
+
 mod mirror;
 mod mqtt;
 mod outgoing;
@@ -50,6 +50,8 @@ mod scan;
 mod send;
 mod session;
 pub mod summary;
+mod task_list;
+mod tasks;
 mod traces;
 
 use std::collections::BTreeSet;
@@ -104,8 +106,8 @@ use crate::transaction::keep::{count_attempt, keep_on_rollback};
 use crate::transaction::withdraw::withdraw_deliveries;
 
 use deferred::{ClosingSession, Deferred};
-use jobs::JobUsage;
 use scan::Scans;
+use tasks::Shares;
 
 pub use crate::turn::Turn;
 pub use deferred::command_size;
@@ -145,8 +147,7 @@ pub struct Engine {
     connection_names: ConnectionNames,
     scans: Scans,
     deferred: Deferred,
-    /// The work of each background job in this turn.
-    usage: JobUsage,
+    shares: Shares,
     /// The disk has failed.
     failed: bool,
 }
@@ -186,7 +187,7 @@ impl Engine {
             connection_names: ConnectionNames::default(),
             scans: Scans::default(),
             deferred: Deferred::default(),
-            usage: JobUsage::default(),
+            shares: Shares::default(),
 
             failed: false,
         }
@@ -405,7 +406,7 @@ impl Engine {
         if let Some((tracer, ..)) = self.store.tracer() {
             tracer.durable(position, turn.now);
         }
-        self.metered(jobs::GATE, |engine| engine.release_held(turn));
+        self.run_step(task_list::GATE, Self::release_held, turn);
     }
 
     fn release_held(&mut self, turn: &mut Turn<'_>) {
@@ -555,15 +556,19 @@ impl Engine {
             TransactionCommand::Begin(session) => transactions.begin(
                 router.store,
                 router.clients,
-                from,
-                id,
+                (from, id),
                 session,
                 timeout,
                 turn,
             ),
-            TransactionCommand::BeginUntimed(session) => {
-                transactions.begin(router.store, router.clients, from, id, session, None, turn)
-            }
+            TransactionCommand::BeginUntimed(session) => transactions.begin(
+                router.store,
+                router.clients,
+                (from, id),
+                session,
+                None,
+                turn,
+            ),
             TransactionCommand::Fail(why) => {
                 transactions.fail_transaction(router.clients, from, id, why)
             }

@@ -10,7 +10,6 @@ use hind_model::message::{Message, Value, properties};
 use hind_model::time::Now;
 use smallvec::SmallVec;
 
-use crate::clients::Clients;
 use crate::fate::Fate;
 use crate::gate::{Gate, Held};
 use crate::paging::PageStore;
@@ -244,7 +243,7 @@ impl Routed {
     /// Stores copies of a waiting message and removes it from its queue, atomically.
     pub(crate) fn replace(
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         (queue, message): (QueueId, MessageId),
         copies: SmallVec<[Self; 1]>,
@@ -259,7 +258,7 @@ impl Routed {
         // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
         store.commit(None, &unit, true, turn);
         for copy in copies {
-            copy.enqueue(store, clients, pages, None, turn);
+            copy.enqueue(store, pages, None, turn);
         }
     }
 
@@ -277,7 +276,7 @@ impl Routed {
     pub(crate) fn put_in_page(
         &self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         paged: &PagedTo,
@@ -294,8 +293,7 @@ impl Routed {
             let routes = self.routes(&paged.volatile);
             store.put_in_page(place, address, &self.message, &routes, false);
         }
-        let client = from.and_then(|from| Some((from, clients.get(from)?)));
-        if let Some((from, _)) = client.filter(|(_, client)| client.no_local)
+        if let Some(from) = from.filter(|it| store.keeps_origin(*it))
             && let Some(page) = store.page_mut(place.page)
         {
             page.origins.set(place.index, from);
@@ -332,7 +330,6 @@ impl Routed {
     pub(crate) fn enqueue(
         self,
         store: &mut Store,
-        clients: &Clients,
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
@@ -346,7 +343,7 @@ impl Routed {
         }
         let id = self.message.id;
         for paged in &self.paged {
-            self.put_in_page(store, clients, pages, from, paged, position, turn);
+            self.put_in_page(store, pages, from, paged, position, turn);
         }
         let mut volatile = self.volatile;
         if self.scheduled == 0 && store.gate().is_open(position) {
@@ -366,7 +363,7 @@ impl Routed {
             store.apply(&record, turn.storage.live());
         }
         for copy in self.diverted {
-            copy.enqueue(store, clients, pages, from, turn);
+            copy.enqueue(store, pages, from, turn);
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! One unit is about the cost of applying a record or of putting a message on a queue.
 
-/// The units that the commands of one turn, and each background job, may use: a few milliseconds.
+/// The units that the commands of one turn may use, and at most each background task: a few milliseconds.
 pub const BUDGET: u64 = 8_192;
 
 /// Creating or deleting an address, a queue or a consumer.

@@ -30,6 +30,8 @@ pub struct Address {
     pub(crate) paused: bool,
     /// Whether an operator has blocked its producers, until it is unblocked or the broker stops.
     pub(crate) shut: bool,
+    /// See [`Addresses::watch`].
+    is_watched: bool,
     /// Whether management shows it as internal, until the broker stops.
     pub(crate) internal: bool,
     /// Queues bound to it, oldest first.
@@ -78,6 +80,7 @@ impl Address {
             configured: false,
             paused: false,
             shut: false,
+            is_watched: false,
             internal: false,
             queues: Vec::new(),
             settings,
@@ -145,6 +148,8 @@ pub struct Addresses {
     wildcards: AddressTree<AddressId>,
     /// Counts the changes to wildcard addresses and their queues, each of which invalidates every cached `reach`.
     wildcard_changes: u64,
+    /// The watched addresses that may have changed.
+    changed: Vec<AddressId>,
 }
 
 impl Addresses {
@@ -157,6 +162,7 @@ impl Addresses {
             names: 0,
             wildcards: AddressTree::new(syntax),
             wildcard_changes: 0,
+            changed: Vec::new(),
         }
     }
 
@@ -182,7 +188,28 @@ impl Addresses {
     }
 
     pub(crate) fn get_mut(&mut self, id: AddressId) -> Option<&mut Address> {
-        self.by_id.get_mut(id)
+        let address = self.by_id.get_mut(id)?;
+        if address.is_watched {
+            address.is_watched = false;
+            self.changed.push(id);
+        }
+        Some(address)
+    }
+
+    /// Has [`Addresses::next_changed`] return the address once, after it is next borrowed for a change or is removed.
+    pub(crate) fn watch(&mut self, id: AddressId) {
+        if let Some(address) = self.by_id.get_mut(id) {
+            address.is_watched = true;
+        }
+    }
+
+    #[inline]
+    pub(crate) fn has_changed(&self) -> bool {
+        !self.changed.is_empty()
+    }
+
+    pub(crate) fn next_changed(&mut self) -> Option<AddressId> {
+        self.changed.pop()
     }
 
     /// All addresses, ordered by name.
@@ -236,6 +263,7 @@ impl Addresses {
         let Some(address) = self.by_id.remove(id) else {
             return;
         };
+        self.changed.extend(address.is_watched.then_some(id));
         self.names -= address.record.name.len() as u64;
         self.by_name.remove(&address.record.name);
         if self.syntax.is_wildcard(&address.record.name) {

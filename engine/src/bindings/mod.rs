@@ -112,8 +112,7 @@ pub(crate) fn create_broker_queue(
 pub(crate) fn auto_create_queue(
     store: &mut Store,
     clients: &mut Clients,
-    from: ConnectionId,
-    session: SessionId,
+    (from, session): (ConnectionId, SessionId),
     name: Arc<str>,
     (address, routing): (AddressId, RoutingType),
     filter: &str,

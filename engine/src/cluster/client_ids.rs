@@ -84,7 +84,7 @@ impl Cluster {
         properties.push("_AMQ_ConnectionName", Value::Text(&id.to_string()));
         properties.push(PROTOCOL, Value::Text("MQTT"));
         properties.push(CLIENT_ID, Value::Text(&session.client_id));
-        self.notify_members(store, clients, pages, SESSION_CREATED, properties, turn);
+        self.notify_members(store, pages, SESSION_CREATED, properties, turn);
     }
 
     /// Whether [`Cluster::send_claims`] has work.

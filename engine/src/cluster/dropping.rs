@@ -8,7 +8,6 @@ use hind_model::id::QueueId;
 
 use super::Cluster;
 use super::notification::BINDING_UPDATED;
-use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::paging::admission::drops;
 use crate::store::Store;
@@ -19,7 +18,7 @@ impl Cluster {
     pub(crate) fn announce_dropping(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         queues: &[QueueId],
         turn: &mut Turn<'_>,
@@ -29,7 +28,7 @@ impl Cluster {
                 && drops(store, pages, address)
                 && self.dropping.entry(address).or_default().insert(*id)
             {
-                self.announce_queue(store, clients, pages, *id, BINDING_UPDATED, turn);
+                self.announce_queue(store, pages, *id, BINDING_UPDATED, turn);
             }
         }
     }
@@ -38,14 +37,14 @@ impl Cluster {
     pub(crate) fn review_dropping(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
         let free = self.dropping.keys().filter(|id| !drops(store, pages, **id));
         for address in Vec::from_iter(free.copied()) {
             for id in self.dropping.remove(&address).unwrap_or_default() {
-                self.announce_queue(store, clients, pages, id, BINDING_UPDATED, turn);
+                self.announce_queue(store, pages, id, BINDING_UPDATED, turn);
             }
         }
     }

@@ -71,7 +71,7 @@ impl<'a> Proposal<'a> {
     fn send(
         self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         cluster: &mut Cluster,
         kind: &str,
@@ -93,7 +93,7 @@ impl<'a> Proposal<'a> {
         properties.push(ADDRESS, Value::Text(&handler.address));
         let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
         properties.push(DISTANCE, Value::Int(distance));
-        cluster.notify_members(store, clients, pages, kind, properties, turn);
+        cluster.notify_members(store, pages, kind, properties, turn);
     }
 }
 
@@ -144,7 +144,7 @@ impl Cluster {
             && is_decider(store.settings())
             && self.is_orphaned(store, proposal, turn.now.monotonic)
         {
-            self.withdraw_assignment(store, clients, pages, &key, turn);
+            self.withdraw_assignment(store, pages, &key, turn);
         }
         let known = self.grouping.assignments.get(&key);
         let known = known.map(|it| it.queue.clone());
@@ -152,14 +152,14 @@ impl Cluster {
             (PROPOSAL, true) => {
                 match known {
                     Some(_) => self.grouping.assignments.touch(&key, turn.now.wall),
-                    None => self.propose(store, clients, pages, &key, proposal.queue.into(), turn),
+                    None => self.propose(store, pages, &key, proposal.queue.into(), turn),
                 }
                 let response = Proposal {
                     alternative: known.as_deref().filter(|it| *it != proposal.queue),
                     ..Proposal::new(proposal.key, proposal.queue)
                 };
                 // Like every notification, it waits until the journal is durable.
-                response.send(store, clients, pages, self, PROPOSAL_RESPONSE, turn);
+                response.send(store, pages, self, PROPOSAL_RESPONSE, turn);
             }
             (PROPOSAL_RESPONSE, false) => {
                 let queue = proposal.alternative.unwrap_or(proposal.queue);
@@ -179,7 +179,7 @@ impl Cluster {
                 distance,
                 ..proposal
             }
-            .send(store, clients, pages, self, kind, turn);
+            .send(store, pages, self, kind, turn);
         }
     }
 
@@ -246,7 +246,7 @@ impl Cluster {
     pub(crate) fn propose_replacement(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: &Arc<str>,
         queue: &str,
@@ -262,7 +262,7 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, now);
             let grouping = &mut self.grouping;
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(key, queue).send(store, clients, pages, self, PROPOSAL, turn);
+            Proposal::new(key, queue).send(store, pages, self, PROPOSAL, turn);
         }
     }
 
@@ -282,7 +282,6 @@ impl Cluster {
         let decided_in = Some(self.grouping.epoch);
         self.insert_assignment(
             store,
-            clients,
             pages,
             key,
             assignment(queue, decided_in, turn.now),
@@ -310,7 +309,7 @@ impl Cluster {
     pub(crate) fn propose(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: &Arc<str>,
         queue: Arc<str>,
@@ -323,11 +322,10 @@ impl Cluster {
             let record = store.row_record(Row::Group { key, queue }, turn.now.wall, turn);
             store.commit(None, &[record], true, turn);
         } else {
-            Proposal::new(key, &queue).send(store, clients, pages, self, PROPOSAL, turn);
+            Proposal::new(key, &queue).send(store, pages, self, PROPOSAL, turn);
         }
         self.insert_assignment(
             store,
-            clients,
             pages,
             key,
             assignment(queue, decided_in, turn.now),
@@ -340,7 +338,7 @@ impl Cluster {
     pub(crate) fn use_assignment(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: &Arc<str>,
         turn: &mut Turn<'_>,
@@ -362,14 +360,14 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, turn.now);
             let queue = renewed.queue.clone();
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(key, &queue).send(store, clients, pages, self, PROPOSAL, turn);
+            Proposal::new(key, &queue).send(store, pages, self, PROPOSAL, turn);
         }
     }
 
     fn insert_assignment(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: &Arc<str>,
         assignment: Assignment,
@@ -379,7 +377,7 @@ impl Cluster {
         while self.grouping.assignments.bytes() >= BYTES_MAX
             && let Some((_, oldest)) = self.grouping.assignments.least_recently_used()
         {
-            self.expire_assignment(store, clients, pages, &oldest, turn);
+            self.expire_assignment(store, pages, &oldest, turn);
         }
         self.grouping.assignments.insert(key.clone(), assignment);
     }
@@ -388,13 +386,13 @@ impl Cluster {
     pub(crate) fn withdraw_assignment(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: &str,
         turn: &mut Turn<'_>,
     ) {
         if let Some(queue) = self.forget_assignment(store, key, turn) {
-            Proposal::new(key, &queue).send(store, clients, pages, self, UNPROPOSAL, turn);
+            Proposal::new(key, &queue).send(store, pages, self, UNPROPOSAL, turn);
         }
     }
 
@@ -402,13 +400,13 @@ impl Cluster {
     fn expire_assignment(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: &str,
         turn: &mut Turn<'_>,
     ) {
         match is_decider(store.settings()) {
-            true => self.withdraw_assignment(store, clients, pages, key, turn),
+            true => self.withdraw_assignment(store, pages, key, turn),
             false => drop(self.forget_assignment(store, key, turn)),
         }
     }
@@ -480,7 +478,7 @@ impl Cluster {
             && let Some(queue) = self.grouping.deleted.first()
         {
             match self.grouping.assignments.first_of(queue) {
-                Some(key) => self.expire_assignment(store, clients, pages, &key, turn),
+                Some(key) => self.expire_assignment(store, pages, &key, turn),
                 None => drop(self.grouping.deleted.pop_first()),
             }
         }
@@ -504,7 +502,7 @@ impl Cluster {
             if store.is_exhausted() {
                 return;
             }
-            self.withdraw_assignment(store, clients, pages, &key, turn);
+            self.withdraw_assignment(store, pages, &key, turn);
         }
         self.grouping.reaper_due = Some(now.monotonic.after(period));
     }

@@ -72,7 +72,7 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) {
         self.send_claims(store, clients);
-        self.send_retained(store, clients, pages, turn);
+        self.send_retained(store, pages, turn);
     }
 
     /// Applies a member's message. Its confirmation waits until the result is durable.

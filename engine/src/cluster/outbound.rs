@@ -92,21 +92,21 @@ impl Cluster {
     pub(crate) fn announce_queue(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         id: QueueId,
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
         if let Some(queue) = Binding::of(store.state(), id) {
-            self.announce_binding(store, clients, pages, &queue, kind, turn);
+            self.announce_binding(store, pages, &queue, kind, turn);
         }
     }
 
     pub(crate) fn announce_binding(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         queue: &Binding,
         kind: &str,
@@ -116,7 +116,6 @@ impl Cluster {
             let to = self.followers(ListPosition::Local(queue.record.id), 0);
             self.send_to_feeds(
                 store,
-                clients,
                 pages,
                 &to,
                 kind,
@@ -131,20 +130,20 @@ impl Cluster {
     pub(crate) fn announce_removal(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         queue: &Binding,
         turn: &mut Turn<'_>,
     ) {
         self.feeds.retain(|feed| feed.queue != queue.record.id);
-        self.announce_binding(store, clients, pages, queue, BINDING_REMOVED, turn);
+        self.announce_binding(store, pages, queue, BINDING_REMOVED, turn);
     }
 
     /// Tells the members that a consumer of a local queue was created or closed.
     pub(crate) fn announce_consumer(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         consumer: &Subscriber,
         kind: &str,
@@ -153,7 +152,7 @@ impl Cluster {
         if let Some(announced) = self.announcement_of(store, &consumer.queue) {
             let to = self.followers(ListPosition::Local(consumer.queue.record.id), 0);
             let properties = announced.consumer_properties(&consumer.announced_selector);
-            self.send_to_feeds(store, clients, pages, &to, kind, properties, turn);
+            self.send_to_feeds(store, pages, &to, kind, properties, turn);
         }
     }
 
@@ -162,21 +161,21 @@ impl Cluster {
     pub(crate) fn notify_members(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         kind: &str,
         properties: PropertiesBuilder,
         turn: &mut Turn<'_>,
     ) {
         let to = self.followers(ListPosition::START, 0);
-        self.send_to_feeds(store, clients, pages, &to, kind, properties, turn);
+        self.send_to_feeds(store, pages, &to, kind, properties, turn);
     }
 
     /// Starts the list of all bindings and consumers on a queue (`sendQueueInfoToQueue`).
     pub(crate) fn begin_list(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
@@ -192,7 +191,7 @@ impl Cluster {
         let feed = Feed::new(id, &queue.record().filter, queue.is_unroutable());
         self.feeds.retain(|feed| feed.queue != id);
         self.feeds.push(feed);
-        send_mark(store, clients, pages, id, RESET, turn);
+        send_mark(store, pages, id, RESET, turn);
     }
 
     /// The index of a feed whose list can continue.
@@ -229,7 +228,6 @@ impl Cluster {
                 let to = [queue];
                 self.send_to_feeds(
                     store,
-                    clients,
                     pages,
                     &to,
                     BINDING_ADDED,
@@ -238,18 +236,10 @@ impl Cluster {
                 );
                 for selector in selectors {
                     let properties = announced.consumer_properties(&selector);
-                    self.send_to_feeds(
-                        store,
-                        clients,
-                        pages,
-                        &to,
-                        CONSUMER_CREATED,
-                        properties,
-                        turn,
-                    );
+                    self.send_to_feeds(store, pages, &to, CONSUMER_CREATED, properties, turn);
                 }
             } else if position == ListPosition::End {
-                send_mark(store, clients, pages, queue, RESET_COMPLETE, turn);
+                send_mark(store, pages, queue, RESET_COMPLETE, turn);
                 if !follows_changes {
                     self.feeds.retain(|feed| feed.queue != queue);
                 }
@@ -310,7 +300,7 @@ impl Cluster {
     pub(crate) fn send_to_feeds(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         queues: &[QueueId],
         kind: &str,
@@ -332,8 +322,7 @@ impl Cluster {
                 turn.events.extend(owner);
                 self.feeds.retain(|feed| feed.queue != *id);
             } else if queue.filter().is_none_or(|it| it.matches(&*message)) {
-                Routed::in_memory(message.clone(), *id, false)
-                    .enqueue(store, clients, pages, None, turn);
+                Routed::in_memory(message.clone(), *id, false).enqueue(store, pages, None, turn);
             }
         }
     }
@@ -363,7 +352,7 @@ pub(crate) fn selector_of(consumer: &Consumer) -> Arc<str> {
 /// Puts the message that begins or ends a list on a queue, whatever its filter.
 fn send_mark(
     store: &mut Store,
-    clients: &Clients,
+
     pages: &mut PageStore,
     queue: QueueId,
     mark: &str,
@@ -375,7 +364,7 @@ fn send_mark(
         properties.push(MOVES_SESSIONS, Value::Boolean(true));
     }
     let message = new_message(store, properties, turn);
-    Routed::in_memory(message, queue, false).enqueue(store, clients, pages, None, turn);
+    Routed::in_memory(message, queue, false).enqueue(store, pages, None, turn);
 }
 
 fn new_message(

@@ -17,7 +17,6 @@ use super::binding::without_routes;
 use super::member::{Member, MemberId};
 use super::mqtt::{ADDRESS, Peer};
 use super::outbound::is_announced;
-use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::routed::Routed;
 use crate::state::State;
@@ -208,14 +207,14 @@ impl Cluster {
     pub(super) fn send_retained(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
         let mut peers = Vec::from_iter(self.mqtt.peers.keys().copied());
         while !peers.is_empty() && !store.is_exhausted() {
             peers.retain(|member| {
-                self.send_next_retained(store, clients, pages, *member, turn)
+                self.send_next_retained(store, pages, *member, turn)
                     .is_some()
             });
         }
@@ -225,7 +224,7 @@ impl Cluster {
     fn send_next_retained(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         id: MemberId,
         turn: &mut Turn<'_>,
@@ -257,7 +256,7 @@ impl Cluster {
         }
         peer.unconfirmed.push_back(message.id);
         let routed = Routed::in_memory(message, member.queue, false);
-        routed.enqueue(store, clients, pages, None, turn);
+        routed.enqueue(store, pages, None, turn);
         Some(())
     }
 }

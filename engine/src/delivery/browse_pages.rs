@@ -10,6 +10,7 @@ use hind_model::message::Message;
 use super::Consumers;
 use crate::consumer_key::ConsumerKey;
 use crate::paging::Depager;
+use crate::paging::Reader;
 use crate::paging::intake::origin_of;
 use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;
@@ -51,8 +52,12 @@ impl Consumers {
         let credit = u64::try_from(browser.credit.bytes).unwrap_or(0);
         let length = credit.clamp(*CHUNK.start(), *CHUNK.end());
         let length = length.max(at_least);
-        let read = depager.request_read(store.state(), place, length, turn);
-        read.browsers.push((id, key));
+        depager.request_read(
+            store.state(),
+            Reader::Browser(id, key),
+            (place, length),
+            turn,
+        );
     }
 
     fn browse_unwritten(
@@ -143,28 +148,26 @@ impl Consumers {
         self.browse_from(store, key, id, to, at_least);
     }
 
-    /// Moves browsers past the file of an unreadable page. The loss is reported when the queue itself reads it.
+    /// Moves a browser past the file of an unreadable page. The loss is reported when the queue itself reads it.
     pub(crate) fn browse_past(
         &mut self,
         store: &mut Store,
         page_id: PageId,
-        browsers: &[(QueueId, ConsumerKey)],
+        (id, key): (QueueId, ConsumerKey),
     ) {
         let page = store.page(page_id);
         let end = page.map_or(u32::MAX, |page| page.in_file);
-        for (id, key) in browsers {
-            let to = InPage {
-                page: page_id,
-                index: end,
-                offset: 0,
-            };
-            self.browse_from(store, *key, *id, to, 0);
-        }
+        let to = InPage {
+            page: page_id,
+            index: end,
+            offset: 0,
+        };
+        self.browse_from(store, key, id, to, 0);
     }
 
-    /// Accounts for `read` completed browser reads, and lets waiting browsers run.
-    pub(crate) fn finish_browser_reads(&mut self, read: usize) {
-        self.browsing.reading -= read;
+    /// Accounts for the end of a browser's read, and lets waiting browsers run.
+    pub(crate) fn finish_browser_read(&mut self) {
+        self.browsing.reading -= 1;
         let free = READS_MAX.saturating_sub(self.browsing.reading);
         let held = self.browsing.held.len().min(free);
         let next = self.browsing.held.drain(..held);

@@ -199,8 +199,7 @@ impl Consumers {
 
                 (
                     self.streams.open(
-                        router.store,
-                        router.clients,
+                        (router.store, router.clients),
                         router.pages,
                         (from, open),
                         name,
@@ -233,6 +232,9 @@ impl Consumers {
                 client.consumers.insert(id, queue_id);
                 client.no_local |= open.no_local;
             }
+            if open.no_local {
+                router.store.keep_origin(from);
+            }
             log_consumer(
                 router.store,
                 router.clients,
@@ -259,6 +261,9 @@ impl Consumers {
         if let Some(client) = router.clients.get_mut(from) {
             client.consumers.insert(id, queue_id);
             client.no_local |= open.no_local;
+        }
+        if open.no_local {
+            router.store.keep_origin(from);
         }
         router.store.set_alarm(queue_id);
         self.start_slow_checks(router.store, queue_id, turn.now.monotonic);

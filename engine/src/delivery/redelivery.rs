@@ -286,7 +286,7 @@ fn move_undelivered(
     remove_message(router.store, queue_id, message, fate, &mut unit, turn);
     router.store.commit(from, &unit, true, turn);
     for routed in copies {
-        routed.enqueue(router.store, router.clients, router.pages, from, turn);
+        routed.enqueue(router.store, router.pages, from, turn);
     }
     Some(match target {
         Some((_, name)) if is_copied => Undelivered::Copied(name),

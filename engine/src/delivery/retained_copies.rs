@@ -135,7 +135,7 @@ fn copy_to(
     }
     router.store.commit(None, &unit, false, turn);
     for copy in copies {
-        copy.enqueue(router.store, router.clients, router.pages, None, turn);
+        copy.enqueue(router.store, router.pages, None, turn);
     }
 }
 

@@ -77,7 +77,6 @@ impl Consumers {
                 });
                 router.own.advisories.advise_of_slow_consumer(
                     router.store,
-                    router.clients,
                     router.pages,
                     consumer,
                     turn,

@@ -174,8 +174,7 @@ fn anycast_source(
     auto_create_queue(
         store,
         clients,
-        from,
-        open.session,
+        (from, open.session),
         name,
         (id, RoutingType::Anycast),
         "",

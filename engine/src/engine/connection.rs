@@ -156,7 +156,6 @@ impl Engine {
         self.publish_facts(turn);
         self.routing.advisories.advise_of_disconnection(
             &mut self.store,
-            &self.clients,
             &mut self.pages,
             client,
             turn,

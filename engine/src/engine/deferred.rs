@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use hind_model::command::{ClientSessionCommand, Command, UploadCommand};
 use hind_model::id::{ConnectionId, SessionId, Ticket};
 use hind_model::ordered::OrderedMap;
+use hind_model::ordered::OrderedSet;
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
@@ -22,6 +23,10 @@ const THROTTLE_BYTES: u64 = 256 << 10;
 #[derive(Debug, Default)]
 pub(super) struct Deferred {
     by_client: OrderedMap<ConnectionId, Backlog>,
+    /// Those of them that are not known to wait for a job.
+    ready: OrderedSet<ConnectionId>,
+    /// The sum of the budgets since the last turn without deferred input.
+    paid: u64,
     /// Connections are served in turn, starting here.
     next: ConnectionId,
     bytes: u64,
@@ -32,9 +37,9 @@ pub(super) struct Deferred {
 /// The deferred input of one connection, in the order of its fields.
 #[derive(Debug, Default)]
 struct Backlog {
-    /// The units by which its last command exceeded the budget. It waits until other turns have made up for them, and so
-    /// until the jobs have caught up with what it caused.
-    debt: u64,
+    /// Its last command has exceeded the budget. It waits until [`Deferred::paid`] reaches this, and so until the tasks have caught up
+    /// with what it caused.
+    debt_until: u64,
     closing_session: Option<ClosingSession>,
     commands: VecDeque<Command>,
     has_disconnected: bool,
@@ -67,9 +72,17 @@ impl Deferred {
         store.is_exhausted() || clients.jobs_of(client) > 0 || self.by_client.contains_key(&client)
     }
 
-    /// Whether some connection can continue.
+    /// Whether some connection may be able to continue.
+    #[inline]
     pub fn is_ready(&self, clients: &Clients) -> bool {
-        !self.by_client.is_empty() && self.by_client.keys().any(|it| clients.jobs_of(*it) == 0)
+        !self.ready.is_empty() || clients.has_resumed()
+    }
+
+    fn backlog(&mut self, client: ConnectionId) -> &mut Backlog {
+        self.by_client.entry(client).or_insert_with(|| {
+            self.ready.insert(client);
+            Backlog::default()
+        })
     }
 
     /// Whether a connection's input ends with its disconnection or with an MQTT DISCONNECT.
@@ -85,9 +98,9 @@ impl Deferred {
     }
 
     pub fn push(&mut self, client: ConnectionId, command: Command) {
-        let backlog = self.by_client.entry(client).or_default();
         let size = command_size(&command);
         self.bytes += size;
+        let backlog = self.backlog(client);
         backlog.bytes += size;
         backlog.commands.push_back(command);
         if backlog.bytes > THROTTLE_BYTES && !backlog.is_throttled {
@@ -99,35 +112,35 @@ impl Deferred {
     /// Repeats a command, before the connection's other input, because it has done only a part of its work.
     pub fn repeat(&mut self, client: ConnectionId, command: Command) {
         self.push(client, command);
-        self.by_client
-            .entry(client)
-            .or_default()
-            .commands
-            .rotate_right(1);
+        self.backlog(client).commands.rotate_right(1);
     }
 
     pub fn push_disconnection(&mut self, client: ConnectionId) {
-        self.by_client.entry(client).or_default().has_disconnected = true;
+        self.backlog(client).has_disconnected = true;
     }
 
     pub fn continue_closing(&mut self, client: ConnectionId, session: ClosingSession) {
-        self.by_client.entry(client).or_default().closing_session = Some(session);
+        self.backlog(client).closing_session = Some(session);
     }
 
     pub fn add_debt(&mut self, client: ConnectionId, units: u64) {
-        self.by_client.entry(client).or_default().debt += units;
+        let (paid, backlog) = (self.paid, self.backlog(client));
+        backlog.debt_until = backlog.debt_until.max(paid).saturating_add(units);
     }
 
     /// Reduces every debt by one turn's budget.
     pub fn pay_debts(&mut self, budget: u64) {
-        for backlog in self.by_client.values_mut() {
-            backlog.debt = backlog.debt.saturating_sub(budget);
-        }
+        self.paid = if self.by_client.is_empty() {
+            0
+        } else {
+            self.paid.saturating_add(budget)
+        };
     }
 
     /// Discards a connection's input.
     pub fn forget(&mut self, client: ConnectionId) {
         if let Some(backlog) = self.by_client.remove(&client) {
+            self.ready.remove(&client);
             self.bytes -= backlog.bytes;
             if backlog.is_throttled {
                 self.throttles.push((client, false));
@@ -171,13 +184,18 @@ impl Engine {
     /// Handles deferred input. The connections share the work budget equally.
     pub(super) fn continue_deferred(&mut self, turn: &mut Turn<'_>) {
         const SHARES_MAX: usize = 64;
-        let waiting = self.deferred.by_client.len();
+        while let Some(client) = self.clients.next_resumed() {
+            if self.deferred.by_client.contains_key(&client) {
+                self.deferred.ready.insert(client);
+            }
+        }
+        let waiting = self.deferred.ready.len();
         let shares = waiting.clamp(1, SHARES_MAX) as u64;
         let share = self.store.budget().div_ceil(shares);
         for _ in 0..waiting {
-            let all = &self.deferred.by_client;
+            let all = &self.deferred.ready;
             let next = all.range(self.deferred.next..).next();
-            let Some((&client, _)) = next.or_else(|| all.first_key_value()) else {
+            let Some(&client) = next.or_else(|| all.first()) else {
                 return;
             };
             if self.store.is_exhausted() {
@@ -186,6 +204,9 @@ impl Engine {
             let (left, before) = (self.store.allow(share), self.store.work_done());
             self.deferred.next = ConnectionId(client.0.wrapping_add(1));
             self.continue_input_of(client, turn);
+            if self.clients.jobs_of(client) > 0 {
+                self.deferred.ready.remove(&client);
+            }
             self.store
                 .allow(left.saturating_sub(self.store.work_done() - before));
         }
@@ -193,7 +214,7 @@ impl Engine {
 
     fn continue_input_of(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         while let Some(backlog) = self.deferred.by_client.get_mut(&client)
-            && backlog.debt == 0
+            && backlog.debt_until <= self.deferred.paid
             && self.clients.jobs_of(client) == 0
             && !self.store.is_exhausted()
         {

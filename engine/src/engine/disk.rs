@@ -7,6 +7,7 @@ use hind_model::id::PageId;
 use super::Engine;
 use crate::flow_control::DiskSpace;
 use crate::notice::Notice;
+use crate::paging::Reader;
 use crate::paging::damage::skip_unreadable;
 use crate::storage::request::{LargeCompletion, PageCompletion};
 use crate::turn::Turn;
@@ -21,7 +22,7 @@ impl Engine {
         self.flow.set_disk_space(
             &mut self.store,
             &mut self.clients,
-            &mut self.pages,
+            &self.pages,
             space,
             under_way,
             turn,
@@ -38,7 +39,7 @@ impl Engine {
         self.flow.set_disk_usage(
             &mut self.store,
             &mut self.clients,
-            &mut self.pages,
+            &self.pages,
             total,
             free,
             turn,
@@ -85,53 +86,74 @@ impl Engine {
         }
     }
 
-    /// Passes a page chunk to the browsers, bulk operation and queues that wait for it.
+    /// Passes a page chunk to those that have asked for it.
     fn page_read(&mut self, page: PageId, offset: u64, bytes: &Bytes, turn: &mut Turn<'_>) {
         let read = self.depager.finish_read(page, offset);
         let cut_short = offset + (bytes.len() as u64) < read.until;
-        let chunk = (page, offset, cut_short);
-        self.consumers.finish_browser_reads(read.browsers.len());
-        for browser in read.browsers {
-            self.consumers
-                .browse_chunk(&mut self.store, browser, chunk, bytes, turn);
-        }
-        self.management
-            .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn);
-        (self.consumers.streams).page_read((page, offset), Ok((bytes, cut_short)));
-        (self.management.history_jobs).page_read((page, offset), Ok((bytes, cut_short)));
-        let part = ((page, offset), Some(bytes));
-        self.mirrors
-            .page_read(&mut self.store, &mut self.clients, part, turn);
-        for (id, purpose) in read.readers {
-            self.depager
-                .read_chunk(&mut self.store, id, purpose, chunk, bytes, turn);
+        let (part, chunk) = ((page, offset), (page, offset, cut_short));
+        for reader in read.readers {
+            match reader {
+                Reader::Queue(id, purpose) => {
+                    self.depager
+                        .read_chunk(&mut self.store, id, purpose, chunk, bytes, turn)
+                }
+                Reader::Browser(id, key) => {
+                    self.consumers.finish_browser_read();
+                    self.consumers
+                        .browse_chunk(&mut self.store, (id, key), chunk, bytes, turn);
+                }
+                Reader::Stream(id) => {
+                    self.consumers
+                        .streams
+                        .page_read(id, part, Ok((bytes, cut_short)))
+                }
+                Reader::BulkOperation => {
+                    self.management
+                        .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn)
+                }
+                Reader::HistoryJob => self
+                    .management
+                    .history_jobs
+                    .page_read(part, Ok((bytes, cut_short))),
+                Reader::Mirror => self.mirrors.page_read(
+                    &mut self.store,
+                    &mut self.clients,
+                    (part, Some(bytes)),
+                    turn,
+                ),
+            }
         }
     }
 
-    /// Retries a failed read of a page chunk. After the last attempt, the rest of the file is skipped.
+    /// Retries a failed read of a page chunk. After the last attempt, its readers skip the rest of the file.
     fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
-        let read = self.depager.finish_read(page, offset);
-        let Some(read) =
-            self.depager
-                .schedule_retry(self.store.state(), (page, offset), read, why, turn)
+        let (part, read) = ((page, offset), self.depager.finish_read(page, offset));
+        let Some(read) = self
+            .depager
+            .schedule_retry(self.store.state(), part, read, why, turn)
         else {
             return;
         };
-        self.consumers.finish_browser_reads(read.browsers.len());
-        self.consumers
-            .browse_past(&mut self.store, page, &read.browsers);
-        self.management
-            .skip_unreadable_chunk(self.store.state(), page, offset);
-        (self.consumers.streams).page_read((page, offset), Err(why));
-        (self.management.history_jobs).page_read((page, offset), Err(why));
-        self.mirrors.page_read(
-            &mut self.store,
-            &mut self.clients,
-            ((page, offset), None),
-            turn,
-        );
-        for (id, purpose) in read.readers {
-            skip_unreadable(&mut self.store, id, purpose, (page, offset), why, turn);
+        for reader in read.readers {
+            match reader {
+                Reader::Queue(id, purpose) => {
+                    skip_unreadable(&mut self.store, id, purpose, part, why, turn)
+                }
+                Reader::Browser(id, key) => {
+                    self.consumers.finish_browser_read();
+                    self.consumers.browse_past(&mut self.store, page, (id, key));
+                }
+                Reader::Stream(id) => self.consumers.streams.page_read(id, part, Err(why)),
+                Reader::BulkOperation => {
+                    self.management
+                        .skip_unreadable_chunk(self.store.state(), page, offset)
+                }
+                Reader::HistoryJob => self.management.history_jobs.page_read(part, Err(why)),
+                Reader::Mirror => {
+                    self.mirrors
+                        .page_read(&mut self.store, &mut self.clients, (part, None), turn)
+                }
+            }
         }
     }
 }

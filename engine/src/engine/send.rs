@@ -49,8 +49,7 @@ impl Engine {
             Some(queues) => self.routing.fan_outs.begin_matching(
                 &self.store,
                 &mut self.clients,
-                from,
-                session,
+                (from, session),
                 send,
                 queues,
                 turn.now.wall,
@@ -193,7 +192,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         self.flow
-            .check_disk_budget(&mut self.store, &mut self.clients, &mut self.pages, turn);
+            .check_disk_budget(&mut self.store, &mut self.clients, &self.pages, turn);
         if is_management_request(self.store.settings(), &send) {
             return self.manage(from, session, &send, turn);
         }

@@ -196,10 +196,9 @@ impl Engine {
                 self.flow.request_credit(
                     &mut self.store,
                     &mut self.clients,
-                    &mut self.pages,
+                    &self.pages,
                     from,
-                    request,
-                    ticket,
+                    (request, ticket),
                     turn,
                 );
             }

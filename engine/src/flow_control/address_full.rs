@@ -36,8 +36,7 @@ impl FlowControl {
         clients: &mut Clients,
         pages: &mut PageStore,
         from: ConnectionId,
-        message: &Message,
-        id: AddressId,
+        (message, id): (&Message, AddressId),
         turn: &mut Turn<'_>,
     ) -> Result<Verdict, Refusal> {
         if message.original.is_some()
@@ -143,8 +142,7 @@ impl FlowControl {
             return self.note_blocked_by_disk(store.state(), id, turn);
         };
         self.blocking.insert(id, address.clone());
-        let known = store.address_mut(id);
-        // Under `FAIL`, producers learn of the full address from their refusals.
+        let known = store.address_mut(id); // Under `FAIL`, producers learn of the full address from their refusals.
         let known = known.filter(|known| {
             known.shut || known.settings.address_full_policy != AddressFullPolicy::Fail
         });
@@ -153,9 +151,23 @@ impl FlowControl {
             let (address, fill) = (address.clone(), store.fill(id));
             turn.notices.push(Notice::AddressBlocked { address, fill });
         }
+        self.watch(store, id);
     }
 
-    /// Resumes the producers of all addresses that have capacity again.
+    /// Arranges for a blocked address to be looked at again when it may have capacity. Returns false if it has now.
+    fn watch(&mut self, store: &mut Store, id: AddressId) -> bool {
+        let Some(address) = store.address(id) else {
+            return false;
+        };
+        let is_closed = address.shut || address.is_full();
+        if !is_closed {
+            self.behind_global.insert(id);
+        }
+        store.watch_address(id);
+        is_closed || store.is_globally_full()
+    }
+
+    /// Resumes the producers of the addresses that have capacity again.
     pub(crate) fn unblock(
         &mut self,
         store: &mut Store,
@@ -163,17 +175,15 @@ impl FlowControl {
         pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
-        let addresses = store.addresses();
-        let waits = |one: &Address| one.shut || store.is_full(one);
-        let full = |id: &AddressId| addresses.get(*id).is_some_and(waits);
-        let free: Vec<AddressId> = self
-            .blocking
-            .keys()
-            .copied()
-            .filter(|id| !full(id))
-            .collect();
-        for id in free {
-            self.unblock_address(store, clients, pages, id, turn);
+        let mut candidates = Vec::from_iter(std::iter::from_fn(|| store.next_changed_address()));
+        if !store.is_globally_full() {
+            candidates.extend(std::mem::take(&mut self.behind_global));
+        }
+        for id in candidates {
+            if self.blocking.contains_key(&id) && !self.watch(store, id) {
+                self.behind_global.remove(&id);
+                self.unblock_address(store, clients, pages, id, turn);
+            }
         }
     }
 

@@ -12,8 +12,10 @@ use std::sync::Arc;
 
 use hind_model::id::AddressId;
 use hind_model::ordered::OrderedMap;
+use hind_model::ordered::OrderedSet;
 
 use crate::notice::RateLimitedCondition;
+use crate::store::Store;
 use disk_budget::DiskBudget;
 use disk_full::FullDisk;
 use producer_credit::CreditRequests;
@@ -28,6 +30,8 @@ pub(crate) struct FlowControl {
     disk_budget: DiskBudget,
     /// Full addresses for which a producer waits.
     blocking: OrderedMap<AddressId, Arc<str>>,
+    /// Those of them that wait for the global limits. The others are watched for a change.
+    behind_global: OrderedSet<AddressId>,
     /// A producer has been blocked by [`Block::NoReplica`](hind_model::event::Block::NoReplica).
     awaits_replica: bool,
     credit_requests: CreditRequests,
@@ -36,8 +40,10 @@ pub(crate) struct FlowControl {
 }
 
 impl FlowControl {
-    /// Whether a producer waits for a full address.
-    pub(crate) fn has_blocked_addresses(&self) -> bool {
-        !self.blocking.is_empty()
+    /// Whether a full address for which a producer waits may have capacity again.
+    #[inline]
+    pub(crate) fn may_unblock(&self, store: &Store) -> bool {
+        store.addresses().has_changed()
+            || !self.behind_global.is_empty() && !store.is_globally_full()
     }
 }

@@ -75,8 +75,7 @@ impl FlowControl {
         clients: &mut Clients,
         pages: &PageStore,
         from: ConnectionId,
-        request: CreditRequest,
-        ticket: Ticket,
+        (request, ticket): (CreditRequest, Ticket),
         turn: &mut Turn<'_>,
     ) {
         let refusal = match self.blocking_reason(store, clients, pages, from, &request) {
@@ -118,7 +117,7 @@ impl FlowControl {
         turn: &mut Turn<'_>,
     ) {
         for ((client, ticket), request) in self.credit_requests.take(block) {
-            self.request_credit(store, clients, pages, client, request, ticket, turn);
+            self.request_credit(store, clients, pages, client, (request, ticket), turn);
         }
     }
 

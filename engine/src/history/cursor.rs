@@ -15,6 +15,7 @@ use crate::address::histories::History;
 use crate::notice::Notice;
 use crate::notice::history::HistoryEvent;
 use crate::paging::Depager;
+use crate::paging::Reader;
 use crate::queue::page_cursor::Place;
 use crate::state::State;
 use crate::storage::page::Entries;
@@ -53,6 +54,8 @@ struct Read {
 
 /// What a reader wants next.
 pub(crate) struct Wanted<'a> {
+    /// Who gets a page read.
+    pub reader: Reader,
     /// The offset at which it stops; `u64::MAX` to follow new messages.
     pub end: u64,
     /// About how many bytes are to be examined, at most [`CHUNK`].
@@ -220,7 +223,8 @@ impl Cursor {
                     index,
                     offset: byte,
                 };
-                depager.request_read(store.state(), place, wanted.bytes.max(self.at_least), turn);
+                let length = wanted.bytes.max(self.at_least);
+                depager.request_read(store.state(), wanted.reader, (place, length), turn);
                 self.read = Some(Read {
                     page: id,
                     byte,

@@ -21,6 +21,7 @@ use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
 use super::sessions::Interrupted;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
+use crate::paging;
 use crate::paging::Depager;
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
@@ -49,7 +50,7 @@ pub(crate) struct Streams {
     reading: Vec<QueueId>,
     /// Readers that have reached the end of their history.
     at_end: OrderedSet<(HistoryId, QueueId)>,
-    /// Readers without a consumer, whose acknowledgements are in open transactions.
+    /// Readers without a consumer, whose queue has changed. One stays while its acknowledgements are in open transactions.
     closed: OrderedSet<QueueId>,
     /// The number of readers of each history that has any.
     counts: OrderedMap<HistoryId, usize>,
@@ -112,7 +113,7 @@ impl Streams {
 
     /// Whether [`Streams::run`] can go on at once.
     pub fn is_busy(&self, store: &Store) -> bool {
-        !self.runnable.is_empty() || !store.histories().grown.is_empty()
+        !self.runnable.is_empty() || !self.closed.is_empty() || !store.histories().grown.is_empty()
     }
 
     /// The number of page reads in progress.
@@ -150,17 +151,19 @@ impl Streams {
         }
     }
 
-    /// Passes a page read to the readers that wait for it.
-    pub fn page_read(&mut self, part: (PageId, u64), result: Result<(&Bytes, bool), &str>) {
-        let readers = &mut self.readers;
-        let is_served = |id: &mut QueueId| {
-            (readers.get_mut(id)).is_some_and(|it| it.cursor.page_read(part, result))
-        };
-        // These go first, so that their chunks leave memory.
-        for id in self.reading.extract_if(.., is_served) {
+    /// Passes a page read to the reader of this queue.
+    pub fn page_read(
+        &mut self,
+        id: QueueId,
+        part: (PageId, u64),
+        result: Result<(&Bytes, bool), &str>,
+    ) {
+        if (self.readers.get_mut(&id)).is_some_and(|it| it.cursor.page_read(part, result)) {
+            self.reading.retain(|it| *it != id);
+            // It goes first, so that its chunk leaves memory.
             self.runnable.push_front(id);
+            self.release_held();
         }
-        self.release_held();
     }
 
     /// Fills the queues of the readers that can go on, as far as the work budget goes.
@@ -207,6 +210,7 @@ impl Streams {
         }
         let takes = |message: &Message| filter.takes(message);
         let wanted = Wanted {
+            reader: paging::Reader::Stream(id),
             end: u64::MAX,
             bytes: share.read,
             filter: (!filter.takes_all()).then_some(&takes),
@@ -283,7 +287,9 @@ impl Streams {
 
     /// Removes the queues of closed consumers whose transactions have ended.
     fn end_closed(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
-        for id in self.closed.clone() {
+        while !store.is_exhausted()
+            && let Some(id) = self.closed.pop_first()
+        {
             store.spend(1);
             let queue = store.queue(id);
             if queue.is_none_or(|it| it.has_ended_stream(0)) {

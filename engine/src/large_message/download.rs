@@ -79,7 +79,7 @@ impl LargeMessages {
                 consumer,
                 message,
                 why,
-            } => self.note_not_inflated(store, clients, from, consumer, message, why, turn),
+            } => self.note_not_inflated(store, clients, (from, consumer), message, why, turn),
         }
     }
 
@@ -87,8 +87,7 @@ impl LargeMessages {
         &mut self,
         store: &Store,
         clients: &Clients,
-        from: ConnectionId,
-        consumer: ConsumerId,
+        (from, consumer): (ConnectionId, ConsumerId),
         message: MessageId,
         why: InflationFailure,
         turn: &mut Turn<'_>,

@@ -66,8 +66,7 @@ impl LargeMessages {
                         router.clients,
                         router.pages,
                         flow,
-                        from,
-                        id,
+                        (from, id),
                         turn,
                     );
                 }
@@ -76,8 +75,7 @@ impl LargeMessages {
             UploadCommand::End { durable, ticket } => self.end_upload(
                 router.store,
                 router.clients,
-                from,
-                id,
+                (from, id),
                 durable,
                 ticket,
                 turn,
@@ -182,8 +180,7 @@ impl LargeMessages {
         clients: &mut Clients,
         pages: &PageStore,
         flow: &FlowControl,
-        from: ConnectionId,
-        id: UploadId,
+        (from, id): (ConnectionId, UploadId),
         turn: &mut Turn<'_>,
     ) {
         let Some(upload) = upload_mut(clients, from, id) else {
@@ -233,8 +230,7 @@ impl LargeMessages {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        from: ConnectionId,
-        id: UploadId,
+        (from, id): (ConnectionId, UploadId),
         durable: bool,
         ticket: Ticket,
         turn: &mut Turn<'_>,

@@ -12,7 +12,6 @@ use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 
-use crate::clients::Clients;
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
 use crate::paging::PageStore;
@@ -54,14 +53,7 @@ impl Subject {
         let copy = copy_with_origin(router, self, turn.now.wall);
         let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
         let fate = Some(Fate::Moved);
-        Ok(self.put_copy(
-            router.store,
-            router.clients,
-            router.pages,
-            routed,
-            fate,
-            turn,
-        ))
+        Ok(self.put_copy(router.store, router.pages, routed, fate, turn))
     }
 
     /// As `move_message`, but the original stays and the copy does not name it.
@@ -89,14 +81,7 @@ impl Subject {
             })
         });
         let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
-        Ok(self.put_copy(
-            router.store,
-            router.clients,
-            router.pages,
-            routed,
-            None,
-            turn,
-        ))
+        Ok(self.put_copy(router.store, router.pages, routed, None, turn))
     }
 
     /// Sends a dead, expired or moved message back to the queue that it came from. Returns false if that queue is gone: the
@@ -113,14 +98,7 @@ impl Subject {
         let Some((address, origin, routing)) = origin_queue(router.store, self) else {
             let routed = self.route_to_remote_origin(router, turn);
             let fate = Some(Fate::Moved);
-            return Ok(self.put_copy(
-                router.store,
-                router.clients,
-                router.pages,
-                routed,
-                fate,
-                turn,
-            ));
+            return Ok(self.put_copy(router.store, router.pages, routed, fate, turn));
         };
         let (queue, address_id) = (origin.id(), origin.address_id());
         let is_named_as_address = *origin.name() == address && *origin.address_name() == address;
@@ -138,14 +116,7 @@ impl Subject {
             copy => self.route_to_queue(router, flow, copy, (queue, Some(address)), turn)?,
         };
         let fate = Some(Fate::Moved);
-        Ok(self.put_copy(
-            router.store,
-            router.clients,
-            router.pages,
-            routed,
-            fate,
-            turn,
-        ))
+        Ok(self.put_copy(router.store, router.pages, routed, fate, turn))
     }
 
     /// Routes a copy to the queue that the message came from, if another node has it.
@@ -169,7 +140,7 @@ impl Subject {
     pub(super) fn change_priority(
         self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         priority: u8,
         turn: &mut Turn<'_>,
@@ -204,7 +175,7 @@ impl Subject {
         let fate = Fate::Reprioritised;
         remove_message(store, queue, self.message, fate, &mut unit, turn);
         store.commit(Some(self.from), &unit, true, turn);
-        routed.enqueue(store, clients, pages, Some(self.from), turn);
+        routed.enqueue(store, pages, Some(self.from), turn);
         if let Some(queue) = store.queue_mut(queue) {
             // Artemis counts it as added again, unless it was paged.
             if was_paged {
@@ -277,7 +248,7 @@ impl Subject {
     fn put_copy(
         self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         routed: Option<Routed>,
         fate: Option<Fate>,
@@ -292,7 +263,7 @@ impl Subject {
             remove_message(store, self.queue, self.message, fate, &mut unit, turn);
         }
         store.commit(Some(self.from), &unit, true, turn);
-        routed.enqueue(store, clients, pages, Some(self.from), turn);
+        routed.enqueue(store, pages, Some(self.from), turn);
         true
     }
 }

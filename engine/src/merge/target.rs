@@ -230,7 +230,7 @@ impl MergeTarget {
         self.counts.duplicates += u64::from(is_duplicate);
         if let Some(routed) = routed {
             self.counts.messages += u64::from(is_stream);
-            routed.enqueue(router.store, router.clients, router.pages, None, turn);
+            routed.enqueue(router.store, router.pages, None, turn);
         }
     }
 
@@ -285,7 +285,7 @@ impl MergeTarget {
         unit.push(progress);
         release_body(router.store, body);
         router.store.commit(None, &unit, true, turn);
-        routed.enqueue(router.store, router.clients, router.pages, None, turn);
+        routed.enqueue(router.store, router.pages, None, turn);
         self.counts.messages += 1;
     }
 

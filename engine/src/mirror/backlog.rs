@@ -93,7 +93,7 @@ impl Backlog {
             router.store.commit(None, &unit, true, turn);
             events
                 .into_iter()
-                .for_each(|it| it.enqueue(router.store, router.clients, router.pages, None, turn));
+                .for_each(|it| it.enqueue(router.store, router.pages, None, turn));
         }
     }
 

@@ -94,7 +94,7 @@ impl Mirrors {
         sites: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        release_events(router.store, router.clients, router.pages, turn);
+        release_events(router.store, router.pages, turn);
         let all = sites.connections.iter();
         self.postponed =
             Vec::from_iter(all.filter_map(|it| Some((Arc::clone(&it.name), it.mirror.clone()?))));
@@ -213,7 +213,7 @@ impl Mirrors {
         self.purge.advance(router.store, depager, turn);
         for (index, jobs) in self.jobs.iter_mut().enumerate() {
             jobs.announce(router.store, index, turn);
-            release_events(router.store, router.clients, router.pages, turn);
+            release_events(router.store, router.pages, turn);
             let source = &router.store.mirrors().sources[index];
             // A message that is on its way to thousands of queues would be seen on only some.
             if jobs.announced.is_none()

@@ -9,6 +9,7 @@ use hind_model::message::Message;
 
 use crate::address::pages::Page;
 use crate::paging::Depager;
+use crate::paging::Reader;
 use crate::queue::page_cursor::Place;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};
@@ -114,9 +115,9 @@ impl PageReader {
             }
             Stage::Idle if before < page.in_file => {
                 self.next.offset = self.next.offset.max(page.offset_of(before));
-                let read =
-                    depager.request_read(store.state(), self.next, self.at_least.max(CHUNK), turn);
-                self.stage = Stage::Reading(read.until);
+                let part = (self.next, self.at_least.max(CHUNK));
+                self.stage =
+                    Stage::Reading(depager.request_read(store.state(), Reader::Mirror, part, turn));
                 return Step::Waiting;
             }
             Stage::Idle => {

@@ -100,13 +100,7 @@ impl Applied<'_> {
             .store
             .commit(Some(from), &unit, routed.message.durable, turn);
         let paging = routed.paged.first().map(|it| it.address);
-        routed.enqueue(
-            self.router.store,
-            self.router.clients,
-            self.router.pages,
-            Some(from),
-            turn,
-        );
+        routed.enqueue(self.router.store, self.router.pages, Some(from), turn);
         paging.into_iter().for_each(|it| {
             self.router
                 .pages

@@ -25,7 +25,7 @@ pub(super) fn acknowledge_packet(
     confirmed: bool,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    end_packet(store, clients, from, id, packet, false, confirmed, turn)
+    end_packet(store, clients, (from, id), packet, false, confirmed, turn)
 }
 
 /// PUBREC: removes the message from its queue. The packet id stays in use until PUBCOMP.
@@ -42,14 +42,13 @@ pub(super) fn receive_packet(
         store.wait_for_everything(from, turn);
         return Ok(());
     }
-    end_packet(store, clients, from, id, packet, true, true, turn)
+    end_packet(store, clients, (from, id), packet, true, true, turn)
 }
 
 fn end_packet(
     store: &mut Store,
     clients: &Clients,
-    from: ConnectionId,
-    id: ClientSessionId,
+    (from, id): (ConnectionId, ClientSessionId),
     packet: PacketId,
     received: bool,
     confirmed: bool,

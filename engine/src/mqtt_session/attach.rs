@@ -133,8 +133,7 @@ impl MqttSessions {
                 router.store,
                 router.clients,
                 holder,
-                from,
-                session,
+                (from, session),
                 attach,
                 turn,
             );

@@ -75,8 +75,7 @@ impl MqttSessions {
         store: &mut Store,
         clients: &mut Clients,
         holder: ConnectionId,
-        from: ConnectionId,
-        session: SessionId,
+        (from, session): (ConnectionId, SessionId),
         attach: Attach,
         turn: &mut Turn<'_>,
     ) {

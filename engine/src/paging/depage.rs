@@ -17,6 +17,7 @@ use super::intake::{is_wanted, release_after};
 use super::non_destructive::{leave_in_pages, reveal_up_to};
 use super::store::stop_paging_if_done;
 use crate::address::pages::{Page, Stage};
+use crate::paging::Reader;
 use crate::queue::depage_limit::Window;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::state::State;
@@ -181,8 +182,12 @@ impl Depager {
             return;
         };
         let length = capacity.max(queue.begin_read(purpose, place));
-        let read = self.request_read(store.state(), place, length, turn);
-        read.readers.push((id, purpose));
+        self.request_read(
+            store.state(),
+            Reader::Queue(id, purpose),
+            (place, length),
+            turn,
+        );
     }
 
     /// Depages from a completed read. `chunk` is the page, the file offset, and whether the file was truncated.

@@ -139,7 +139,7 @@ impl PageStore {
     ) -> Option<HistoryId> {
         let name = Arc::clone(&store.address(address)?.record.name);
         let id = match !store.state().is_temporary_destination(&name)
-            && history_settings(&store.state().settings(), &name).enabled
+            && history_settings(store.settings(), &name).enabled
         {
             true => Some(self.ensure_history(store, &name, turn)?),
             false => None,

@@ -70,10 +70,20 @@ pub(crate) struct Depager {
 pub(crate) struct Read {
     /// The offset that the read must reach. A shorter result means that the file was truncated.
     pub until: u64,
-    /// The queues that wait for the read.
-    pub readers: Vec<(QueueId, Purpose)>,
-    /// The browsers that wait for the read.
-    pub browsers: Vec<(QueueId, ConsumerKey)>,
+    pub readers: Vec<Reader>,
     /// How often the read has failed.
     pub failures: usize,
+}
+
+/// Who waits for a page read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Reader {
+    Queue(QueueId, Purpose),
+    Browser(QueueId, ConsumerKey),
+    /// The stream consumer with this queue.
+    Stream(QueueId),
+    BulkOperation,
+    /// A replay or a search of a history.
+    HistoryJob,
+    Mirror,
 }

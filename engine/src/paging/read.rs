@@ -11,6 +11,7 @@ use hind_model::time::Instant;
 use super::store::address_of;
 use super::{Depager, Read};
 use crate::notice::Notice;
+use crate::paging::Reader;
 use crate::queue::page_cursor::Place;
 use crate::state::State;
 use crate::storage::request::{PageRequest, Request};
@@ -91,9 +92,21 @@ impl ReadQueue {
 }
 
 impl Depager {
-    /// The read of the part of a page that begins at `place`. Requests `length` bytes from the disk, unless that read
-    /// is already in progress or waits for a retry.
+    /// Has `reader` get the part of a page that begins at `place`, and returns the offset that the read must reach. Requests
+    /// `length` bytes from the disk, unless that read is already in progress or waits for a retry.
     pub(crate) fn request_read(
+        &mut self,
+        state: &State,
+        reader: Reader,
+        (place, length): (Place, u64),
+        turn: &mut Turn<'_>,
+    ) -> u64 {
+        let read = self.read_of(state, place, length, turn);
+        read.readers.push(reader);
+        read.until
+    }
+
+    fn read_of(
         &mut self,
         state: &State,
         place: Place,

@@ -133,13 +133,7 @@ impl<'a, 't> Exchange<'a, 't> {
             let mut unit = Unit::new();
             routed.records(&mut unit);
             self.router.store.commit(None, &unit, true, self.turn);
-            routed.enqueue(
-                self.router.store,
-                self.router.clients,
-                self.router.pages,
-                None,
-                self.turn,
-            );
+            routed.enqueue(self.router.store, self.router.pages, None, self.turn);
         }
     }
 
@@ -189,7 +183,6 @@ impl<'a, 't> Exchange<'a, 't> {
         {
             Routed::replace(
                 self.router.store,
-                self.router.clients,
                 self.router.pages,
                 (id, message.id),
                 [copy].into(),

@@ -354,7 +354,6 @@ impl Source {
                 let router = &mut exchange.router;
                 Routed::replace(
                     router.store,
-                    router.clients,
                     router.pages,
                     (flight.queue, message.id),
                     [copy].into(),

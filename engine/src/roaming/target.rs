@@ -312,9 +312,9 @@ impl Queued {
                 .and_then(|id| Routed::to_binding(router, &message, id, turn));
             routed.iter().for_each(|it| it.records(&mut unit));
             router.store.commit(Some(from), &unit, true, turn);
-            return routed.into_iter().for_each(|it| {
-                it.enqueue(router.store, router.clients, router.pages, Some(from), turn)
-            });
+            return routed
+                .into_iter()
+                .for_each(|it| it.enqueue(router.store, router.pages, Some(from), turn));
         };
         message.id = MessageId(router.store.new_id(turn));
         let (session, is_logged) = (target.stored.session, message.durable);
@@ -341,7 +341,7 @@ impl Queued {
             .filter(|it| is_logged && is_reserved(it, flight))
         {
             Some(queue) => queue.reserve(flight.message),
-            None => routed.enqueue(router.store, router.clients, router.pages, Some(from), turn),
+            None => routed.enqueue(router.store, router.pages, Some(from), turn),
         }
     }
 }

@@ -53,19 +53,19 @@ impl Advisories {
     ) {
         match command {
             AdvisoryCommand::Connection(id, presence) => {
-                self.announce(store, clients, pages, (from, None), presence, turn);
+                self.announce(store, pages, (from, None), presence, turn);
                 self.presences.name_connection(from, id);
             }
             AdvisoryCommand::Consumer(id, presence) => {
                 if clients.queue_of((from, id)).is_some() {
-                    self.announce(store, clients, pages, (from, Some(id)), presence, turn);
+                    self.announce(store, pages, (from, Some(id)), presence, turn);
                 }
             }
             AdvisoryCommand::MarkInternal(id) => mark_internal(store, clients, (from, id)),
             AdvisoryCommand::MarkTemporary(name) => {
                 let queue = store.queues().named(&name);
                 if let Some(queue) = queue.filter(|queue| queue.record().auto_created) {
-                    self.advise_of_temporary(store, clients, pages, queue.id(), turn);
+                    self.advise_of_temporary(store, pages, queue.id(), turn);
                 }
             }
             AdvisoryCommand::Watch(name) => self.temporary.watch(from, name, turn.events),
@@ -82,39 +82,39 @@ impl Advisories {
     pub(crate) fn advise_of_disconnection(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         client: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
         self.temporary.forget(client);
-        self.withdraw(store, clients, pages, (client, None), turn);
+        self.withdraw(store, pages, (client, None), turn);
     }
 
     /// Publishes the end of a consumer, if it was announced.
     pub(crate) fn advise_of_closed_consumer(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
     ) {
-        self.withdraw(store, clients, pages, (key.0, Some(key.1)), turn);
+        self.withdraw(store, pages, (key.0, Some(key.1)), turn);
     }
 
     /// Publishes that a consumer is slow, if it was announced.
     pub(crate) fn advise_of_slow_consumer(
         &self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
     ) {
         let presence = self.presences.get((key.0, Some(key.1)));
         if let Some(slow) = presence.and_then(|presence| presence.slow.clone()) {
-            publish(store, clients, pages, slow, Some(key.0), turn);
+            publish(store, pages, slow, Some(key.0), turn);
         }
     }
 
@@ -123,7 +123,7 @@ impl Advisories {
     pub(crate) fn replay(
         &self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
@@ -151,7 +151,7 @@ impl Advisories {
         // One more than fits, so that the loss is logged.
         let all = present.chain(existing).take(BACKLOG_MAX as usize + 1);
         for (advisory, origin) in Vec::from_iter(all) {
-            publish_to(store, clients, pages, &[id], advisory, origin, turn);
+            publish_to(store, pages, &[id], advisory, origin, turn);
         }
     }
 
@@ -159,7 +159,7 @@ impl Advisories {
     pub(super) fn advise_of_temporary(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
@@ -174,7 +174,7 @@ impl Advisories {
         };
         let (name, owner) = (queue.name().clone(), queue.owner());
         if self.temporary.add(kind, &name, turn.events) {
-            self.advise_of_destination(store, clients, pages, (kind, &name), false, owner, turn);
+            self.advise_of_destination(store, pages, (kind, &name), false, owner, turn);
         }
     }
 
@@ -182,7 +182,7 @@ impl Advisories {
     pub(super) fn advise_of_queue(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         queue: &Binding,
@@ -191,14 +191,13 @@ impl Advisories {
     ) {
         let name = &queue.record.name;
         if is_deleted && let Some(kind) = self.temporary.remove(name, turn.events) {
-            self.advise_of_destination(store, clients, pages, (kind, name), true, from, turn);
+            self.advise_of_destination(store, pages, (kind, name), true, from, turn);
         } else if !self.presences.is_empty()
             && let Some(name) =
                 queue_destination(&queue.record, &queue.address).filter(|_| queue.is_durable)
         {
             self.advise_of_destination(
                 store,
-                clients,
                 pages,
                 (ReplyKind::Queue, &name),
                 is_deleted,
@@ -212,7 +211,7 @@ impl Advisories {
     pub(super) fn advise_of_address(
         &self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         address: &AddressRecord,
@@ -222,7 +221,6 @@ impl Advisories {
         if is_topic(address) {
             self.advise_of_destination(
                 store,
-                clients,
                 pages,
                 (ReplyKind::Topic, &address.name),
                 is_deleted,
@@ -235,7 +233,7 @@ impl Advisories {
     fn advise_of_destination(
         &self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         (kind, name): (ReplyKind, &str),
         is_deleted: bool,
@@ -245,7 +243,7 @@ impl Advisories {
         let addresses = store.addresses();
         if !self.presences.is_empty() && addresses.has_queues_for(destination_topic(kind)) {
             let advisory = self.destination_advisory(kind, name, is_deleted, from);
-            publish(store, clients, pages, advisory, from, turn);
+            publish(store, pages, advisory, from, turn);
         }
     }
 
@@ -293,18 +291,17 @@ impl Advisories {
     fn announce(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         subject: Subject,
         presence: Box<Presence>,
         turn: &mut Turn<'_>,
     ) {
-        self.withdraw(store, clients, pages, subject, turn);
+        self.withdraw(store, pages, subject, turn);
         let opened = presence.opened.clone();
         self.presences.insert(subject, presence);
         publish(
             store,
-            clients,
             pages,
             self.counted(subject, opened),
             Some(subject.0),
@@ -315,14 +312,14 @@ impl Advisories {
     fn withdraw(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         subject: Subject,
         turn: &mut Turn<'_>,
     ) {
         if let Some(presence) = self.presences.remove(subject) {
             let closed = self.counted(subject, presence.closed);
-            publish(store, clients, pages, closed, Some(subject.0), turn);
+            publish(store, pages, closed, Some(subject.0), turn);
         }
     }
 
@@ -341,7 +338,7 @@ impl Advisories {
 
 fn publish(
     store: &mut Store,
-    clients: &Clients,
+
     pages: &mut PageStore,
     advisory: Message,
     origin: Option<ConnectionId>,
@@ -350,13 +347,13 @@ fn publish(
     let addresses = store.addresses().matching(&advisory.address);
     let addresses = addresses.filter(|address| address.record.name.starts_with(PREFIX));
     let queues = Vec::from_iter(addresses.flat_map(|address| &address.queues).copied());
-    publish_to(store, clients, pages, &queues, advisory, origin, turn);
+    publish_to(store, pages, &queues, advisory, origin, turn);
 }
 
 /// Puts an advisory on those of the queues that accept it and have room.
 fn publish_to(
     store: &mut Store,
-    clients: &Clients,
+
     pages: &mut PageStore,
     queues: &[QueueId],
     mut advisory: Message,
@@ -389,7 +386,7 @@ fn publish_to(
     let mut unit = Unit::new();
     routed.records(&mut unit);
     store.commit(None, &unit, false, turn);
-    routed.enqueue(store, clients, pages, None, turn);
+    routed.enqueue(store, pages, None, turn);
 }
 
 fn mark_internal(store: &mut Store, clients: &Clients, key: ConsumerKey) {

@@ -109,21 +109,14 @@ pub(crate) fn receive(
     };
     if drops(router.store, router.pages, address) {
         let named = ids_in(&send.message, ROUTE_TO).unwrap_or_default();
-        (router.cluster).announce_dropping(
-            router.store,
-            router.clients,
-            router.pages,
-            &named,
-            turn,
-        );
+        (router.cluster).announce_dropping(router.store, router.pages, &named, turn);
     }
     match flow.admit_message(
         router.store,
         router.clients,
         router.pages,
         from,
-        &send.message,
-        address,
+        (&send.message, address),
         turn,
     )? {
         Verdict::Drop => router.store.commit(Some(from), &unit, true, turn),
@@ -393,7 +386,7 @@ fn dead_letter(
     let routed = router.place(plan, turn);
     routed.records(&mut unit);
     router.store.commit(Some(from), &unit, true, turn);
-    routed.enqueue(router.store, router.clients, router.pages, Some(from), turn);
+    routed.enqueue(router.store, router.pages, Some(from), turn);
 }
 
 /// Counts a forwarded message whose queues are gone or no longer take it.

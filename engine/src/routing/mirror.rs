@@ -12,7 +12,6 @@ use smallvec::SmallVec;
 
 use super::plan::{Hop, InHistory};
 use crate::bindings::mirror::announce_binding;
-use crate::clients::Clients;
 use crate::store::Store;
 
 use crate::paging::PageStore;
@@ -41,7 +40,7 @@ pub(crate) fn send_event<'a>(
 /// Appends to `copies` the events of a message for its queues on this node, or for the stream of its address.
 pub(super) fn mirror_message(
     store: &mut Store,
-    clients: &Clients,
+
     pages: &mut PageStore,
     hop: &Hop,
     copies: &mut Vec<Routed>,
@@ -53,7 +52,7 @@ pub(super) fn mirror_message(
     {
         return;
     }
-    release_events(store, clients, pages, turn);
+    release_events(store, pages, turn);
     // Which of several anycast queues gets a message depends on the site.
     let reach = store.reach(address);
     let routing = |id: &QueueId| Some(store.queue(*id)?.routing());
@@ -101,12 +100,7 @@ pub(super) fn mirror_message(
 }
 
 /// Announces the new addresses and queues, and passes on the staged events whose records are committed, in order.
-pub(crate) fn release_events(
-    store: &mut Store,
-    clients: &Clients,
-    pages: &mut PageStore,
-    turn: &mut Turn<'_>,
-) {
+pub(crate) fn release_events(store: &mut Store, pages: &mut PageStore, turn: &mut Turn<'_>) {
     while let Some((subject, via)) = store.mirrors_mut().created.pop_front() {
         for source in 0..store.mirrors().sources.len() {
             announce_binding(store, (source, via.as_deref()), subject, turn);
@@ -122,7 +116,7 @@ pub(crate) fn release_events(
         }
         store.mirrors_mut().staged.pop_front();
         if let Some(event) = event {
-            release_event(store, clients, pages, queue, &event, turn);
+            release_event(store, pages, queue, &event, turn);
         }
     }
 }
@@ -130,7 +124,7 @@ pub(crate) fn release_events(
 /// Makes a staged event deliverable, or moves it to a page if the mirror's queue is paging.
 fn release_event(
     store: &mut Store,
-    clients: &Clients,
+
     pages: &mut PageStore,
     queue: QueueId,
     event: &Message,
@@ -166,7 +160,7 @@ fn release_event(
             false => drop(store.take_off(queue, event.id)),
         }
         store.commit(None, &unit, false, turn);
-        routed.enqueue(store, clients, pages, None, turn);
+        routed.enqueue(store, pages, None, turn);
         if let Some(queue) = store.queue_mut(queue) {
             // It has only moved into a page.
             queue.uncount_added();

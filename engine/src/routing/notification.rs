@@ -245,7 +245,7 @@ impl Router<'_> {
         let mut unit = Unit::new();
         routed.records(&mut unit);
         self.store.commit(None, &unit, false, turn);
-        routed.enqueue(self.store, self.clients, self.pages, None, turn);
+        routed.enqueue(self.store, self.pages, None, turn);
     }
 }
 

@@ -148,8 +148,7 @@ impl Router<'_> {
                 auto_create_queue(
                     self.store,
                     self.clients,
-                    from,
-                    session,
+                    (from, session),
                     name,
                     (id, routing),
                     &filter,
@@ -307,13 +306,8 @@ impl Router<'_> {
         }
         if !advances.namesakes.is_empty() || !advances.groups.is_empty() {
             self.cluster.advance_namesakes(&advances.namesakes);
-            self.cluster.assign_groups(
-                self.store,
-                self.clients,
-                self.pages,
-                &advances.groups,
-                turn,
-            );
+            self.cluster
+                .assign_groups(self.store, self.pages, &advances.groups, turn);
         }
     }
 
@@ -359,14 +353,7 @@ impl Router<'_> {
         };
         count(self.store, &hop, history.is_some(), turn);
         if self.store.mirrors().is_on() && origin.is_mirrored() {
-            mirror_message(
-                self.store,
-                self.clients,
-                self.pages,
-                &hop,
-                &mut others,
-                turn,
-            );
+            mirror_message(self.store, self.pages, &hop, &mut others, turn);
         }
         let mut chosen = hop.queues;
         chosen.is_moved = origin.when_full() == WhenFull::Page;

@@ -53,15 +53,9 @@ impl Router<'_> {
                 from,
             } => {
                 if !before.as_ref().is_some_and(|it| it.multicast) {
-                    self.own.advisories.advise_of_address(
-                        self.store,
-                        self.clients,
-                        self.pages,
-                        from,
-                        &record,
-                        false,
-                        turn,
-                    );
+                    self.own
+                        .advisories
+                        .advise_of_address(self.store, self.pages, from, &record, false, turn);
                 }
                 if before.is_none() {
                     report_address(self, &record, true, turn);
@@ -69,61 +63,31 @@ impl Router<'_> {
             }
             Fact::AddressDeleted { record, from } => {
                 report_address(self, &record, false, turn);
-                self.own.advisories.advise_of_address(
-                    self.store,
-                    self.clients,
-                    self.pages,
-                    from,
-                    &record,
-                    true,
-                    turn,
-                );
+                self.own
+                    .advisories
+                    .advise_of_address(self.store, self.pages, from, &record, true, turn);
             }
             Fact::QueueCreated { queue, from, .. } => {
                 self.notify_of_binding(&queue, true, turn);
-                self.cluster.announce_binding(
-                    self.store,
-                    self.clients,
-                    self.pages,
-                    &queue,
-                    BINDING_ADDED,
-                    turn,
-                );
+                self.cluster
+                    .announce_binding(self.store, self.pages, &queue, BINDING_ADDED, turn);
                 self.cluster.note_local_change(queue.record.id, false);
-                self.own.advisories.advise_of_queue(
-                    self.store,
-                    self.clients,
-                    self.pages,
-                    from,
-                    &queue,
-                    false,
-                    turn,
-                );
+                self.own
+                    .advisories
+                    .advise_of_queue(self.store, self.pages, from, &queue, false, turn);
             }
             Fact::QueueChanged(id) => {
                 self.cluster.note_local_change(id, false);
-                self.cluster.announce_queue(
-                    self.store,
-                    self.clients,
-                    self.pages,
-                    id,
-                    BINDING_UPDATED,
-                    turn,
-                );
+                self.cluster
+                    .announce_queue(self.store, self.pages, id, BINDING_UPDATED, turn);
             }
             Fact::QueueDeleted { queue, from } => {
                 self.notify_of_binding(&queue, false, turn);
-                self.own.advisories.advise_of_queue(
-                    self.store,
-                    self.clients,
-                    self.pages,
-                    from,
-                    &queue,
-                    true,
-                    turn,
-                );
+                self.own
+                    .advisories
+                    .advise_of_queue(self.store, self.pages, from, &queue, true, turn);
                 self.cluster
-                    .announce_removal(self.store, self.clients, self.pages, &queue, turn);
+                    .announce_removal(self.store, self.pages, &queue, turn);
                 self.cluster
                     .note_deleted_local_queue(self.store, &queue.record.name);
                 self.cluster.forget_member_of(queue.record.id);
@@ -135,16 +99,12 @@ impl Router<'_> {
                 }
                 self.own
                     .advisories
-                    .replay(self.store, self.clients, self.pages, queue, turn);
+                    .replay(self.store, self.pages, queue, turn);
             }
             Fact::ConsumerClosed(key, subscriber) => {
-                self.own.advisories.advise_of_closed_consumer(
-                    self.store,
-                    self.clients,
-                    self.pages,
-                    key,
-                    turn,
-                );
+                self.own
+                    .advisories
+                    .advise_of_closed_consumer(self.store, self.pages, key, turn);
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CLOSED, turn);
                 }
@@ -167,14 +127,8 @@ impl Router<'_> {
         let queue = subscriber.queue.record.id;
         self.cluster
             .note_local_change(queue, kind == CONSUMER_CLOSED);
-        self.cluster.announce_consumer(
-            self.store,
-            self.clients,
-            self.pages,
-            subscriber,
-            kind,
-            turn,
-        );
+        self.cluster
+            .announce_consumer(self.store, self.pages, subscriber, kind, turn);
         self.notify_of_consumer(key, subscriber, kind, turn);
     }
 }

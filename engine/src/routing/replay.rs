@@ -127,7 +127,7 @@ impl ReplayRoute {
         if router.store.settings().audit.message {
             audit_sent(router.store, router.clients, from, &routed.message, turn);
         }
-        routed.enqueue(router.store, router.clients, router.pages, None, turn);
+        routed.enqueue(router.store, router.pages, None, turn);
         Ok(match is_queued {
             true => Replayed::Queued,
             false => Replayed::Unrouted,

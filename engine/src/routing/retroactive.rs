@@ -200,7 +200,7 @@ pub(crate) fn copy_retroactive(router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let mut unit = Unit::new();
         routed.records(&mut unit);
         router.store.commit(None, &unit, false, turn);
-        routed.enqueue(router.store, router.clients, router.pages, None, turn);
+        routed.enqueue(router.store, router.pages, None, turn);
     }
     if !kept.messages.is_empty() {
         router.own.retroactive.push_back(kept);

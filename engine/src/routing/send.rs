@@ -142,8 +142,7 @@ impl Router<'_> {
             self.clients,
             self.pages,
             from,
-            &send.message,
-            target.address,
+            (&send.message, target.address),
             turn,
         )
     }
@@ -215,7 +214,7 @@ impl Router<'_> {
                 .fan_outs
                 .begin_enqueuing(self.store, from, &mut routed, turn.now);
         }
-        routed.enqueue(self.store, self.clients, self.pages, Some(from), turn);
+        routed.enqueue(self.store, self.pages, Some(from), turn);
         Ok(())
     }
 

@@ -135,7 +135,6 @@ impl Forgetting {
         };
         Routed::replace(
             router.store,
-            router.clients,
             router.pages,
             (self.queue, stored.id),
             copies,

@@ -13,6 +13,8 @@ use crate::turn::Turn;
 pub(super) struct Caused {
     position: Position,
     event: Option<MirrorWait>,
+    /// See [`Store::keep_origin`].
+    keeps_origin: bool,
 }
 
 /// An event that the target of a synchronous mirror must confirm.
@@ -30,6 +32,17 @@ impl Store {
 
     pub(crate) fn remove_connection(&mut self, id: ConnectionId) {
         self.causes.remove(&id);
+    }
+
+    /// From now on, pages record which messages are this client's, because it has a no-local consumer.
+    pub(crate) fn keep_origin(&mut self, client: ConnectionId) {
+        if let Some(caused) = self.causes.get_mut(&client) {
+            caused.keeps_origin = true;
+        }
+    }
+
+    pub(crate) fn keeps_origin(&self, client: ConnectionId) -> bool {
+        self.causes.get(&client).is_some_and(|it| it.keeps_origin)
     }
 
     /// Holds the client's next events until all appended records are durable, including those of other clients: for

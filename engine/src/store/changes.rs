@@ -361,6 +361,16 @@ impl Store {
         self.state.large.offered(body);
     }
 
+    /// See [`Addresses::watch`].
+    pub(crate) fn watch_address(&mut self, id: AddressId) {
+        self.state.addresses.watch(id);
+    }
+
+    /// See [`Addresses::watch`].
+    pub(crate) fn next_changed_address(&mut self) -> Option<AddressId> {
+        self.state.addresses.next_changed()
+    }
+
     /// Takes a history whose readers have more to read.
     pub(crate) fn next_grown_history(&mut self) -> Option<HistoryId> {
         self.state.histories.grown.pop()

@@ -152,8 +152,7 @@ impl Transactions {
                 router.clients,
                 requester,
                 id,
-                commits,
-                last,
+                (commits, last),
                 turn,
             );
         } else {

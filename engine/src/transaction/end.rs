@@ -153,7 +153,7 @@ pub(super) fn apply_operations(
     let sync = router.store.settings().sync_transactional;
     router.store.commit(from, &unit, sync, turn);
     for one in routed {
-        one.enqueue(router.store, router.clients, router.pages, from, turn);
+        one.enqueue(router.store, router.pages, from, turn);
     }
     for (queue, messages, outcome) in other {
         settle_messages(router, from, queue, &messages, outcome, true, turn);

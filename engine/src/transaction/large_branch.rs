@@ -23,8 +23,7 @@ impl LargeCommits {
         clients: &mut Clients,
         requester: Option<Requester>,
         branch: PreparedId,
-        commits: bool,
-        last: Record,
+        (commits, last): (bool, Record),
         turn: &mut Turn<'_>,
     ) {
         let link = store.prepared().link_of(branch);

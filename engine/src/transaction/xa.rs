@@ -167,7 +167,7 @@ impl Transactions {
         let requester = Requester::of_branch(request.from, request.ticket);
         let last = Record::PreparedEnded(id);
         self.large_commits
-            .decide(store, clients, Some(requester), id, commits, last, turn);
+            .decide(store, clients, Some(requester), id, (commits, last), turn);
         true
     }
 
@@ -184,11 +184,16 @@ impl Transactions {
             XaCommand::Start(xid, id) => {
                 self.start_branch(router, from, session, &xid, id, turn)?
             }
-            XaCommand::Join(xid, id) => {
-                self.join_branch(router.store, router.clients, from, session, xid, id, false)?
-            }
+            XaCommand::Join(xid, id) => self.join_branch(
+                router.store,
+                router.clients,
+                (from, session),
+                xid,
+                id,
+                false,
+            )?,
             XaCommand::Resume(xid, id) => {
-                self.join_branch(router.store, router.clients, from, session, xid, id, true)?
+                self.join_branch(router.store, router.clients, (from, session), xid, id, true)?
             }
             XaCommand::Suspend(id) => self.suspend_branch(router.clients, from, id)?,
             XaCommand::End { xid, failed } => {

@@ -33,8 +33,7 @@ impl Streams {
     /// The options are invalid, the user may not browse the address, it has no history, or the consumer's name is in use.
     pub fn open(
         &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
+        (store, clients): (&mut Store, &mut Clients),
         pages: &mut PageStore,
         (from, open): (ConnectionId, &ConsumerOpen),
         (address, options): (&str, &str),

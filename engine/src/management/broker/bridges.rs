@@ -10,7 +10,6 @@ use hind_model::settings::BridgeDeployment;
 use super::connectors;
 use super::diverts::transformer;
 use crate::bridge::group_name;
-use crate::clients::Clients;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};

@@ -52,7 +52,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let (queue, router) = (queue.id(), &mut call.router);
         router
             .cluster
-            .begin_list(router.store, router.clients, router.pages, queue, call.turn);
+            .begin_list(router.store, router.pages, queue, call.turn);
         Ok(Json::Null)
     }),
     // Page counters are always exact.

@@ -177,7 +177,7 @@ impl Subject {
             Action::Copy(to) => return Ok(self.copy_to(router, flow, to, turn)?),
             Action::Retry => return Ok(self.retry(router, flow, turn)?),
             Action::Prioritize(priority) => {
-                self.change_priority(router.store, router.clients, router.pages, priority, turn)
+                self.change_priority(router.store, router.pages, priority, turn)
             }
             Action::Deliver => deliver_now(router.store, queue, message, turn),
         }

@@ -12,6 +12,7 @@ use super::{BulkOperation, PORTION, Step, Task};
 use crate::flow_control::FlowControl;
 use crate::management::Management;
 use crate::paging::Depager;
+use crate::paging::Reader;
 use crate::paging::depage::next_place;
 use crate::paging::intake::mark_of_absent;
 use crate::paging::paged_message::{deliver_from_page, load_paged, unload_paged};
@@ -93,7 +94,8 @@ impl BulkOperation {
         };
         if place.index < page.in_file {
             self.step = Step::Pages(place, at_least);
-            depager.request_read(router.store.state(), place, at_least.max(CHUNK), turn);
+            let part = (place, at_least.max(CHUNK));
+            depager.request_read(router.store.state(), Reader::BulkOperation, part, turn);
             return Some((place.page, place.offset));
         }
         let visible = page.visible();

@@ -2,12 +2,15 @@
 //! Why producers are blocked or refused, or why their messages do not reach the queue.
 
 use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
+use std::time::Duration;
 
 use super::report::Report;
+use super::wording::duration;
 use super::wording::{counted, excerpt};
 use super::{Scene, Subject};
 use crate::address::full_policy::{Admission, reached};
 use crate::address::registry::Address;
+use crate::clients::replies::Reason;
 use crate::incident::RECENT;
 use crate::management::facts::Backup;
 use crate::notice::DiskLimit;
@@ -22,6 +25,43 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
 pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
     address_closed(of, address, report);
     address_full(of, address, report);
+    if !of.is_quick {
+        late_replies(of, address, report);
+    }
+}
+
+/// Notes why the producers of an address have waited for a reply for a second or more.
+fn late_replies(of: Scene<'_>, address: &Address, report: &mut Report) {
+    const REASONS: [&str; 3] = [
+        "an earlier command of the connection that takes long",
+        "the target of a synchronous mirror",
+        "the disk or the backup",
+    ];
+    let mut waiting = [(0, Duration::ZERO); REASONS.len()];
+    for (client, reason, age) in of
+        .clients
+        .late_replies(of.now.monotonic, Duration::from_secs(1))
+    {
+        let last = of
+            .clients
+            .get(client)
+            .and_then(|it| it.last_address.as_ref());
+        if last.is_some_and(|(_, id)| *id == address.record.id) {
+            let (count, longest) = &mut waiting[match reason {
+                Reason::Job => 0,
+                Reason::Mirror(_) => 1,
+                Reason::Journal => 2,
+            }];
+            (*count, *longest) = (*count + 1, age.max(*longest));
+        }
+    }
+    for ((count, longest), reason) in waiting.into_iter().zip(REASONS).filter(|(it, _)| it.0 > 0) {
+        let longest = duration(longest.as_millis().try_into().unwrap_or(u64::MAX));
+        report.notes.push(format!(
+            "The replies to {} have waited up to {longest} for {reason}.",
+            counted(count, "producer")
+        ));
+    }
 }
 
 /// `min-in-sync` 2 without a replica. It also holds up the creation of a missing queue.

@@ -12,6 +12,7 @@ use crate::address::histories::History;
 use crate::failure::Failure;
 use crate::history::cursor::{CHUNK, Cursor, Found, Step, Wanted, offset_after};
 use crate::paging::Depager;
+use crate::paging::Reader;
 use crate::queue::role_filter::RoleFilter;
 use crate::state::State;
 use crate::store::Store;
@@ -139,6 +140,7 @@ impl Scan {
                 && roles.as_ref().is_none_or(|it| it.permits(message))
         };
         let wanted = Wanted {
+            reader: Reader::HistoryJob,
             end: self.end,
             bytes: CHUNK,
             filter: (filter.is_some() || roles.is_some()).then_some(&takes),

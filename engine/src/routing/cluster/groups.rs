@@ -69,23 +69,21 @@ impl Cluster {
     pub(in crate::routing) fn assign_groups(
         &mut self,
         store: &mut Store,
-        clients: &Clients,
+
         pages: &mut PageStore,
         groups: &[Assignment],
         turn: &mut Turn<'_>,
     ) {
         for Assignment { key, status, .. } in groups {
             match status {
-                Status::Assigned => self.use_assignment(store, clients, pages, key, turn),
-                Status::Unassigned(queue) => {
-                    self.propose(store, clients, pages, key, queue.clone(), turn)
-                }
+                Status::Assigned => self.use_assignment(store, pages, key, turn),
+                Status::Unassigned(queue) => self.propose(store, pages, key, queue.clone(), turn),
                 Status::Orphaned(queue) => {
-                    self.withdraw_assignment(store, clients, pages, key, turn);
-                    self.propose(store, clients, pages, key, queue.clone(), turn);
+                    self.withdraw_assignment(store, pages, key, turn);
+                    self.propose(store, pages, key, queue.clone(), turn);
                 }
                 Status::Unannounced(queue) => {
-                    self.propose_replacement(store, clients, pages, key, queue, turn)
+                    self.propose_replacement(store, pages, key, queue, turn)
                 }
                 Status::Exempt => {}
             }
@@ -125,13 +123,7 @@ pub(crate) fn await_decision(
     let cluster = &mut *router.cluster;
     router.store.spend_each(advances.work);
     cluster.advance_namesakes(&advances.namesakes);
-    cluster.assign_groups(
-        router.store,
-        router.clients,
-        router.pages,
-        &advances.groups,
-        turn,
-    );
+    cluster.assign_groups(router.store, router.pages, &advances.groups, turn);
     let grouping = &cluster.grouping;
     let is_open = |it: &Assignment| match (&it.status, grouping.assignments.get(&it.key)) {
         (Status::Exempt, _) => false,

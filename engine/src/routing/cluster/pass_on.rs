@@ -35,15 +35,9 @@ pub(super) fn pass_on(
         Some(selector) => announced.consumer_properties(selector),
         None => announced.binding_properties(),
     };
-    router.cluster.send_to_feeds(
-        router.store,
-        router.clients,
-        router.pages,
-        &to,
-        kind,
-        properties(),
-        turn,
-    );
+    router
+        .cluster
+        .send_to_feeds(router.store, router.pages, &to, kind, properties(), turn);
     if let Some(address) = observed {
         router.store.spend(NOTIFICATION);
         router.notify(address, kind, properties(), turn);
@@ -83,7 +77,6 @@ pub(super) fn pass_on_path_change(
     to.retain(|queue| !replaced.contains(queue));
     router.cluster.send_to_feeds(
         router.store,
-        router.clients,
         router.pages,
         &to,
         BINDING_REMOVED,

@@ -311,7 +311,6 @@ fn move_message(
     };
     Routed::replace(
         router.store,
-        router.clients,
         router.pages,
         (id, message),
         [copy].into(),

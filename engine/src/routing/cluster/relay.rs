@@ -68,5 +68,5 @@ pub(crate) fn relay(
     }
     routed.records(&mut unit);
     router.store.commit(Some(from), &unit, true, turn);
-    routed.enqueue(router.store, router.clients, router.pages, Some(from), turn);
+    routed.enqueue(router.store, router.pages, Some(from), turn);
 }
