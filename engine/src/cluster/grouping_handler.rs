@@ -131,8 +131,7 @@ impl Cluster {
         clients: &mut Clients,
         pages: &mut PageStore,
         member: MemberId,
-        kind: &str,
-        properties: &Properties,
+        (kind, properties): (&str, &Properties),
         turn: &mut Turn<'_>,
     ) {
         let has_handler = store.settings().cluster.grouping.is_some();
@@ -163,7 +162,7 @@ impl Cluster {
             }
             (PROPOSAL_RESPONSE, false) => {
                 let queue = proposal.alternative.unwrap_or(proposal.queue);
-                self.learn_decision(store, clients, pages, member, &key, queue.into(), turn);
+                self.learn_decision(store, clients, pages, member, (&key, queue.into()), turn);
             }
             // A withdrawal that took a detour may be older than the current decision.
             (UNPROPOSAL, _)
@@ -272,8 +271,7 @@ impl Cluster {
         clients: &mut Clients,
         pages: &mut PageStore,
         member: MemberId,
-        key: &Arc<str>,
-        queue: Arc<str>,
+        (key, queue): (&Arc<str>, Arc<str>),
         turn: &mut Turn<'_>,
     ) {
         self.check_decider();

@@ -76,8 +76,7 @@ fn apply(
                 router.clients,
                 router.pages,
                 member,
-                kind,
-                properties,
+                (kind, properties),
                 turn,
             );
         }
