@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""SIGHUP and SIGQUIT, with and without `nohup`."""
+"""SIGTERM; SIGHUP and SIGQUIT, with and without `nohup`."""
 
 import signal
 
 from support.broker import wait_until
+from support.raw_stomp import RawStomp, encode
 from support.stomp_py import Client
 
 STATE = "State on SIGQUIT: "
@@ -27,3 +28,22 @@ def test_sigquit_logs_the_state_and_under_nohup_sighup_stays_ignored(start_broke
     state = broker.log_text().split(STATE)[-1]
     assert " s, serving clients" in state and f"stomp at 127.0.0.1:{broker.port('stomp')}" in state
     assert broker.stop() == 0
+
+
+def test_an_orderly_stop_keeps_the_acknowledgements_that_have_reached_the_socket(start_broker):
+    broker = start_broker()
+    for number in range(10):
+        with RawStomp(broker.port("stomp")) as client:
+            client.connect()
+            for body in (f"first {number}", f"second {number}"):
+                client.confirm("SEND", "destination:q", "destination-type:ANYCAST", "persistent:true", body=body.encode())
+            client.confirm("SUBSCRIBE", "id:s", "destination:q", "subscription-type:ANYCAST", "ack:client-individual")
+            received = [client.expect("MESSAGE") for _ in range(2)]
+            assert [it.body for it in received] == [f"first {number}".encode(), f"second {number}".encode()]
+            broker.process.send_signal(signal.SIGSTOP)
+            for frame in received:
+                client.send(encode("ACK", f"id:{frame.headers['ack']}"))
+            broker.process.terminate()
+            broker.process.send_signal(signal.SIGCONT)
+            assert broker.process.wait(30) == 0
+        broker.start()

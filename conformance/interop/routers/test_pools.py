@@ -173,6 +173,13 @@ def test_a_persisted_cache_outlasts_a_restart_and_an_entry_times_out(start_broke
     front.kill9()
     front.start()
     assert [target(front, "stored", "k"), target(front, "stored", "new"), target(front, "volatile", "k")] == [second, first, first]
+    xml = front.instance / "etc" / "broker.xml"
+    for before, after in [("stored", "renamed"), ("renamed", "stored")]:
+        front.stop()
+        xml.write_text(xml.read_text().replace(f'name="{before}"', f'name="{after}"'))
+        front.start()
+        await_log(front, f"{one.port('core')} of connection router {after} is ready")
+    assert target(front, "stored", "k") == first, "the cache of a removed router is deleted"
 
 
 def test_a_backup_is_no_target_until_it_takes_over_and_then_has_the_persisted_cache(start_broker, one, two):

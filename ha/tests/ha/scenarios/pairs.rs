@@ -261,6 +261,25 @@ fn the_active_broker_continues_once_its_replica_cannot_take_over_and_at_once_if_
 }
 
 #[test]
+fn a_message_that_a_consumer_holds_at_a_hand_over_comes_again_as_redelivered() {
+    let mut pair = Pair::start();
+    pair.brokers[0].connect(1, "a");
+    pair.brokers[0].send(1, message("q", "held"), Some(Anycast));
+    pair.brokers[0].send(1, message("other", "waiting"), Some(Anycast));
+    pair.brokers[0].consume(1, 1, "q", Some(Anycast));
+    pair.exchange();
+    pair.brokers[0].input(Input::Operator(Operation::Stop));
+    pair.exchange();
+    pair.brokers[1].connect(2, "a");
+    pair.brokers[1].consume(2, 1, "q", Some(Anycast));
+    pair.brokers[1].consume(2, 2, "other", Some(Anycast));
+    pair.exchange();
+    let mut told = pair.brokers[1].told(2);
+    told.retain(|it| it.contains('#'));
+    assert_eq!(told, ["1 held #0 again 1", "2 waiting #0"]);
+}
+
+#[test]
 fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
     let mut pair = Pair::start();
     pair.brokers[0].connect(1, "a");

@@ -4,8 +4,8 @@
 use hind_ha::ClusteredSettings as Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Multicast;
-use hind_model::client_session::Will;
-use hind_model::command::Attach;
+use hind_model::client_session::{SessionExpiry, Will};
+use hind_model::command::{Attach, Subscription};
 use hind_model::event::Event;
 use hind_model::message::{Message, PropertiesBuilder, Qos, Value};
 
@@ -348,4 +348,67 @@ fn a_connection_to_another_node_cancels_a_will_within_its_delay() {
         };
         assert_all_retain(&nodes, 2, expected);
     }
+}
+
+/// Joins the shared subscription `group.t` .
+fn join_group(broker: &mut Broker, client_id: &str, durable: bool) {
+    let mut session = attach(client_id);
+    if !durable {
+        session.expiry = SessionExpiry::AT_ONCE;
+    }
+    broker.attach(DEVICE, session);
+    broker.subscribe_with(DEVICE, 1, client_id, "t", Qos::AtLeastOnce, |open| {
+        open.subscription = Subscription::Named {
+            queue: "group.t".into(),
+            durable,
+            shared: true,
+        };
+    });
+}
+
+/// Two nodes with a member each. The first node's has left `a` and `b` unacknowledged, and its session has ended.
+fn after_first_member(durable: bool) -> Nodes {
+    let mut nodes = Nodes::start(2);
+    join_group(&mut nodes[0], "first", durable);
+    nodes.send(0, "t", Multicast, "a b");
+    join_group(&mut nodes[1], "second", durable);
+    nodes.exchange();
+    nodes[0].lose(DEVICE);
+    if durable {
+        nodes[0].attach(
+            DEVICE + 1,
+            Attach {
+                clean: true,
+                ..attach("first")
+            },
+        );
+    }
+    nodes
+}
+
+#[test]
+fn a_shared_subscription_passes_its_backlog_to_another_node_after_its_last_local_member() {
+    for durable in [false, true] {
+        let mut nodes = after_first_member(durable);
+        nodes.send(0, "t", Multicast, "c");
+        assert_eq!(nodes.held_on("group.t"), ["", "a b c"], "{durable}");
+        nodes.pass(2_000);
+        assert_eq!(nodes[0].queue_len("group.t"), None, "{durable}");
+    }
+}
+
+#[test]
+fn a_draining_subscription_stays_for_a_new_member_and_ends_with_the_last_one_anywhere() {
+    let mut nodes = after_first_member(false);
+    nodes.exchange();
+    join_group(&mut nodes[0], "third", false);
+    nodes.pass(2_000);
+    assert_eq!(nodes[0].queue_len("group.t"), Some(0));
+    for node in 0..2 {
+        nodes[node].lose(DEVICE);
+    }
+    for _ in 0..3 {
+        nodes.pass(2_000);
+    }
+    assert_eq!([0, 1].map(|it| nodes[it].queue_len("group.t")), [None; 2]);
 }

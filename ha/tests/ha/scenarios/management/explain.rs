@@ -22,7 +22,8 @@ use hind_model::security::permissions::{Permission, Permissions};
 use super::queries::{invoke, queue};
 use crate::scenarios::broker::*;
 use crate::scenarios::client::{attach, published};
-use crate::scenarios::pairs::Pair;
+use crate::scenarios::min_in_sync;
+use crate::scenarios::pairs::{self, Pair};
 use crate::scenarios::required_roles::{add_plugin, only_for};
 use crate::scenarios::xa::{IN, WORK, xid};
 
@@ -632,4 +633,18 @@ fn an_address_that_is_only_a_stream_needs_no_queue() {
     assert_eq!(broker.findings(asked, "cause"), ["missing"]);
     assert!(broker.findings(asked, "text")[0].contains("history keeps"));
     assert!(broker.findings(asked, "remedy")[0].starts_with("hind route"));
+}
+
+#[test]
+fn what_the_replies_to_producers_wait_for_is_noted_after_a_second() {
+    let [mut primary, _] = min_in_sync::alone(pairs::settings).brokers;
+    primary.connect(7, "a");
+    primary.send(7, message("q", "x"), Some(Anycast));
+    let mut has_note = |millis| {
+        primary.pass(millis);
+        let report = primary.explanation(r#"["q",null]"#).to_string();
+        report.contains("The replies to 1 producer have waited")
+            && report.contains("for the disk or the backup")
+    };
+    assert_eq!([has_note(500), has_note(600)], [false, true]);
 }
