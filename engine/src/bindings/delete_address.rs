@@ -5,8 +5,7 @@ use std::collections::VecDeque;
 
 use hind_model::id::{AddressId, ConnectionId};
 
-use crate::bindings::delete_address;
-use crate::bindings::delete_queue;
+use crate::bindings::{delete_address, delete_queue};
 use crate::clients::Clients;
 use crate::store::Store;
 use crate::turn::Turn;

@@ -12,8 +12,7 @@ use crate::storage::record::AddressRecord;
 use crate::store::Store;
 use crate::store::facts::Subject;
 use crate::store::mirrors::stage_event;
-use crate::turn::Turn;
-use crate::turn::Unit;
+use crate::turn::{Turn, Unit};
 
 /// Leaves out what holds only at this site. Artemis would take the id for its own queue, and delete a queue that its
 /// configuration lacks.

@@ -21,8 +21,7 @@ use crate::plugin_log::log_queue;
 use crate::retained::RESERVED;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::store::Store;
-use crate::store::facts::Subject;
-use crate::store::facts::{Binding, Fact};
+use crate::store::facts::{Binding, Fact, Subject};
 use crate::turn::{Turn, Unit};
 use delete_address::AddressDeletions;
 

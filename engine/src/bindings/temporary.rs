@@ -3,8 +3,7 @@
 
 use hind_model::id::{AddressId, ConnectionId, QueueId};
 
-use crate::bindings::delete_address;
-use crate::bindings::delete_queue;
+use crate::bindings::{delete_address, delete_queue};
 use crate::clients::Clients;
 use crate::store::Store;
 use crate::turn::Turn;

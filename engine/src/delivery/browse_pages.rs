@@ -9,9 +9,8 @@ use hind_model::message::Message;
 
 use super::Consumers;
 use crate::consumer_key::ConsumerKey;
-use crate::paging::Depager;
-use crate::paging::Reader;
 use crate::paging::intake::origin_of;
+use crate::paging::{Depager, Reader};
 use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;
 use crate::storage::page::Entries;

@@ -18,8 +18,7 @@ use crate::consumer_key::ConsumerKey;
 use crate::gate::Held;
 use crate::paging::non_destructive::restart_depaging;
 use crate::paging::search::forget_left_behind;
-use crate::plugin_log::Change;
-use crate::plugin_log::log_consumer;
+use crate::plugin_log::{Change, log_consumer};
 use crate::queue::browse::Browser;
 use crate::queue::consumer::{Consumer, Settled};
 use crate::queue::role_filter::RoleFilter;
@@ -27,8 +26,7 @@ use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::routing::Router;
 use crate::store::Store;
-use crate::store::facts::Fact;
-use crate::store::facts::Subscriber;
+use crate::store::facts::{Fact, Subscriber};
 use crate::turn::Turn;
 use crate::work::BINDING;
 
@@ -192,22 +190,13 @@ impl Consumers {
         let is_stream = router.store.state().stream_in(&open.address);
         let (queue_id, selector) = match is_stream {
             Some(name) => {
-                let filter = (
-                    selector,
-                    role_filter(router.store, router.clients, from, open, None),
-                );
-
-                (
-                    self.streams.open(
-                        (router.store, router.clients),
-                        router.pages,
-                        (from, open),
-                        name,
-                        filter,
-                        turn,
-                    )?,
-                    None,
-                )
+                let roles = role_filter(router.store, router.clients, from, open, None);
+                let parts = (&mut *router.store, &mut *router.clients);
+                let filter = (selector, roles);
+                let queue =
+                    self.streams
+                        .open(parts, router.pages, (from, open), name, filter, turn)?;
+                (queue, None)
             }
             None => (find_source(router, from, open, turn)?, selector),
         };
@@ -228,21 +217,15 @@ impl Consumers {
         if open.browse && !is_subscription && !is_stream {
             let browser = Browser::new(open, selector, roles);
             queue.open_browser((from, id), browser);
-            if let Some(client) = router.clients.get_mut(from) {
-                client.consumers.insert(id, queue_id);
-                client.no_local |= open.no_local;
-            }
-            if open.no_local {
-                router.store.keep_origin(from);
-            }
-            log_consumer(
+            register(
                 router.store,
                 router.clients,
                 (from, id),
                 queue_id,
-                Change::Opened,
+                open,
                 turn,
             );
+
             return Ok(queue_id);
         }
         let max_consumers = queue.options().max_consumers;
@@ -258,39 +241,49 @@ impl Consumers {
         consumer.since = turn.now.wall;
         consumer.stopped = stopped;
         queue.open_consumer((from, id), consumer, turn.now.wall);
-        if let Some(client) = router.clients.get_mut(from) {
-            client.consumers.insert(id, queue_id);
-            client.no_local |= open.no_local;
-        }
-        if open.no_local {
-            router.store.keep_origin(from);
-        }
-        router.store.set_alarm(queue_id);
-        self.start_slow_checks(router.store, queue_id, turn.now.monotonic);
-        restart_depaging(router.store, queue_id);
-        log_consumer(
+        register(
             router.store,
             router.clients,
             (from, id),
             queue_id,
-            Change::Opened,
+            open,
             turn,
         );
-        if is_stream {
-            return Ok(queue_id);
+        router.store.set_alarm(queue_id);
+        self.start_slow_checks(router.store, queue_id, turn.now.monotonic);
+        restart_depaging(router.store, queue_id);
+
+        if !is_stream {
+            note_opened(router.store, router.clients, (from, id), queue_id);
         }
-        let (key, state) = ((from, id), router.store.state());
-        let consumer = state
-            .queues()
-            .get(queue_id)
-            .and_then(|it| it.consumers().get(&key));
-        let announced = consumer.filter(|_| router.clients.role(from).is_announced());
-        let announced = announced.and_then(|it| Subscriber::of(state, queue_id, it));
-        router
-            .store
-            .note(Fact::ConsumerOpened(key, queue_id, announced));
         Ok(queue_id)
     }
+}
+
+/// Adds a new consumer or browser to its connection, and logs it.
+fn register(
+    store: &mut Store,
+    clients: &mut Clients,
+    key: ConsumerKey,
+    queue: QueueId,
+    open: &ConsumerOpen,
+    turn: &mut Turn<'_>,
+) {
+    if let Some(client) = clients.get_mut(key.0) {
+        client.consumers.insert(key.1, queue);
+        client.no_local |= open.no_local;
+    }
+    if open.no_local {
+        store.keep_origin(key.0);
+    }
+    log_consumer(store, clients, key, queue, Change::Opened, turn);
+}
+
+fn note_opened(store: &mut Store, clients: &Clients, key: ConsumerKey, queue: QueueId) {
+    let consumer = store.queue(queue).and_then(|it| it.consumers().get(&key));
+    let announced = consumer.filter(|_| clients.role(key.0).is_announced());
+    let announced = announced.and_then(|it| Subscriber::of(store.state(), queue, it));
+    store.note(Fact::ConsumerOpened(key, queue, announced));
 }
 
 /// The filter for a new consumer, if messages can require roles. Cluster members and the connections that this broker has made

@@ -14,9 +14,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::no_local;
 
 use super::mqtt_subscription::make_queue_durable;
-use crate::bindings::auto_create_queue;
-use crate::bindings::create_queue;
-use crate::bindings::{NewQueue, check_queue_limit};
+use crate::bindings::{NewQueue, auto_create_queue, check_queue_limit, create_queue};
 use crate::clients::Clients;
 use crate::routing::Router;
 use crate::routing::target::mqtt_routing;

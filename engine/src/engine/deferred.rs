@@ -5,8 +5,7 @@ use std::collections::VecDeque;
 
 use hind_model::command::{ClientSessionCommand, Command, UploadCommand};
 use hind_model::id::{ConnectionId, SessionId, Ticket};
-use hind_model::ordered::OrderedMap;
-use hind_model::ordered::OrderedSet;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;

@@ -11,8 +11,7 @@ pub(crate) mod producer_credit;
 use std::sync::Arc;
 
 use hind_model::id::AddressId;
-use hind_model::ordered::OrderedMap;
-use hind_model::ordered::OrderedSet;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use crate::notice::RateLimitedCondition;
 use crate::store::Store;

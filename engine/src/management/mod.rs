@@ -37,6 +37,7 @@ pub mod query;
 mod queue;
 mod rates;
 mod relocate;
+mod reply;
 pub mod request;
 mod resource;
 mod route;
@@ -60,17 +61,14 @@ use hind_model::topology::Topology;
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::bridge::Bridges;
-use crate::clients::callers::Concluded;
 use crate::consumer_key::ConsumerKey;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
-use crate::gate::Gate;
 use crate::history::streams::Streams;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
-use crate::routing::send::Sender;
 use crate::settings::ClusteredSettings;
 use crate::site::Sites;
 use crate::transaction::Transactions;
@@ -80,6 +78,7 @@ use bulk_operation::{BulkOperation, Pending};
 use facts::{Backup, LockState, NodeRequest};
 use operation::Outcome;
 use pending_reply::{Content, PendingReply};
+use reply::{reply_waits, send_reply};
 use request::{Ask, Reply, Request};
 use sampler::Sampler;
 
@@ -451,53 +450,6 @@ impl operation::Call<'_, '_> {
             closes: self.closes,
         }
     }
-}
-
-/// Whether the reply to an operation waits for all that it has changed, in whichever client's name. At a stalled gate, an
-/// operation that only reads does not wait.
-fn reply_waits(gate: &Gate, is_change: bool) -> bool {
-    is_change || !gate.is_stalled()
-}
-
-/// Passes the outcome to its query, or sends it to the reply address if the request named one.
-fn send_reply(
-    router: &mut Router<'_>,
-    from: ConnectionId,
-    session: SessionId,
-    reply: Option<Reply>,
-    end: Outcome,
-    turn: &mut Turn<'_>,
-) -> Result<(), Refusal> {
-    if router.clients.caller(from).is_some() {
-        router.clients.conclude(Concluded {
-            from,
-            session,
-            outcome: end,
-            position: turn.storage.appended(),
-        });
-        return Ok(());
-    }
-    let Some(reply) = reply else {
-        return Ok(());
-    };
-    let reply = Send {
-        message: reply.message(end).into(),
-        retain: false,
-        packet: None,
-        routing: None,
-        transaction: None,
-        upload: None,
-        ticket: None,
-    };
-    // Flow control is bypassed: the operator may be about to free space, and must not be blocked by the lack of it.
-    let target = router.locate(from, session, &reply, turn)?;
-    router.accept(
-        Sender::client(from, session),
-        reply,
-        target,
-        Unit::new(),
-        turn,
-    )
 }
 
 /// Parses a filter parameter; `None` if it is blank.

@@ -28,8 +28,7 @@ use hind_model::time::{Instant, Now};
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::clients::Clients;
-use crate::mirror::source::forget_others;
-use crate::mirror::source::review_sync;
+use crate::mirror::source::{forget_others, review_sync};
 use crate::notice::Notice;
 use crate::notice::site::{MirrorNotice, SiteEvent};
 use crate::paging::Depager;

@@ -8,8 +8,7 @@ use hind_model::id::{PageId, QueueId};
 use hind_model::message::Message;
 
 use crate::address::pages::Page;
-use crate::paging::Depager;
-use crate::paging::Reader;
+use crate::paging::{Depager, Reader};
 use crate::queue::page_cursor::Place;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};

@@ -12,11 +12,8 @@ use hind_model::time::Instant;
 
 use super::backlog::Backlog;
 use super::log;
-use crate::bindings::NewQueue;
-use crate::bindings::create_queue;
-use crate::bindings::delete_queue;
-use crate::bindings::ensure_address;
 use crate::bindings::mirror::announce_binding;
+use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
 use crate::clients::Clients;
 use crate::notice::site::MirrorNotice;
 use crate::storage::Position;

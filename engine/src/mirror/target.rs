@@ -16,11 +16,8 @@ use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 
 use super::Applied;
 use super::removal::take_early;
-use crate::bindings::create_queue;
-use crate::bindings::delete_queue;
-use crate::bindings::ensure_address;
 use crate::bindings::queue_json::is_auto_delete;
-use crate::bindings::{NewQueue, check_new_binding};
+use crate::bindings::{NewQueue, check_new_binding, create_queue, delete_queue, ensure_address};
 use crate::management::QueueConfiguration;
 use crate::mirror::duplicates::remember_event;
 use crate::paging::history::history_settings;

@@ -7,8 +7,7 @@
 use std::sync::Arc;
 
 use hind_model::event::Block;
-use hind_model::id::QueueId;
-use hind_model::id::{AddressId, ConnectionId, PageId};
+use hind_model::id::{AddressId, ConnectionId, PageId, QueueId};
 use hind_model::ordered::OrderedSet;
 use smallvec::SmallVec;
 

@@ -9,8 +9,7 @@ use crate::plugin_log::log_acknowledged;
 use crate::queue::Queue;
 use crate::storage::record::{Flight, HistoryRecord, PagePlace, Record};
 use crate::store::Store;
-use crate::store::mirrors::mirror_departure;
-use crate::store::mirrors::mirror_removal;
+use crate::store::mirrors::{mirror_departure, mirror_removal};
 use crate::turn::{Turn, Unit};
 
 /// Removes messages from a queue atomically.

@@ -8,9 +8,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId, SubscriptionId};
 
 use super::exchange::Exchange;
-use crate::bindings::NewQueue;
-use crate::bindings::create_queue;
-use crate::bindings::ensure_address;
+use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::client_session::sessions::ClientSession;
 use crate::delivery::mqtt_subscription::make_queue_durable;
 use crate::queue::Queue;

@@ -12,10 +12,10 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use super::Router;
-use crate::bindings::create_queue;
-use crate::bindings::ensure_address;
 use crate::bindings::temporary::{end_with_connection, end_with_last_consumer};
-use crate::bindings::{NewQueue, check_new_binding, check_queue_limit};
+use crate::bindings::{
+    NewQueue, check_new_binding, check_queue_limit, create_queue, ensure_address,
+};
 use crate::clients::Clients;
 use crate::cluster::outbound::reserve_for_feed;
 use crate::state::State;

@@ -18,9 +18,7 @@ use super::plan::view::{Creation, Creator, View};
 use super::plan::{
     Advances, Arrival, Copied, Hop, InHistory, NotCopied, Outcome, Plan, Planner, prepare,
 };
-use crate::bindings::auto_create_queue;
-use crate::bindings::create_broker_queue;
-use crate::bindings::ensure_address;
+use crate::bindings::{auto_create_queue, create_broker_queue, ensure_address};
 use crate::flow_control::address_full::note_dropped;
 use crate::incident::Incident;
 use crate::notice::Notice;

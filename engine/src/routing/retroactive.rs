@@ -14,10 +14,7 @@ use hind_model::message::{Message, properties};
 
 use super::{Router, Target};
 use crate::address::divert::{DivertDeployment, DivertRouting};
-use crate::bindings::NewQueue;
-use crate::bindings::create_queue;
-use crate::bindings::delete_queue;
-use crate::bindings::ensure_address;
+use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
 use crate::queue::QueueUpdate;
 use crate::queue_operation::update::update_queue;
 use crate::routing::origin::Origin;

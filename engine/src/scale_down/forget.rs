@@ -14,9 +14,7 @@ use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_model::time::Instant;
 
-use crate::bindings::NewQueue;
-use crate::bindings::create_queue;
-use crate::bindings::ensure_address;
+use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::cluster::destination::Destination;
 use crate::cluster::member::MemberId;
 use crate::fate::DeadReason;

@@ -15,8 +15,7 @@ use hind_model::time::Instant;
 
 use super::drain::Drain;
 use super::link::{LinkState, TargetLink};
-use super::stored;
-use super::{Parts, steps};
+use super::{Parts, steps, stored};
 use crate::bridge::Departed;
 use crate::clients::Clients;
 use crate::cluster::Cluster;

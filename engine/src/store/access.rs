@@ -15,10 +15,7 @@ use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::settings::ClusteredSettings;
 use crate::tracer::Tracer;
-use hind_model::id::AddressId;
-use hind_model::id::MessageId;
-use hind_model::id::PageId;
-use hind_model::id::QueueId;
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::ordered::OrderedMap;
 use hind_model::random::Random;
 use hind_model::settings::Plugins;
@@ -187,47 +184,47 @@ impl Store {
         }
     }
 
-    /// See [`Work::spend`].
+    /// See [`Work::spend`](crate::work::Work::spend).
     #[inline]
     pub(crate) fn spend(&mut self, units: u64) {
         self.state.work.spend(units);
     }
 
-    /// See [`Work::spend_each`].
+    /// See [`Work::spend_each`](crate::work::Work::spend_each).
     #[inline]
     pub(crate) fn spend_each(&mut self, count: usize) {
         self.state.work.spend_each(count);
     }
 
-    /// See [`Work::allow`].
+    /// See [`Work::allow`](crate::work::Work::allow).
     pub(crate) fn allow(&mut self, units: u64) -> u64 {
         self.state.work.allow(units)
     }
 
-    /// See [`Work::begin_turn`].
+    /// See [`Work::begin_turn`](crate::work::Work::begin_turn).
     pub(crate) fn begin_turn(&mut self, budget: u64) {
         self.state.work.begin_turn(budget);
     }
 
-    /// See [`Work::is_exhausted`].
+    /// See [`Work::is_exhausted`](crate::work::Work::is_exhausted).
     #[inline]
     pub(crate) fn is_exhausted(&self) -> bool {
         self.state.work.is_exhausted()
     }
 
-    /// See [`Work::portion`].
+    /// See [`Work::portion`](crate::work::Work::portion).
     #[inline]
     pub(crate) fn portion(&self) -> usize {
         self.state.work.portion()
     }
 
-    /// See [`Work::budget`].
+    /// See [`Work::budget`](crate::work::Work::budget).
     #[inline]
     pub(crate) fn budget(&self) -> u64 {
         self.state.work.budget()
     }
 
-    /// See [`Work::done`].
+    /// See [`Work::done`](crate::work::Work::done).
     #[inline]
     pub(crate) fn work_done(&self) -> u64 {
         self.state.work.done()

@@ -2,21 +2,17 @@
 //! The changes of the state that need no record, and those that apply a record which the journal has already.
 
 use crate::session::transaction::Operation;
-use crate::storage::record::HistoryId;
+use crate::storage::record::{
+    HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, Route, SubscriptionRecord,
+};
 use hind_model::event::Event;
-use hind_model::id::AddressId;
-use hind_model::id::ClientSessionId;
-use hind_model::id::ConnectionId;
-use hind_model::id::LargeId;
-use hind_model::id::MessageId;
-use hind_model::id::PacketId;
-use hind_model::id::PageId;
-use hind_model::id::PreparedId;
-use hind_model::id::QueueId;
+use hind_model::id::{
+    AddressId, ClientSessionId, ConnectionId, LargeId, MessageId, PacketId, PageId, PreparedId,
+    QueueId,
+};
 use hind_model::message::Message;
 use hind_model::settings::ClusterSettings;
-use std::collections::BTreeSet;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::Store;
@@ -26,35 +22,25 @@ use crate::address::registry::Address;
 use crate::client_session::sessions::ClientSession;
 use crate::fate::Fate;
 use crate::incident::Incident;
-use crate::queue::Entry;
-use crate::queue::Queue;
-use crate::queue::dispatch::Dispatched;
-use crate::queue::dispatch::RoundLimits;
+use crate::queue::dispatch::{Dispatched, RoundLimits};
+use crate::queue::{Entry, Queue};
 use crate::settings::reload::Reloadable;
-use crate::storage::Liveness;
-use crate::storage::Position;
-use crate::storage::record::HistoryPlace;
-use crate::storage::record::Mark;
-use crate::storage::record::PagePlace;
-use crate::storage::record::QueueRecord;
-use crate::storage::record::Record;
-use crate::storage::record::Route;
-use crate::storage::record::SubscriptionRecord;
+use crate::storage::{Liveness, Position};
 use crate::store::ConsumerKey;
 use crate::turn::Turn;
 
 impl Store {
-    /// See [`State::apply`].
+    /// See [`State::apply`](super::state::State::apply).
     pub(crate) fn apply(&mut self, record: &Record, live: &mut Liveness) {
         self.state.apply(record, live);
     }
 
-    /// See [`State::follow`].
+    /// See [`State::follow`](super::state::State::follow).
     pub(crate) fn follow(&mut self, record: &Record, live: &mut Liveness) {
         self.state.follow(record, live);
     }
 
-    /// See [`State::put_on`].
+    /// See [`State::put_on`](super::state::State::put_on).
     pub(crate) fn put_on(
         &mut self,
         queue: QueueId,
@@ -65,27 +51,27 @@ impl Store {
         self.state.put_on(queue, message, attempts, scheduled);
     }
 
-    /// See [`State::take_off`].
+    /// See [`State::take_off`](super::state::State::take_off).
     pub(crate) fn take_off(&mut self, queue: QueueId, message: MessageId) -> Option<Entry> {
         self.state.take_off(queue, message)
     }
 
-    /// See [`State::put_queue`].
+    /// See [`State::put_queue`](super::state::State::put_queue).
     pub(crate) fn put_queue(&mut self, record: QueueRecord, durable: bool) {
         self.state.put_queue(record, durable);
     }
 
-    /// See [`State::put_stream`].
+    /// See [`State::put_stream`](super::state::State::put_stream).
     pub(crate) fn put_stream(&mut self, queue: Queue) {
         self.state.put_stream(queue);
     }
 
-    /// See [`State::remove_queue`].
+    /// See [`State::remove_queue`](super::state::State::remove_queue).
     pub(crate) fn remove_queue(&mut self, id: QueueId, live: &mut Liveness) {
         self.state.remove_queue(id, live);
     }
 
-    /// See [`State::acknowledge_paged`].
+    /// See [`State::acknowledge_paged`](super::state::State::acknowledge_paged).
     pub(crate) fn acknowledge_paged(
         &mut self,
         queue: QueueId,
@@ -96,7 +82,7 @@ impl Store {
         self.state.acknowledge_paged(queue, place, message, live);
     }
 
-    /// See [`State::mark_paged`].
+    /// See [`State::mark_paged`](super::state::State::mark_paged).
     pub(crate) fn mark_paged(
         &mut self,
         queue: QueueId,
@@ -107,77 +93,77 @@ impl Store {
         self.state.mark_paged(queue, message, place, ahead);
     }
 
-    /// See [`State::begin_arrival`].
+    /// See [`State::begin_arrival`](super::state::State::begin_arrival).
     pub(crate) fn begin_arrival(&mut self, message: &Arc<Message>, scheduled: u64) {
         self.state.begin_arrival(message, scheduled);
     }
 
-    /// See [`State::end_arrival`].
+    /// See [`State::end_arrival`](super::state::State::end_arrival).
     pub(crate) fn end_arrival(&mut self, id: MessageId) {
         self.state.end_arrival(id);
     }
 
-    /// See [`State::clear_deleted_backlog`].
+    /// See [`State::clear_deleted_backlog`](super::state::State::clear_deleted_backlog).
     pub(crate) fn clear_deleted_backlog(&mut self, live: &mut Liveness) {
         self.state.clear_deleted_backlog(live);
     }
 
-    /// See [`State::configure`].
+    /// See [`State::configure`](super::state::State::configure).
     pub(crate) fn configure(&mut self, reloaded: Reloadable) {
         self.state.configure(reloaded);
     }
 
-    /// See [`State::configure_cluster`].
+    /// See [`State::configure_cluster`](super::state::State::configure_cluster).
     pub(crate) fn configure_cluster(&mut self, reloaded: ClusterSettings) {
         self.state.configure_cluster(reloaded);
     }
 
-    /// See [`State::keep_volatile_operations`].
+    /// See [`State::keep_volatile_operations`](super::state::State::keep_volatile_operations).
     pub(crate) fn keep_volatile_operations(&mut self, id: PreparedId, operations: Vec<Operation>) {
         self.state.keep_volatile_operations(id, operations);
     }
 
-    /// See [`State::propagate_pause`].
+    /// See [`State::propagate_pause`](super::state::State::propagate_pause).
     pub(crate) fn propagate_pause(&mut self, id: AddressId) {
         self.state.propagate_pause(id);
     }
 
-    /// See [`State::recount`].
+    /// See [`State::recount`](super::state::State::recount).
     pub(crate) fn recount(&mut self) {
         self.state.recount();
     }
 
-    /// See [`State::refresh_address_settings`].
+    /// See [`State::refresh_address_settings`](super::state::State::refresh_address_settings).
     pub(crate) fn refresh_address_settings(&mut self) -> bool {
         self.state.refresh_address_settings()
     }
 
-    /// See [`State::refresh_settings_of`].
+    /// See [`State::refresh_settings_of`](super::state::State::refresh_settings_of).
     pub(crate) fn refresh_settings_of(&mut self, id: AddressId) {
         self.state.refresh_settings_of(id);
     }
 
-    /// See [`State::release_all`].
+    /// See [`State::release_all`](super::state::State::release_all).
     pub(crate) fn release_all(&mut self, wall: u64) {
         self.state.release_all(wall);
     }
 
-    /// See [`State::remove_orphans`].
+    /// See [`State::remove_orphans`](super::state::State::remove_orphans).
     pub(crate) fn remove_orphans(&mut self, live: &mut Liveness) {
         self.state.remove_orphans(live);
     }
 
-    /// See [`State::reserve_acknowledged`].
+    /// See [`State::reserve_acknowledged`](super::state::State::reserve_acknowledged).
     pub(crate) fn reserve_acknowledged(&mut self) {
         self.state.reserve_acknowledged();
     }
 
-    /// See [`State::reserve_for_broker`].
+    /// See [`State::reserve_for_broker`](super::state::State::reserve_for_broker).
     pub(crate) fn reserve_for_broker(&mut self, id: QueueId) {
         self.state.reserve_for_broker(id);
     }
 
-    /// See [`State::restore_bindings`].
+    /// See [`State::restore_bindings`](super::state::State::restore_bindings).
     pub(crate) fn restore_bindings(
         &mut self,
         removed: &BTreeSet<QueueId>,
@@ -186,71 +172,71 @@ impl Store {
         self.state.restore_bindings(removed, address_of)
     }
 
-    /// See [`State::take_unneeded_bodies`].
+    /// See [`State::take_unneeded_bodies`](super::state::State::take_unneeded_bodies).
     pub(crate) fn take_unneeded_bodies(&mut self) -> Vec<LargeId> {
         self.state.take_unneeded_bodies()
     }
 
-    /// See [`State::unlog`].
+    /// See [`State::unlog`](super::state::State::unlog).
     pub(crate) fn unlog(&mut self, queue: QueueId, message: MessageId, live: &mut Liveness) {
         self.state.unlog(queue, message, live);
     }
 
-    /// See [`Queues::get_mut`].
+    /// See [`Queues::get_mut`](super::state::Queues::get_mut).
     #[inline]
     pub(crate) fn queue_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
         self.state.queues.get_mut(id)
     }
 
-    /// See [`Queues::stream_mut`].
+    /// See [`Queues::stream_mut`](super::state::Queues::stream_mut).
     #[inline]
     pub(crate) fn stream_queue_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
         self.state.queues.stream_mut(id)
     }
 
-    /// See [`Queues::count_fate`].
+    /// See [`Queues::count_fate`](super::state::Queues::count_fate).
     pub(crate) fn count_fate(&mut self, id: QueueId, fate: Fate, count: u64, wall: u64) {
         self.state.queues.count_fate(id, fate, count, wall);
     }
 
-    /// See [`Queues::by_id_mut`].
+    /// See [`Queues::by_id_mut`](super::state::Queues::by_id_mut).
     pub(crate) fn each_queue_mut(&mut self) -> impl Iterator<Item = &mut Queue> {
         self.state.queues.by_id_mut()
     }
 
-    /// See [`Addresses::get_mut`].
+    /// See [`Addresses::get_mut`](crate::address::registry::Addresses::get_mut).
     #[inline]
     pub(crate) fn address_mut(&mut self, id: AddressId) -> Option<&mut Address> {
         self.state.addresses.get_mut(id)
     }
 
-    /// See [`Addresses::count_incident`].
+    /// See [`Addresses::count_incident`](crate::address::registry::Addresses::count_incident).
     pub(crate) fn count_incident(&mut self, id: AddressId, incident: Incident, wall: u64) {
         self.state.addresses.count_incident(id, incident, wall);
     }
 
-    /// See [`Addresses::reach`].
+    /// See [`Addresses::reach`](crate::address::registry::Addresses::reach).
     pub(crate) fn reach(&mut self, id: AddressId) -> Arc<[QueueId]> {
         self.state.addresses.reach(id)
     }
 
-    /// See [`Pages::get_mut`].
+    /// See [`Pages::get_mut`](crate::address::pages::Pages::get_mut).
     #[inline]
     pub(crate) fn page_mut(&mut self, id: PageId) -> Option<&mut Page> {
         self.state.pages.get_mut(id)
     }
 
-    /// See [`Pages::mark`].
+    /// See [`Pages::mark`](crate::address::pages::Pages::mark).
     pub(crate) fn mark_in_page(&mut self, queue: QueueId, place: PagePlace, mark: Mark) {
         self.state.pages.mark(queue, place, mark);
     }
 
-    /// See [`Pages::purge`].
+    /// See [`Pages::purge`](crate::address::pages::Pages::purge).
     pub(crate) fn purge_page(&mut self, queue: QueueId, id: PageId, live: &mut Liveness) {
         self.state.pages.purge(queue, id, live);
     }
 
-    /// See [`Pages::put`].
+    /// See [`Pages::put`](crate::address::pages::Pages::put).
     pub(crate) fn put_in_page(
         &mut self,
         place: PagePlace,
@@ -264,59 +250,59 @@ impl Store {
             .put(place, address, message, routes, logged);
     }
 
-    /// See [`Pages::reserve`].
+    /// See [`Pages::reserve`](crate::address::pages::Pages::reserve).
     pub(crate) fn reserve_in_page(&mut self, id: PageId, address: AddressId) -> PagePlace {
         self.state.pages.reserve(id, address)
     }
 
-    /// See [`Pages::take_done`].
+    /// See [`Pages::take_done`](crate::address::pages::Pages::take_done).
     pub(crate) fn take_done_pages(&mut self) -> Vec<(PageId, Page)> {
         self.state.pages.take_done()
     }
 
-    /// See [`Pages::take_unwritten`].
+    /// See [`Pages::take_unwritten`](crate::address::pages::Pages::take_unwritten).
     pub(crate) fn take_unwritten(&mut self, id: PageId) -> VecDeque<Unwritten> {
         self.state.pages.take_unwritten(id)
     }
 
-    /// See [`Pages::filled`].
+    /// See [`Pages::filled`](crate::address::pages::Pages::filled).
     pub(crate) fn page_filled(&mut self, place: PagePlace, live: &mut Liveness) {
         self.state.pages.filled(place, live);
     }
 
-    /// See [`Histories::get_mut`].
+    /// See [`Histories::get_mut`](crate::address::histories::Histories::get_mut).
     #[inline]
     pub(crate) fn history_mut(&mut self, id: HistoryId) -> Option<&mut History> {
         self.state.histories.get_mut(id)
     }
 
-    /// See [`Histories::make_durable`].
+    /// See [`Histories::make_durable`](crate::address::histories::Histories::make_durable).
     pub(crate) fn make_history_durable(&mut self, id: HistoryId, end: u64) {
         self.state.histories.make_durable(id, end);
     }
 
-    /// See [`Histories::make_all_durable`].
+    /// See [`Histories::make_all_durable`](crate::address::histories::Histories::make_all_durable).
     pub(crate) fn make_histories_durable(&mut self) {
         self.state.histories.make_all_durable();
     }
 
-    /// See [`ClientSessions::get_mut`].
+    /// See [`ClientSessions::get_mut`](crate::client_session::sessions::ClientSessions::get_mut).
     #[inline]
     pub(crate) fn client_session_mut(&mut self, id: ClientSessionId) -> Option<&mut ClientSession> {
         self.state.client_sessions.get_mut(id)
     }
 
-    /// See [`ClientSessions::insert`].
+    /// See [`ClientSessions::insert`](crate::client_session::sessions::ClientSessions::insert).
     pub(crate) fn add_client_session(&mut self, session: ClientSession) {
         self.state.client_sessions.insert(session);
     }
 
-    /// See [`ClientSessions::remove`].
+    /// See [`ClientSessions::remove`](crate::client_session::sessions::ClientSessions::remove).
     pub(crate) fn remove_client_session(&mut self, id: ClientSessionId) -> Vec<SubscriptionRecord> {
         self.state.client_sessions.remove(id)
     }
 
-    /// See [`ClientSessions::set_times`].
+    /// See [`ClientSessions::set_times`](crate::client_session::sessions::ClientSessions::set_times).
     pub(crate) fn set_session_times(
         &mut self,
         id: ClientSessionId,
@@ -326,7 +312,7 @@ impl Store {
         self.state.client_sessions.set_times(id, will_at, ends_at);
     }
 
-    /// See [`ClientSessions::recall`].
+    /// See [`ClientSessions::recall`](crate::client_session::sessions::ClientSessions::recall).
     #[inline]
     pub(crate) fn recall_packet(
         &mut self,
@@ -336,37 +322,37 @@ impl Store {
         self.state.client_sessions.recall(queue, message)
     }
 
-    /// See [`References::acquire`].
+    /// See [`References::acquire`](crate::body_references::References::acquire).
     pub(crate) fn acquire_body(&mut self, body: LargeId) {
         self.state.large.acquire(body);
     }
 
-    /// See [`References::release`].
+    /// See [`References::release`](crate::body_references::References::release).
     pub(crate) fn release_body(&mut self, body: LargeId) {
         self.state.large.release(body);
     }
 
-    /// See [`References::acquire_of`].
+    /// See [`References::acquire_of`](crate::body_references::References::acquire_of).
     pub(crate) fn acquire_body_of(&mut self, message: &Message) {
         self.state.large.acquire_of(message);
     }
 
-    /// See [`References::release_of`].
+    /// See [`References::release_of`](crate::body_references::References::release_of).
     pub(crate) fn release_body_of(&mut self, message: &Message) {
         self.state.large.release_of(message);
     }
 
-    /// See [`References::offered`].
+    /// See [`References::offered`](crate::body_references::References::offered).
     pub(crate) fn body_offered(&mut self, body: LargeId) {
         self.state.large.offered(body);
     }
 
-    /// See [`Addresses::watch`].
+    /// See [`Addresses::watch`](crate::address::registry::Addresses::watch).
     pub(crate) fn watch_address(&mut self, id: AddressId) {
         self.state.addresses.watch(id);
     }
 
-    /// See [`Addresses::watch`].
+    /// See [`Addresses::watch`](crate::address::registry::Addresses::watch).
     pub(crate) fn next_changed_address(&mut self) -> Option<AddressId> {
         self.state.addresses.next_changed()
     }

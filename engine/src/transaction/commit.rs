@@ -8,13 +8,11 @@ use hind_model::command::{Send, Settle};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId, Ticket, TransactionId};
 
-use super::Transactions;
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
-use super::keep;
 use super::large_commit::Requester;
+use super::{Transactions, keep};
 use crate::address::full_policy::Verdict;
-use crate::audit_log::messages::TransactionStep;
-use crate::audit_log::messages::audit_operation;
+use crate::audit_log::messages::{TransactionStep, audit_operation};
 use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};

@@ -11,8 +11,7 @@ use hind_model::id::{ConnectionId, QueueId, SessionId};
 use hind_model::ordered::OrderedSet;
 
 use super::keep;
-use crate::audit_log::messages::audit_acknowledged;
-use crate::audit_log::messages::audit_sent;
+use crate::audit_log::messages::{audit_acknowledged, audit_sent};
 use crate::clients::settlements::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
 use crate::fate::Fate;

@@ -7,8 +7,7 @@ use hind_model::json::Json;
 
 use super::queue_configuration::routing_type;
 use crate::address::registry::Address;
-use crate::bindings::check_new_binding;
-use crate::bindings::ensure_address;
+use crate::bindings::{check_new_binding, ensure_address};
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};

@@ -11,12 +11,10 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 
 use super::queue_configuration::{QueueConfiguration, describe};
-use crate::bindings::create_queue;
-use crate::bindings::delete_address;
-use crate::bindings::delete_queue;
-use crate::bindings::ensure_address;
 use crate::bindings::queue_json::to_json;
-use crate::bindings::{NewQueue, check_new_binding};
+use crate::bindings::{
+    NewQueue, check_new_binding, create_queue, delete_address, delete_queue, ensure_address,
+};
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};

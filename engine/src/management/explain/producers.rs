@@ -5,8 +5,7 @@ use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
 use std::time::Duration;
 
 use super::report::Report;
-use super::wording::duration;
-use super::wording::{counted, excerpt};
+use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
 use crate::address::full_policy::{Admission, reached};
 use crate::address::registry::Address;

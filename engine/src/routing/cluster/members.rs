@@ -9,11 +9,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
 
-use crate::bindings::NewQueue;
-use crate::bindings::create_queue;
-use crate::bindings::delete_address;
-use crate::bindings::delete_queue;
-use crate::bindings::ensure_address;
+use crate::bindings::{NewQueue, create_queue, delete_address, delete_queue, ensure_address};
 use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
 use crate::routing::Router;

@@ -3,12 +3,11 @@
 
 use hind_model::id::{MessageId, QueueId};
 
-use super::Queues;
-use super::State;
 use super::cluster_entries::ClusterEntries;
 use super::duplicate_id_cache::DuplicateIdCaches;
 use super::prepared::PreparedBranches;
 use super::remote_bindings::StoredBindings;
+use super::{Queues, State};
 use crate::address::histories::Histories;
 use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
