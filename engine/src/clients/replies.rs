@@ -91,9 +91,9 @@ impl Replies {
             if hold_for_journal(store, to) {
                 line.gated += 1;
             } else {
-                assert_eq!(line.gated, 0, "a reply does not overtake those at the gate");
-                turn.events
-                    .extend(line.replies.pop_front().map(|it| (to, it.event)));
+                // It overtakes those at the gate only if its client is gone.
+                let reply = line.replies.remove(line.gated);
+                turn.events.extend(reply.map(|it| (to, it.event)));
             }
         }
         if line.replies.is_empty() && line.jobs == 0 {
