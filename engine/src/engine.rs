@@ -104,7 +104,6 @@ use crate::terminus::Termini;
 use crate::transaction::Transactions;
 use crate::transaction::keep::{count_attempt, keep_on_rollback};
 use crate::transaction::withdraw::withdraw_deliveries;
-
 use deferred::{ClosingSession, Deferred};
 use scan::Scans;
 use tasks::Shares;

@@ -11,12 +11,11 @@ use hind_model::security::permissions::Permission;
 use super::Clients;
 use super::denials::Denials;
 use crate::consumer_key::ConsumerKey;
-use crate::session::reviews::Review;
-use crate::store::Store;
-
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
 use crate::session::Session;
+use crate::session::reviews::Review;
+use crate::store::Store;
 
 /// How many security checks of one kind have succeeded and failed. Both stay 0 while security is disabled.
 #[derive(Clone, Copy, Debug, Default)]

@@ -142,7 +142,8 @@ impl FlowControl {
             return self.note_blocked_by_disk(store.state(), id, turn);
         };
         self.blocking.insert(id, address.clone());
-        let known = store.address_mut(id); // Under `FAIL`, producers learn of the full address from their refusals.
+        let known = store.address_mut(id);
+        // Under `FAIL`, producers learn of the full address from their refusals.
         let known = known.filter(|known| {
             known.shut || known.settings.address_full_policy != AddressFullPolicy::Fail
         });

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Lets programs that were written for RabbitMQ's streams name an address as they name a stream there.
 
-use crate::store::Store;
 use std::sync::Arc;
 
 use hind_model::command::{
@@ -9,6 +8,8 @@ use hind_model::command::{
 };
 use hind_model::history::stream::{self, StreamOptions};
 use hind_model::terminus::TerminusCommand;
+
+use crate::store::Store;
 
 /// The address that `/queues/NAME` or its like stands for. That needs `history-enabled` in an address setting, and no
 /// address of the whole name.

@@ -12,11 +12,10 @@ use smallvec::SmallVec;
 
 use super::plan::{Hop, InHistory};
 use crate::bindings::mirror::announce_binding;
-use crate::store::Store;
-
 use crate::paging::PageStore;
 use crate::routed::{Chosen, Routed};
 use crate::storage::record::Record;
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// The event for a message that has its id, and for these queues or, without any, for those of its address.

@@ -1,6 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Read access to the store, and its count of [work](crate::work).
 
+use std::sync::Arc;
+
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+use hind_model::ordered::OrderedMap;
+use hind_model::random::Random;
+use hind_model::settings::Plugins;
+use hind_model::time::Now;
+use hind_model::trace::Settlement;
+
 use super::mirrors::MirrorWatch;
 use super::state::cluster_entries::ClusterEntries;
 use super::state::prepared::PreparedBranches;
@@ -15,13 +24,6 @@ use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::settings::ClusteredSettings;
 use crate::tracer::Tracer;
-use hind_model::id::{AddressId, MessageId, PageId, QueueId};
-use hind_model::ordered::OrderedMap;
-use hind_model::random::Random;
-use hind_model::settings::Plugins;
-use hind_model::time::Now;
-use hind_model::trace::Settlement;
-use std::sync::Arc;
 
 impl Store {
     #[inline]

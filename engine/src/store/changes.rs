@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The changes of the state that need no record, and those that apply a record which the journal has already.
 
-use crate::session::transaction::Operation;
-use crate::storage::record::{
-    HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, Route, SubscriptionRecord,
-};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
 use hind_model::event::Event;
 use hind_model::id::{
     AddressId, ClientSessionId, ConnectionId, LargeId, MessageId, PacketId, PageId, PreparedId,
@@ -12,21 +11,23 @@ use hind_model::id::{
 };
 use hind_model::message::Message;
 use hind_model::settings::ClusterSettings;
-use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use super::Store;
 use crate::address::histories::History;
 use crate::address::pages::{Page, Unwritten};
 use crate::address::registry::Address;
 use crate::client_session::sessions::ClientSession;
+use crate::consumer_key::ConsumerKey;
 use crate::fate::Fate;
 use crate::incident::Incident;
 use crate::queue::dispatch::{Dispatched, RoundLimits};
 use crate::queue::{Entry, Queue};
+use crate::session::transaction::Operation;
 use crate::settings::reload::Reloadable;
+use crate::storage::record::{
+    HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, Route, SubscriptionRecord,
+};
 use crate::storage::{Liveness, Position};
-use crate::store::ConsumerKey;
 use crate::turn::Turn;
 
 impl Store {

@@ -14,7 +14,6 @@ use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 use super::Store;
 use super::facts::Subject;
 use super::mirror_spans::Spans;
-
 use super::own_address::is_announced;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;

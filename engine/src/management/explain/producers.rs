@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Why producers are blocked or refused, or why their messages do not reach the queue.
 
-use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
 use std::time::Duration;
+
+use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
 
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
