@@ -19,7 +19,6 @@ use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
-use crate::state::State;
 use crate::storage::Level;
 use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::record::{
@@ -111,7 +110,7 @@ impl PageStore {
             HistoryLink::Off => return None,
             HistoryLink::Unknown => self.link_history(store, address, turn)?,
         };
-        let (wall, State { pages, .. }) = (turn.now.wall, store.state());
+        let (wall, pages) = (turn.now.wall, store.pages());
         let open = store.histories().get(id)?.open;
         let takes = |open: &OpenPage| {
             let page = pages.get(open.id).filter(|it| it.stage == Stage::Open);
