@@ -276,7 +276,7 @@ fn a_message_that_a_consumer_holds_at_a_hand_over_comes_again_as_redelivered() {
     pair.exchange();
     let mut told = pair.brokers[1].told(2);
     told.retain(|it| it.contains('#'));
-    assert_eq!(told, ["1 held #0 again 1", "2 waiting #0"]);
+    assert_eq!(told, ["1 held #1 again 1", "2 waiting #1"]);
 }
 
 #[test]

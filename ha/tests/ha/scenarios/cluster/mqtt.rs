@@ -350,9 +350,12 @@ fn a_connection_to_another_node_cancels_a_will_within_its_delay() {
     }
 }
 
-/// Joins the shared subscription `group.t` .
+/// Joins the shared subscription `group.t`.
 fn join_group(broker: &mut Broker, client_id: &str, durable: bool) {
-    let mut session = attach(client_id);
+    let mut session = Attach {
+        clean: true,
+        ..attach(client_id)
+    };
     if !durable {
         session.expiry = SessionExpiry::AT_ONCE;
     }
