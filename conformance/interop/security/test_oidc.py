@@ -184,12 +184,13 @@ def test_all_protocols_through_a_key_rotation_and_an_outage(start_broker, own_pr
     provider = own_provider
     broker = start_broker(WithLogins, logins=provider.module(cacheKeysSeconds=1, metadataRetrySeconds=1))
     withdrawn = provider.token()
-    with Client(broker.port("stomp"), login="any", passcode=provider.token()) as connected:
-        assert admitting(broker, provider.token()) == EVERYWHERE
-        provider.rotate()
-        assert admitting(broker, provider.token()) == EVERYWHERE
-        assert admitting(broker, withdrawn) == set()
+    assert admitting(broker, provider.token()) == EVERYWHERE
+    provider.rotate()
+    assert admitting(broker, provider.token()) == EVERYWHERE
+    assert admitting(broker, withdrawn) == set()
 
+    # A connection with a withdrawn key would lose its rights at the next recheck.
+    with Client(broker.port("stomp"), login="any", passcode=provider.token()) as connected:
         provider.fail("reset")
         wait_until(lambda: admits(broker.port("stomp"), "any", provider.token()) and "HIND2121" in broker.log_text(), pause=0.2)
         assert admitting(broker, provider.token()) == EVERYWHERE
