@@ -9,6 +9,9 @@ use parking_lot::RwLock;
 use regex::Regex;
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::Ticketer;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
@@ -29,8 +32,13 @@ pub struct Server {
     loaded: RwLock<Loaded>,
 }
 
-/// The configuration of the handshake, and the check that must follow it.
-type Configured = (Arc<ServerConfig>, Option<Arc<Revocation>>);
+/// The configuration of the handshake, and the checks that must follow it.
+#[derive(Debug)]
+struct Configured {
+    handshake: Arc<ServerConfig>,
+    clients: Arc<dyn ClientCertVerifier>,
+    revocation: Option<Arc<Revocation>>,
+}
 
 /// The configuration built from the files, and their stamps at that time.
 #[derive(Debug)]
@@ -60,13 +68,28 @@ impl Server {
 
     /// The configuration for a new connection. It asks no OCSP responder.
     pub fn config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.loaded.read().config.0)
+        Arc::clone(&self.loaded.read().config.handshake)
     }
 
     /// The check that a client's certificates must pass after the handshake, if any.
     #[doc(hidden)]
     pub fn revocation(&self) -> Option<Arc<Revocation>> {
-        self.loaded.read().config.1.clone()
+        self.loaded.read().config.revocation.clone()
+    }
+
+    /// Checks the certificates of a resumed session. The handshake does not, although they may have expired since the first.
+    ///
+    /// # Errors
+    /// A full handshake would refuse them.
+    #[doc(hidden)]
+    pub fn verify_again(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        let (first, others) = chain
+            .split_first()
+            .ok_or(rustls::Error::NoCertificatesPresented)?;
+        let clients = Arc::clone(&self.loaded.read().config.clients);
+        clients
+            .verify_client_cert(first, others, UnixTime::now())
+            .map(drop)
     }
 
     /// Whether clients may ask for this name.
@@ -136,12 +159,20 @@ fn config(options: &Options, folder: &Path) -> Result<(Configured, Vec<String>),
     let mut config = ServerConfig::builder_with_provider(Arc::<CryptoProvider>::clone(&provider))
         .with_protocol_versions(&versions)
         .map_err(|error| Error::new(format!("enabledProtocols and enabledCipherSuites: {error}")))?
-        .with_client_cert_verifier(clients)
+        .with_client_cert_verifier(Arc::clone(&clients))
         .with_cert_resolver(Arc::new(Keys(keys)));
-    // A session ticket would arrive during the client's first write. stomp.py reads and writes in two threads and then
-    // sometimes hangs for good. Without tickets a reconnect costs a full handshake, a quarter of a millisecond.
-    config.send_tls13_tickets = 0;
-    Ok(((Arc::new(config), revocation), warnings))
+    // The keys of the tickets exist only in this configuration, so a reload ends all resumption.
+    config.ticketer = Ticketer::new()
+        .map_err(|error| Error::new(format!("cannot make a key for session tickets: {error}")))?;
+    config.send_tls13_tickets = 1;
+    Ok((
+        Configured {
+            handshake: Arc::new(config),
+            clients,
+            revocation,
+        },
+        warnings,
+    ))
 }
 
 /// Presents the first certificate whose signature scheme the client supports.

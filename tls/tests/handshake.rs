@@ -342,3 +342,20 @@ fn server_certificates_follow_the_same_rules_and_must_name_the_host() {
         assert!(refusal.contains(cause), "{refusal}");
     }
 }
+
+#[test]
+fn the_certificate_of_a_resumed_session_is_checked_like_a_new_one() {
+    let chain = |name: &str| {
+        let pem = std::fs::read(samples().join(name)).expect("a sample");
+        Vec::from_iter(CertificateDer::pem_slice_iter(&pem).map(|it| it.expect("PEM")))
+    };
+    let server = acceptor(&format!(
+        "{SERVER} needClientAuth=true trustStorePath=authority.pem"
+    ));
+    assert_eq!(server.verify_again(&chain("client.pem")), Ok(()));
+    assert!(
+        server
+            .verify_again(&chain("server-certificate.pem"))
+            .is_err()
+    );
+}

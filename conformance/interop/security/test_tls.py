@@ -5,6 +5,7 @@ import collections
 import contextlib
 import random
 import re
+import select
 import shutil
 import socket
 import ssl
@@ -120,6 +121,28 @@ def test_versions(broker):
         assert version in said and "Verify return code: 0 (ok)" in said, said
     said = openssl(broker, "pkcs12", "-tls1_1", "-cipher", "ALL:@SECLEVEL=0")
     assert "Cipher is (NONE)" in said, said
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+@pytest.mark.parametrize("name", ["jks", "mutual"])
+def test_a_client_resumes_its_session_and_keeps_its_identity(broker, name, version):
+    context = ssl.create_default_context()
+    context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
+    context.load_cert_chain(ANN["cert"], ANN["key"])
+    queue = "certified.resumed" if name == "mutual" else "resumed"
+    frames = f"CONNECT\naccept-version:1.2\n\n\0SEND\ndestination:{queue}\nreceipt:sent\n\n\0".encode()
+    session, reused = None, []
+    for _ in range(3):
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", broker.door(name)), 10), session=session) as client:
+            assert not select.select([client], [], [], 0.1)[0], "a ticket must not arrive during the client's first write"
+            client.sendall(frames)
+            answers = b""
+            while answers.count(b"\0") < 2 and (more := client.recv(4096)):
+                answers += more
+            assert b"receipt-id:sent" in answers and b"ERROR" not in answers, answers
+            session = client.session
+            reused.append(client.session_reused)
+    assert reused == [False, True, True]
 
 
 def test_mutual(broker):

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
+use super::held_output::HeldOutput;
 use super::http::Tunnel;
 
 /// Bytes that all connections together may hold before login, beyond their [`ALLOWANCE`].
@@ -128,6 +129,7 @@ pub struct Metered(
     Stream,
     /// Whether the peer has proved the cluster password.
     pub(super) bool,
+    Option<Box<HeldOutput>>,
 );
 
 #[derive(Debug)]
@@ -149,11 +151,11 @@ macro_rules! with_stream {
 
 impl Metered {
     pub(crate) fn new(tcp: TcpStream, account: Arc<Account>) -> Self {
-        Self(Stream::Tcp(tcp, Some(account)), false)
+        Self(Stream::Tcp(tcp, Some(account)), false, None)
     }
 
     pub(super) fn tunnelled(tunnel: Box<Tunnel>) -> Self {
-        Self(Stream::Tunnel(tunnel), false)
+        Self(Stream::Tunnel(tunnel), false, None)
     }
 
     pub(super) fn tunnel(&self) -> Option<&Tunnel> {
@@ -168,6 +170,24 @@ impl Metered {
             Stream::Tcp(tcp, _) => tcp,
             Stream::Tunnel(tunnel) => tunnel.socket().tcp(),
         }
+    }
+
+    /// Begins a TLS handshake. See [`HeldOutput`].
+    pub(super) fn hold_output(&mut self) {
+        self.2 = Some(Box::default());
+    }
+
+    /// Ends the handshake. What is held goes out before the next write, or with [`Metered::poll_release`].
+    pub(super) fn end_handshake(&mut self) {
+        self.2.iter_mut().for_each(|it| it.is_complete = true);
+    }
+
+    pub(super) fn poll_release(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if let (Stream::Tcp(tcp, _), Some(held)) = (&mut self.0, &mut self.2) {
+            ready!(held.poll_write_to(tcp, cx))?;
+        }
+        self.2.take_if(|it| it.is_complete);
+        Poll::Ready(Ok(()))
     }
 
     /// `None` once the client has logged in.
@@ -194,16 +214,19 @@ impl Metered {
 /// A connection that no budget applies to.
 impl From<TcpStream> for Metered {
     fn from(tcp: TcpStream) -> Self {
-        Self(Stream::Tcp(tcp, None), false)
+        Self(Stream::Tcp(tcp, None), false, None)
     }
 }
 
 impl AsyncRead for Metered {
     fn poll_read(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if self.2.as_ref().is_some_and(|it| !it.is_complete) {
+            ready!(self.poll_release(cx))?;
+        }
         let (tcp, account) = match &mut self.get_mut().0 {
             Stream::Tcp(tcp, None) => return Pin::new(tcp).poll_read(cx, buffer),
             Stream::Tcp(tcp, Some(account)) => (tcp, account),
@@ -225,14 +248,27 @@ impl AsyncWrite for Metered {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        if self.2.is_some() {
+            return self.poll_write_vectored(cx, &[IoSlice::new(bytes)]);
+        }
         with_stream!(self, stream => Pin::new(stream).poll_write(cx, bytes))
     }
 
     fn poll_write_vectored(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        match &mut self.2 {
+            None => {}
+            Some(held) if held.is_complete => ready!(self.poll_release(cx))?,
+            Some(held) => {
+                pieces
+                    .iter()
+                    .for_each(|it| held.bytes.extend_from_slice(it));
+                return Poll::Ready(Ok(pieces.iter().map(|it| it.len()).sum()));
+            }
+        }
         with_stream!(self, stream => Pin::new(stream).poll_write_vectored(cx, pieces))
     }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The server side of the TLS handshake, for acceptors and the witness.
 
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 
@@ -9,7 +10,7 @@ use tokio::net::lookup_host;
 use tokio::time::error::Elapsed;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::server::Acceptor as Hello;
-use tokio_rustls::rustls::{self, InvalidMessage};
+use tokio_rustls::rustls::{self, HandshakeKind, InvalidMessage, ProtocolVersion};
 
 use super::login_budget::Metered;
 use super::{Socket, revocation};
@@ -43,7 +44,7 @@ pub async fn accept(
 }
 
 async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<Socket> {
-    let hello = LazyConfigAcceptor::new(Hello::default(), socket).await?;
+    let mut hello = LazyConfigAcceptor::new(Hello::default(), socket).await?;
     let name = hello.client_hello().server_name().map(str::to_owned);
     if !tls.answers_to(name.as_deref()) {
         let name = name.unwrap_or_default();
@@ -51,7 +52,27 @@ async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Resul
             "the requested server name {name:?} does not match sniHost"
         )));
     }
-    let stream = hello.into_stream(tls.config()).await?;
+    hello.io.hold_output();
+    let mut stream = match hello.into_stream(tls.config()).into_fallible().await {
+        Ok(stream) => stream,
+        Err((error, mut socket)) => {
+            // The alert tells the client why; the handshake's error matters more than its loss.
+            let _ = poll_fn(|cx| socket.poll_release(cx)).await;
+            return Err(error);
+        }
+    };
+    let (socket, session) = stream.get_mut();
+    if let Some(chain) = session
+        .peer_certificates()
+        .filter(|_| session.handshake_kind() == Some(HandshakeKind::Resumed))
+    {
+        tls.verify_again(chain).map_err(io::Error::other)?;
+    }
+    socket.end_handshake();
+    // Before TLS 1.3, the client waits for the server's last message.
+    if session.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
+        poll_fn(|cx| socket.poll_release(cx)).await?;
+    }
     let socket = Socket::AcceptedTls(Box::new(stream));
     if tls.verifies_host()
         && let Some(certificate) = socket.certificate()
