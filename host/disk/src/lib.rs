@@ -276,7 +276,6 @@ impl Disk {
     fn write(&mut self, writes: &[Write]) -> Result<(), Fault> {
         self.ahead = None;
         let segment = writes[0].segment;
-        let path = self.segment_path(segment);
         let open = self.opened(segment, writes[0].offset == 0)?;
         open.unsynced = true;
         let pieces: Vec<IoSlice<'_>> = writes
@@ -285,7 +284,9 @@ impl Disk {
             .filter(|piece| !piece.is_empty())
             .map(|piece| IoSlice::new(piece))
             .collect();
-        write_gathered(&open.file, pieces, writes[0].offset).during("write", &path)
+        // Only an error is worth the allocations of a path.
+        write_gathered(&open.file, pieces, writes[0].offset)
+            .or_else(|error| Err(error).during("write", &self.segment_path(segment)))
     }
 
     /// The file of a segment, created if this is its first write.
@@ -330,8 +331,9 @@ impl Disk {
         let datasync = self.options.datasync;
         for (segment, open) in &mut self.open {
             if open.unsynced {
-                let path = self.path.join(segment.file_name());
-                sync_file(&open.file, datasync).during("sync", &path)?;
+                if let Err(error) = sync_file(&open.file, datasync) {
+                    return Err(error).during("sync", &self.path.join(segment.file_name()));
+                }
                 open.unsynced = false;
             }
         }

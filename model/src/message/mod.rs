@@ -230,6 +230,14 @@ impl Message {
             .chain(content_type.map(|value| (properties::AMQP_CONTENT_TYPE, value)))
     }
 
+    /// Whether [`Message::all_properties`] are just its `properties`, and it has no [`Message::native_id`] or annotations: it came
+    /// by neither MQTT nor AMQP.
+    #[doc(hidden)]
+    #[inline]
+    pub fn has_plain_properties(&self) -> bool {
+        self.published.is_none() && self.original.is_none()
+    }
+
     /// What clients of JMS and STOMP are shown as `NATIVE_MESSAGE_ID`, unless it carries that: the text that a sender of AMQP has
     /// given it as its id (AMQP Binding for JMS 1.0, 3.2.1.1).
     pub fn native_id(&self) -> Option<Cow<'_, str>> {

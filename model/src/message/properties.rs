@@ -411,7 +411,11 @@ impl PropertiesBuilder {
 
     /// The finished block, exactly as large as it needs to be.
     pub fn finish(self) -> Properties {
-        Properties(self.0.freeze())
+        match self.0.len() == self.0.capacity() {
+            true => Properties(self.0.freeze()),
+            // Freezing would keep the spare capacity, and allocate a header for it.
+            false => Properties(Bytes::copy_from_slice(&self.0)),
+        }
     }
 }
 

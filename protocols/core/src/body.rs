@@ -30,6 +30,11 @@ impl Description {
         }
     }
 
+    /// Whether it states the size of a large body.
+    pub fn is_large(self) -> bool {
+        self.large_size.is_some()
+    }
+
     /// The given properties of the message, with those that describe the body corrected.
     pub fn amend<'a>(
         self,

@@ -186,22 +186,35 @@ pub(crate) fn head(
         priority: message.priority.cast_signed(),
         properties: codec::PropertiesBuilder::default(),
     };
-    let reply_to = reply_to(message, dialect);
-    let native = message.native_id();
-    let native = native.as_deref().map(message::Value::Text);
-    let native = native.map(|id| (NATIVE_MESSAGE_ID, id));
-    let properties = message
-        .all_properties()
-        .chain(native)
-        .chain(message.annotation_copies());
-    let properties = body.amend(message, properties);
-    let properties = properties.map(|(name, value)| match &reply_to {
-        Some(address) if name == REPLY_TO => (name, codec::Value::Text(address.as_str())),
-        _ => (name, value.into()),
-    });
     let published = message.published.as_ref().map_or(0, |_| PUBLISHED);
     let room = 2 * message.carried_size() + published;
-    let head = builder.finish_with(properties, room, buffer);
+    let head = if message.has_plain_properties() && !body.is_large() {
+        let properties = message
+            .properties
+            .iter()
+            .filter(|(name, _)| *name != TEXT_IS_NULL);
+        builder.finish_with(
+            properties.map(|(name, value)| (name, value.into())),
+            room,
+            buffer,
+        )
+    } else {
+        let (reply_to, native) = (reply_to(message, dialect), message.native_id());
+        let native = native
+            .as_deref()
+            .map(|id| (NATIVE_MESSAGE_ID, message::Value::Text(id)));
+        let properties = message
+            .all_properties()
+            .chain(native)
+            .chain(message.annotation_copies());
+        let properties = body
+            .amend(message, properties)
+            .map(|(name, value)| match &reply_to {
+                Some(address) if name == REPLY_TO => (name, codec::Value::Text(address.as_str())),
+                _ => (name, value.into()),
+            });
+        builder.finish_with(properties, room, buffer)
+    };
     match dialect {
         Dialect::HornetQ => hornetq::to_hornetq_names(&head).unwrap_or(head),
         Dialect::Artemis => head,

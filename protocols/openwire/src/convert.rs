@@ -126,10 +126,7 @@ pub(crate) fn content(message: &codec::Message) -> Result<Content, InvalidMessag
     }
     let (body, is_null) = content::whole(stored_kind(message.kind), &content)?;
     Ok(Content {
-        body: match body.len() < SHARED_BODY {
-            true => Bytes::copy_from_slice(&body),
-            false => body,
-        },
+        body,
         upload: None,
         is_null,
     })
@@ -191,7 +188,11 @@ pub(crate) fn message(
     }
 
     let kind = stored_kind(from.kind);
-    let mut message = Message::new(address.name.clone(), kind, content.body.clone());
+    let body = match content.body.len() < SHARED_BODY {
+        true => Bytes::copy_from_slice(&content.body),
+        false => content.body.clone(),
+    };
+    let mut message = Message::new(address.name.clone(), kind, body);
     message.durable = from.persistent;
     message.priority = from.priority.clamp(0, 9).cast_unsigned();
     message.timestamp = u64::try_from(from.timestamp).unwrap_or(0);

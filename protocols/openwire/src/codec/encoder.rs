@@ -93,11 +93,7 @@ impl Encoder {
 
         let mut writer = Writer::new(out, self.format, &mut self.cache, content);
         command.write_fields(&mut writer);
-        let Writer {
-            bits,
-            content: written,
-            ..
-        } = writer;
+        let (bits, written) = (writer.take_bits(), writer.content);
         let after_content = match written {
             Content::SuppliedAt(at) => Some(out.len() - at),
             Content::Inline | Content::Supplied(_) => None,

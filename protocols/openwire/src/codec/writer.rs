@@ -31,8 +31,10 @@ pub struct Writer<'a> {
     out: &'a mut BytesMut,
     format: WireFormat,
     cache: &'a mut SendCache,
-    pub(super) bits: SmallVec<[u8; 32]>,
-    bit_count: usize,
+    /// The complete words of the boolean stream, and the word that is being filled.
+    bits: SmallVec<[u8; 32]>,
+    word: u64,
+    bit_count: u32,
     pub(super) content: Content,
 }
 
@@ -48,6 +50,7 @@ impl<'a> Writer<'a> {
             format,
             cache,
             bits: SmallVec::new(),
+            word: 0,
             bit_count: 0,
             content,
         }
@@ -71,13 +74,24 @@ impl<'a> Writer<'a> {
         if !self.format.tight {
             return self.raw(&[value.into()]);
         }
-        if self.bit_count.is_multiple_of(8) {
-            self.bits.push(0);
-        }
-        if value {
-            self.bits[self.bit_count / 8] |= 1 << (self.bit_count % 8);
-        }
+        self.word |= u64::from(value) << self.bit_count;
         self.bit_count += 1;
+        if self.bit_count == u64::BITS {
+            self.store_word();
+        }
+    }
+
+    #[inline(never)]
+    fn store_word(&mut self) {
+        let length = std::mem::take(&mut self.bit_count).div_ceil(8) as usize;
+        self.bits
+            .extend_from_slice(&std::mem::take(&mut self.word).to_le_bytes()[..length]);
+    }
+
+    /// The boolean stream, after the last field.
+    pub(super) fn take_bits(&mut self) -> SmallVec<[u8; 32]> {
+        self.store_word();
+        std::mem::take(&mut self.bits)
     }
 
     pub(super) fn long(&mut self, value: i64) {

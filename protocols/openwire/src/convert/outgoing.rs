@@ -169,15 +169,19 @@ fn common_fields(
         count: 0,
         out: scratch,
     };
+    let add = |(name, value)| properties.add(name, value, &mut to);
     let native_id = message.native_id();
-    let native_id = native_id.as_deref().map(Value::Text);
-    let all = message
-        .all_properties()
-        .chain(native_id.map(|id| (NATIVE_MESSAGE_ID, id)))
-        .chain(message.annotation_copies())
-        .chain(message.original_encoding());
-    for (name, value) in all {
-        properties.add(name, value, &mut to);
+    if message.has_plain_properties() {
+        message.properties.iter().for_each(add);
+    } else {
+        let native_id = native_id
+            .as_deref()
+            .map(|id| (NATIVE_MESSAGE_ID, Value::Text(id)));
+        let all = message
+            .all_properties()
+            .chain(native_id)
+            .chain(message.annotation_copies());
+        all.chain(message.original_encoding()).for_each(add);
     }
     to.properties = properties.finish();
     if to.blob.is_some() && message.kind == Kind::Default && version >= BLOB_SINCE {
