@@ -72,4 +72,8 @@ impl References {
     pub(crate) fn take_released(&mut self) -> Vec<LargeId> {
         std::mem::take(&mut self.released)
     }
+
+    pub(crate) fn has_released(&self) -> bool {
+        !self.released.is_empty()
+    }
 }

@@ -41,6 +41,7 @@ mod roaming;
 mod routed;
 pub mod routing;
 mod scale_down;
+mod selector_index;
 pub mod session;
 pub mod settings;
 mod site;

@@ -329,6 +329,11 @@ pub(crate) struct RateLimitedCondition {
 }
 
 impl RateLimitedCondition {
+    /// Whether it has begun and not ended.
+    pub fn is_active(&self) -> bool {
+        self.is_active
+    }
+
     /// The condition holds. Returns whether to log it: only if it has just started and was last logged at least `pause` ago.
     pub fn begins(&mut self, now: Instant, pause: Duration) -> bool {
         if std::mem::replace(&mut self.is_active, true) {

@@ -62,9 +62,9 @@ class Instance(Broker):
         wait_until(lambda: line in self.log_text(mark), 60, f"the log line {line}")
 
     def save(self, folder: Path) -> None:
-        """Copies the data, without lock files and without the zero-filled journal files that wait for use."""
+        """Copies the data, without lock files and without the journal files that wait for use."""
         for path in sorted((self.instance / "data").rglob("*")):
-            if path.is_file() and "lock" not in path.name and path.read_bytes().strip(b"\0"):
+            if path.is_file() and "lock" not in path.name and path.suffix != ".tmp" and path.read_bytes().strip(b"\0"):
                 assert str(self.home).encode() not in path.read_bytes(), f"{path} names a path of this machine"
                 copy = folder / path.relative_to(self.instance / "data")
                 copy.parent.mkdir(parents=True, exist_ok=True)
@@ -561,6 +561,28 @@ def write_history(program: Path, folder: Path) -> None:
     writer.save(folder / "history.json")
 
 
+def write_quiet(program: Path, folder: Path) -> None:
+    """A killed broker whose history compaction has rewritten, before and after its last message."""
+    broker = Instance(program, free_offset())
+    broker.keep_histories()
+    xml = broker.configure("") if broker.configure else ""
+    broker.configure = lambda _: xml.replace("<journal-compact-min-files>0<", "<journal-compact-min-files>2<")
+    bodies = ["first", "second", "third"]
+    with broker:
+        writer = Writer(broker)
+        for body in bodies:
+            writer.stomp.put("history.quiet", body, {"destination-type": "MULTICAST"})
+            for _ in range(80):
+                writer.stomp.put("passing", "." * 400)
+                writer.manage("queue.passing", "removeAllMessages")
+        broker.kill9()
+        broker.save(folder / "quiet")
+    messages = [{"x-stream-offset": str(offset), "body": body} for offset, body in enumerate([*bodies, "new"])]
+    writer.steps.append({"send": {"destination": "history.quiet"}, "body": "new"})
+    writer.steps.append({"stomp": "history.quiet;x-stream-offset=first", "expect": messages})
+    writer.save(folder / "quiet.json")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
@@ -578,6 +600,8 @@ def main() -> None:
         writers["mirror"] = lambda: write_mirror(options.hind, folder)
         writers["stamps"] = lambda: write_stamps(options.hind, folder)
         writers["history"] = lambda: write_history(options.hind, folder)
+    if options.level == 4:
+        writers = {"quiet": lambda: write_quiet(options.hind, folder)}
     missing = [write for name, write in writers.items() if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")

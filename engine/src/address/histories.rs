@@ -216,6 +216,7 @@ impl Histories {
                 }
             }
             HistoryRecord::Removed(id) => self.remove(*id, pages, live),
+            HistoryRecord::Rewritten { .. } => {}
         }
     }
 

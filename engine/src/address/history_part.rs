@@ -40,12 +40,14 @@ impl HistoryPart {
         }
     }
 
-    /// Notes the time of a message. Within a unit, messages may come in any order.
+    /// Notes the time of a message. Within a unit and after compaction, messages may come in any order.
     pub(super) fn note_time(&mut self, index: u32, time: u64) {
-        self.last_time = self.last_time.max(time);
-        match self.times.back_mut() {
-            Some((first, last)) if *last >= time => *first = index.min(*first),
-            _ => self.times.push_back((index, time)),
+        (self.first_time, self.last_time) = (self.first_time.min(time), self.last_time.max(time));
+        let earlier = self.times.iter().rposition(|(_, at)| *at <= time);
+        match earlier.map(|run| (run, &mut self.times[run])) {
+            Some((_, (first, at))) if *at == time => *first = index.min(*first),
+            Some((run, _)) => self.times.insert(run + 1, (index, time)),
+            None => self.times.push_front((index, time)),
         }
     }
 

@@ -2,6 +2,7 @@
 //! An address: its routing types, queues, settings, pages and diverts.
 
 pub mod divert;
+pub(crate) mod filters;
 pub mod full_policy;
 #[doc(hidden)]
 pub mod histories;

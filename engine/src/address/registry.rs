@@ -10,6 +10,7 @@ use hind_model::address::settings::{AddressFullPolicy, AddressSettings};
 use hind_model::id::{AddressId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
+use super::filters::FilterIndex;
 use super::histories::HistoryLink;
 use super::ledger::Ledger;
 use super::paging::Paging;
@@ -59,6 +60,8 @@ pub struct Address {
     /// The cached queues that a message may reach, its own and those of matching wildcard addresses, with the value of
     /// `wildcard_changes` at that time.
     pub(crate) reach: Option<(u64, Arc<[QueueId]>)>,
+    /// Its queues by their filters, once it has many and one has a filter.
+    pub(crate) filters: Option<Box<FilterIndex>>,
     /// The memory of the messages on its queues.
     pub memory: Ledger,
     /// The length of those messages' large bodies, which lie in files, in bytes.
@@ -94,6 +97,7 @@ impl Address {
             next_anycast: 0,
             unused_since: None,
             reach: None,
+            filters: None,
             memory: Ledger::default(),
             large_bytes: 0,
             holders: None,
@@ -293,6 +297,8 @@ impl Addresses {
         {
             address.queues.remove(place);
             moved = address.queues.len() - place;
+            address.filters.take_if(|_| address.queues.is_empty());
+            address.filters.iter_mut().for_each(|it| it.remove(queue));
         }
         self.changed(id);
         moved

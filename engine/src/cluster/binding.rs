@@ -12,6 +12,7 @@ use hind_model::selector::Selector;
 
 use super::member::MemberId;
 use super::notification::Announcement;
+use crate::selector_index::{SelectorIndex, Term};
 
 /// The most different consumer selectors of one remote queue. A consumer with a further one counts as taking everything.
 const SELECTORS_MAX: usize = 1_024;
@@ -59,6 +60,8 @@ pub(crate) struct RemoteConsumers {
     /// Those whose selector is beyond [`SELECTORS_MAX`], or cannot be parsed.
     unknown: usize,
     filtered: OrderedMap<Arc<str>, (Selector, usize)>,
+    /// The texts in `filtered`.
+    index: Option<Box<SelectorIndex<Arc<str>>>>,
 }
 
 impl RemoteConsumers {
@@ -71,7 +74,12 @@ impl RemoteConsumers {
         if self.filtered.len() < SELECTORS_MAX
             && let Ok(Some(parsed)) = Selector::parse(selector)
         {
-            self.filtered.insert(selector.into(), (parsed, 1));
+            let (text, index) = (
+                Arc::<str>::from(selector),
+                self.index.get_or_insert_default(),
+            );
+            index.insert(text.clone(), &Term::all_of(Some(&parsed)));
+            self.filtered.insert(text, (parsed, 1));
             return selector;
         }
         *self.count_without_selector(selector) += 1;
@@ -88,6 +96,10 @@ impl RemoteConsumers {
         *count -= 1;
         if *count == 0 {
             self.filtered.remove(selector);
+            self.index.take_if(|_| self.filtered.is_empty());
+            self.index
+                .iter_mut()
+                .for_each(|it| it.remove(&selector.into()));
         }
         Some(selector)
     }
@@ -106,8 +118,9 @@ impl RemoteConsumers {
 
     /// Whether a consumer accepts the message.
     pub fn take(&self, message: &Message) -> bool {
+        let mut candidates = self.index.iter().flat_map(|it| it.candidates(message));
         self.unfiltered + self.unknown > 0
-            || self.filtered.values().any(|(it, _)| it.matches(message))
+            || candidates.any(|it| self.filtered[&it].0.matches(message))
     }
 
     /// The different selectors; `None` if a consumer has none. With `trusts_unknown`, an unknown one counts as none.

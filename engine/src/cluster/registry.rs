@@ -8,12 +8,15 @@ use std::sync::Arc;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::id::QueueId;
 use hind_model::ordered::OrderedMap;
+use hind_model::ordered::OrderedSet;
+use hind_model::selector::Fields;
 use smallvec::SmallVec;
 
 use super::binding::RemoteBinding;
 use super::member::MemberId;
 use crate::address::wildcard::AddressTree;
 use crate::id_map::IdMap;
+use crate::selector_index::{INDEXED_MIN, SelectorIndex, Term};
 
 /// The remote queues of one address and routing name. A message goes to one of them, or to their local counterpart.
 #[derive(Debug, Default)]
@@ -40,6 +43,8 @@ pub(crate) struct RemoteBindings {
     paths: OrderedMap<Arc<str>, SmallVec<[QueueId; 2]>>,
     namesakes: OrderedMap<RoutingKey, Namesakes>,
     wildcards: AddressTree<Arc<str>>,
+    /// The bindings of `namesakes` by their filters, for each address that has many and one with a filter.
+    filters: OrderedMap<Arc<str>, SelectorIndex<QueueId>>,
     weight: u64,
 }
 
@@ -51,6 +56,7 @@ impl RemoteBindings {
             paths: OrderedMap::new(),
             namesakes: OrderedMap::new(),
             wildcards: AddressTree::new(syntax),
+            filters: OrderedMap::new(),
             weight: 0,
         }
     }
@@ -129,6 +135,28 @@ impl RemoteBindings {
         &'a self,
         address: &'a Arc<str>,
     ) -> impl Iterator<Item = (&'a RoutingKey, &'a Namesakes)> {
+        self.reached(address).flat_map(|address| self.on(address))
+    }
+
+    /// [`RemoteBindings::reach`] without some whose filters cannot match the message.
+    pub fn candidates<'a>(
+        &'a self,
+        address: &'a Arc<str>,
+        message: &'a dyn Fields,
+    ) -> impl Iterator<Item = (&'a RoutingKey, &'a Namesakes)> {
+        self.reached(address).flat_map(move |address| {
+            let index = self.filters.get(address).filter(|it| it.is_selective());
+            let found = index.into_iter().flat_map(|it| it.candidates(message));
+            let keys = OrderedSet::from_iter(found.filter_map(|id| self.key_of(id)));
+            let found = keys
+                .into_iter()
+                .filter_map(|it| self.namesakes.get_key_value(&it));
+            found.chain(self.on(address).take_while(move |_| index.is_none()))
+        })
+    }
+
+    /// An address, and the wildcard addresses with remote queues that match it.
+    fn reached<'a>(&'a self, address: &'a Arc<str>) -> impl Iterator<Item = &'a Arc<str>> {
         let mut addresses: SmallVec<[&Arc<str>; 4]> = SmallVec::new();
         addresses.push(address);
         if self.syntax.routing_enabled && !self.wildcards.is_empty() {
@@ -136,7 +164,7 @@ impl RemoteBindings {
                 addresses.extend(Some(wildcard).filter(|it| *it != address));
             });
         }
-        addresses.into_iter().flat_map(|address| self.on(address))
+        addresses.into_iter()
     }
 
     /// The bindings of some namesakes.
@@ -193,7 +221,22 @@ impl RemoteBindings {
         if self.syntax.is_wildcard(&key.0) {
             self.wildcards.insert(&key.0, key.0.clone());
         }
+        let address = key.0.clone();
         self.namesakes.entry(key).or_default().bindings.push(id);
+        self.index_filter(address, id);
+    }
+
+    fn index_filter(&mut self, address: Arc<str>, id: QueueId) {
+        let filter = |id| self.by_id.get(id).and_then(|it| it.filter.as_ref());
+        if let Some(index) = self.filters.get_mut(&address) {
+            index.insert(id, &Term::all_of(filter(id)));
+        } else if filter(id).is_some() && self.on(&address).nth(INDEXED_MIN - 1).is_some() {
+            let mut index = SelectorIndex::default();
+            for binding in self.on(&address).flat_map(|(_, it)| self.of(it)) {
+                index.insert(binding.id, &Term::all_of(binding.filter.as_ref()));
+            }
+            self.filters.insert(address, index);
+        }
     }
 
     fn unlist(&mut self, id: QueueId) {
@@ -204,12 +247,18 @@ impl RemoteBindings {
             return;
         };
         namesakes.bindings.retain(|it| *it != id);
+        if let Some(index) = self.filters.get_mut(&key.0) {
+            index.remove(&id);
+        }
         if !namesakes.bindings.is_empty() {
             return;
         }
         self.namesakes.remove(&key);
-        if self.syntax.is_wildcard(&key.0) && self.on(&key.0).next().is_none() {
-            self.wildcards.remove(&key.0);
+        if self.on(&key.0).next().is_none() {
+            self.filters.remove(&key.0);
+            if self.syntax.is_wildcard(&key.0) {
+                self.wildcards.remove(&key.0);
+            }
         }
     }
 }

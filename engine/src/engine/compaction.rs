@@ -11,7 +11,7 @@ impl Engine {
         const BYTES_PER_TURN: u64 = 64 * 1024;
         for key in turn.storage.keys_to_compact(BYTES_PER_TURN) {
             if let Key::OpenPage(page) = key {
-                self.pages.close_page(&mut self.store, page);
+                self.pages.compact_page(&mut self.store, page, turn);
             } else if let Some(record) = self.store.state().record(&key) {
                 turn.storage.append(&record, false, false);
             } else {

@@ -55,6 +55,18 @@ impl Engine {
         }
     }
 
+    /// Checks that every ready message with a willing consumer is still to be dispatched; for the simulator.
+    ///
+    /// # Panics
+    /// If one would never be delivered.
+    #[doc(hidden)]
+    pub fn check_dispatch(&self) {
+        let queues = self.store.queues().by_id();
+        for queue in queues.filter(|it| !self.store.dirty().contains(it.id())) {
+            queue.check_dispatched(self.store.settings().limits.unsettled);
+        }
+    }
+
     /// Page reads under way for browsers, streams and bulk operations.
     pub(super) fn other_page_reads(&self) -> usize {
         self.consumers.browser_reads()

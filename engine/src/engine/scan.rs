@@ -72,6 +72,7 @@ impl Scans {
             store.spend_each(1 + 4 * expired.len());
             if let Some(queue) = store.queue_mut(id) {
                 expired.iter().for_each(|message| queue.hold(*message));
+                queue.drop_idle_indexes(turn.now.wall);
             }
             for message in &expired {
                 store.mark_expired(id, *message);

@@ -375,7 +375,12 @@ pub(super) const TASKS: &[Task] = &[
     },
     // Dispatch and depaging.
     Task {
-        has_work: |_| true,
+        has_work: |Engine { store, depager, .. }| {
+            !store.dirty().is_empty()
+                || !store.to_depage().is_empty()
+                || store.has_expired()
+                || depager.has_waiting_reads()
+        },
         turns: Turns::At(dispatch_deadline),
         step: Engine::dispatch_rounds,
     },
@@ -472,13 +477,13 @@ pub(super) const TASKS: &[Task] = &[
     },
     // The log lines about `global-max-size`.
     Task {
-        has_work: |_| true,
+        has_work: |engine| engine.flow.is_global_limit_news(&engine.store),
         turns: Turns::None,
         step: |engine, turn| engine.flow.note_global_limit(&engine.store, turn),
     },
     // Large bodies that no message refers to.
     Task {
-        has_work: |_| true,
+        has_work: |engine| engine.store.state().has_released_bodies(),
         turns: Turns::None,
         step: |engine, turn| delete_unreferenced(&mut engine.store, turn),
     },

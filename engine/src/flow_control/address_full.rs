@@ -113,6 +113,12 @@ impl FlowControl {
         }
     }
 
+    /// Whether [`FlowControl::note_global_limit`] may have something to log.
+    #[inline]
+    pub(crate) fn is_global_limit_news(&self, store: &Store) -> bool {
+        store.is_globally_full() != self.global_limit.is_active()
+    }
+
     /// Blocks the connection's producers until the address has capacity.
     fn block(
         &mut self,

@@ -53,7 +53,7 @@ pub(super) const QUEUE: &[Attribute<Queue>] = &[
         if_any(of.at.counters().replaced)
     }),
     get("getMessagesFiltered", |of| {
-        if_any(of.at.incidents().filter().rejected)
+        if_any(of.store.state().filter_counts(of.at).rejected)
     }),
     get("getRepeatedRedeliveries", |of| {
         total(of.at.incidents(), Incident::Redelivered)

@@ -37,6 +37,7 @@ use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
 use crate::history::sessions::{is_of_stream, is_read_again};
+use crate::paging::intake::check_expiry_at;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::queue_operation::purge::purge_returned;
@@ -481,7 +482,7 @@ fn settle_in_flight(store: &mut Store, flight: Flight, turn: &mut Turn<'_>) {
         store.make_ready(flight.queue, flight.message, turn.now);
     } else if let Some(place) = flight.place {
         // From now on it may expire in its page.
-        queue.rescan_for_expiry(place.page);
+        check_expiry_at(store, flight.queue, place, turn.now.wall);
     }
 }
 

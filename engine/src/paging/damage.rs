@@ -6,7 +6,6 @@ use hind_model::ordered::OrderedSet;
 
 use super::Depager;
 use super::depage::{Pass, end_read};
-use super::depage_limit::depage_window;
 use crate::fate::Fate;
 use crate::notice::Notice;
 use crate::queue::page_cursor::{Place, Purpose};
@@ -135,7 +134,7 @@ pub(crate) fn skip_unreadable(
         queue: id,
         purpose,
         from: place.unwrap_or_default(),
-        window: depage_window(store, id),
+
         wall: turn.now.wall,
     };
     pass.advance_cursor(store, to);

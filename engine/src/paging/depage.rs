@@ -13,12 +13,13 @@ use super::damage::report_lost;
 use super::depage_limit::{
     depage_capacity, depage_window, has_prefetched, may_depage, note_reads_held,
 };
-use super::intake::{is_wanted, release_after};
+use super::intake::release_after;
 use super::non_destructive::{leave_in_pages, reveal_up_to};
+use super::search::skip_summarized;
+use super::sieve::{Sieve, useful_length};
 use super::store::stop_paging_if_done;
-use crate::address::pages::{Page, Stage};
+use crate::address::pages::Page;
 use crate::paging::Reader;
-use crate::queue::depage_limit::Window;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::state::State;
 use crate::storage::page::Entries;
@@ -50,14 +51,21 @@ pub(crate) struct Pass {
     pub purpose: Purpose,
     /// Where the pass begins.
     pub from: Place,
-    /// The queue's depage window.
-    pub window: Window,
+
     /// The time, ms since 1970.
     pub wall: u64,
 }
 
-/// The result of [`decode_chunk`].
-type DecodedChunk = (Vec<ReadMessage>, Vec<u32>, u32, Option<u64>);
+/// What [`decode_chunk`] has found.
+struct Decoded {
+    found: Vec<ReadMessage>,
+    /// The indices that it has passed without an intact entry.
+    missing: Vec<u32>,
+    /// The index after the last entry that it has examined.
+    next: u32,
+    /// The offset of the entry before which it has stopped, if that is in the chunk.
+    stopped_at: Option<u64>,
+}
 
 impl Depager {
     /// How often a queue was checked for messages to depage.
@@ -98,6 +106,11 @@ impl Depager {
         given
     }
 
+    /// Whether a read waits for its turn or for a retry.
+    pub(crate) fn has_waiting_reads(&self) -> bool {
+        !self.waiting.is_empty() || self.retries.deadline().is_some()
+    }
+
     /// When a failed read is to be repeated. At the limit of reads, the retry waits for the next completion instead.
     pub(crate) fn retry_deadline(&self, other_reads: usize) -> Option<Instant> {
         let has_capacity = self.reads.len() < READS_MAX + other_reads;
@@ -122,7 +135,7 @@ impl Depager {
             return false;
         }
         leave_in_pages(store, id);
-        let Some((purpose, place)) = next_read(store, id, turn.now.wall) else {
+        let Some((purpose, mut place)) = next_read(store, id, turn.now.wall) else {
             if has_unread(store.state(), id) {
                 note_reads_held(store, id, turn);
             } else {
@@ -132,18 +145,11 @@ impl Depager {
             }
             return false;
         };
-        if purpose == Purpose::Due
-            && let Some(queue) = store.queue_mut(id)
-        {
-            queue.begin_due_page(place);
-        }
-        let window = depage_window(store, id);
-        if purpose == Purpose::Search
-            && let Some(queue) = store.queue_mut(id)
-            && let Some(least) = queue.searched_least(window)
-        {
-            let from = least.max(queue.cursor().next);
-            queue.skip_search_to(from, place, window);
+        match purpose {
+            Purpose::Next => {}
+            Purpose::Due => place = begin_due_read(store, id, place.page, turn.now.wall),
+            Purpose::Search if skip_summarized(store, id, place) => return true,
+            Purpose::Search => {}
         }
         let page = store.page(place.page);
         if page.is_some_and(|page| place.index >= page.in_file) {
@@ -176,7 +182,12 @@ impl Depager {
         }
         let capacity = match purpose {
             Purpose::Next => depage_capacity(store, id, purpose).clamp(CHUNK_MIN, CHUNK),
-            Purpose::Due | Purpose::Search => CHUNK,
+            Purpose::Due | Purpose::Search => {
+                let queue = store.queue(id);
+                queue
+                    .map_or(0, |it| useful_length(store.state(), it, purpose, place))
+                    .clamp(CHUNK_MIN, CHUNK)
+            }
         };
         let Some(queue) = store.queue_mut(id) else {
             return;
@@ -214,32 +225,42 @@ impl Depager {
             queue: id,
             purpose,
             from,
-            window: depage_window(store, id),
+
             wall: turn.now.wall,
         };
         let mut entries = Entries::new(page_id, offset, bytes, last);
-        let Some((found, mut missing, mut index, unseen)) =
-            decode_chunk(store.state(), pass, &mut entries)
+        let Some(mut sieve) = Sieve::new(store.state(), pass) else {
+            return;
+        };
+        let Some(Decoded {
+            found,
+            mut missing,
+            next: mut index,
+            stopped_at,
+        }) = decode_chunk(&mut sieve, &mut entries)
         else {
             self.unknown_format = Some(page_id);
             return;
         };
-        if last {
+        if last && stopped_at.is_none() {
+            let end = end.min(sieve.until());
             missing.extend(index..end);
             index = index.max(end);
         }
         let resume = entries.resume();
-        if let Some(queue) = store.queue_mut(id) {
-            queue.read_at_least(if last { 0 } else { resume.at_least as u64 });
-        }
         let damaged = entries.damaged().first();
         let what = damaged
             .map(|range| format!("bytes {} to {} cannot be verified", range.start, range.end));
         let end = Place {
             page: page_id,
             index,
-            offset: unseen.unwrap_or(resume.offset),
+            offset: stopped_at.unwrap_or(resume.offset),
         };
+        sieve.finish(end).record(store, id);
+        if let Some(queue) = store.queue_mut(id) {
+            let is_cut = !last && stopped_at.is_none();
+            queue.read_at_least(if is_cut { resume.at_least as u64 } else { 0 });
+        }
         let to = pass.take_in(store, found, turn).unwrap_or(end);
         missing.retain(|index| *index < to.index);
         report_lost(store, id, page_id, &missing, what, turn);
@@ -281,10 +302,22 @@ fn next_read(store: &Store, id: QueueId, wall: u64) -> Option<(Purpose, Place)> 
     if may_depage(store, id, Purpose::Next) && !has_prefetched(store.state(), id) {
         return Some((Purpose::Next, next_place(store.state(), id, cursor.next)?));
     }
-    let from = queue
-        .searched_least(depage_window(store, id))?
-        .max(cursor.next);
-    Some((Purpose::Search, next_place(store.state(), id, from)?))
+    let next_place = |at: Place| next_place(store.state(), id, at.max(cursor.next));
+    Some((
+        Purpose::Search,
+        queue.next_search(depage_window(store, id), next_place)?,
+    ))
+}
+
+/// Returns where the read for the due messages of a page continues.
+fn begin_due_read(store: &mut Store, id: QueueId, page: PageId, wall: u64) -> Place {
+    let place = store.queue_mut(id).map(|it| it.begin_due_read(page, wall));
+    let place = place.unwrap_or_default();
+    let known = store.page(page).map_or(0, |it| it.offset_of(place.index));
+    Place {
+        offset: place.offset.max(known),
+        ..place
+    }
 }
 
 /// The first position at or after `from` in a page that has visible messages and pending ones for the queue.
@@ -331,67 +364,84 @@ fn read_from_memory(
     place: Place,
     turn: &mut Turn<'_>,
 ) {
-    let Some(page) = store.page(place.page) else {
-        return;
-    };
-    let visible = page.visible();
-    let kept = page.unwritten.iter();
-    let from = kept.skip_while(|one| one.index < place.index);
-    let found: Vec<ReadMessage> = from
-        .take_while(|one| one.index < visible)
-        .take(PORTION)
-        .map(|one| ReadMessage {
-            index: one.index,
-            offset: None,
-            record: one.record.clone(),
-        })
-        .collect();
-    let end = found.last().map_or(visible, |last| last.index + 1);
     let pass = Pass {
         queue: id,
         purpose,
         from: place,
-        window: depage_window(store, id),
         wall: turn.now.wall,
     };
-    let to = pass.take_in(store, found, turn).unwrap_or(Place {
-        index: end,
-        ..place
-    });
+    let Some((page, mut sieve)) = store.page(place.page).zip(Sieve::new(store.state(), pass))
+    else {
+        return;
+    };
+    let first = page.unwritten.partition_point(|it| it.index < place.index);
+    let (mut found, mut end) = (
+        Vec::new(),
+        Place {
+            index: sieve.until().max(place.index),
+            ..place
+        },
+    );
+    for (count, one) in page.unwritten.range(first..).enumerate() {
+        if count == PORTION || sieve.ends_before(one.index) {
+            end.index = end.index.min(one.index);
+            break;
+        }
+        let at = Place {
+            index: one.index,
+            ..place
+        };
+        if sieve.is_pending(one.index) && sieve.passes(at, &one.record.message) {
+            found.push(ReadMessage {
+                index: one.index,
+                offset: None,
+                record: one.record.clone(),
+            });
+        }
+    }
+    sieve.finish(end).record(store, id);
+    let to = pass.take_in(store, found, turn).unwrap_or(end);
     pass.advance_cursor(store, to);
     store.mark_to_depage(id);
 }
 
-/// Decodes a chunk for a queue. Returns its messages, the missing indices, the next index, and the offset of the first
-/// message that is not visible yet. `None`: an entry is intact but has an unknown format, and must not be discarded.
-fn decode_chunk(state: &State, pass: Pass, entries: &mut Entries<'_>) -> Option<DecodedChunk> {
-    let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), pass.from.index);
-    let mut unseen = None;
-    let page = state.pages().get(pass.from.page);
-    let share = page.and_then(|page| page.share(pass.queue));
-    let visible = page.map_or(0, Page::visible);
-    let mut addresses = LastAddress::default();
-    for entry in entries {
-        if entry.index < pass.from.index {
-            continue;
+/// Decodes a chunk for a queue. `None`: an entry is intact but has an unknown format, and must not be discarded.
+fn decode_chunk(sieve: &mut Sieve<'_>, entries: &mut Entries<'_>) -> Option<Decoded> {
+    let from = sieve.pass().from;
+    let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), from.index);
+    let (mut addresses, mut stopped_at) = (LastAddress::default(), None);
+    for entry in entries.filter(|it| it.index >= from.index) {
+        let reached = entry.index.min(sieve.until());
+        missing.extend(next..reached);
+        next = next.max(reached);
+        if sieve.ends_before(entry.index) {
+            stopped_at = Some(entry.offset);
+            break;
         }
-        if entry.index >= visible {
-            unseen = unseen.or(Some(entry.offset));
-            continue;
-        }
-        missing.extend(next..entry.index);
         next = entry.index + 1;
-        let pending = share.is_some_and(|share| share.pending.contains(entry.index));
-        if !pending || !is_wanted(state, pass, &entry, &mut addresses) {
-            continue;
-        }
-        found.push(ReadMessage {
+        let at = Place {
             index: entry.index,
-            offset: Some(entry.offset),
-            record: entry.decode(&mut addresses)?,
-        });
+            offset: entry.offset,
+            ..from
+        };
+        // Only a message that passes is worth copying out of the read buffer.
+        if sieve.is_pending(entry.index)
+            && (sieve.passes_all()
+                || sieve.passes(at, &entry.decode_shared(&mut addresses)?.message))
+        {
+            found.push(ReadMessage {
+                index: entry.index,
+                offset: Some(entry.offset),
+                record: entry.decode(&mut addresses)?,
+            });
+        }
     }
-    Some((found, missing, next, unseen))
+    Some(Decoded {
+        found,
+        missing,
+        next,
+        stopped_at,
+    })
 }
 
 /// Ends the queue's read, and returns the position at which it began.
@@ -402,21 +452,23 @@ pub(super) fn end_read(store: &mut Store, id: QueueId, purpose: Purpose) -> Opti
 impl Pass {
     /// Moves the cursor of the pass's purpose to `to`.
     pub(super) fn advance_cursor(self, store: &mut Store, to: Place) {
-        let page = store.page(to.page);
-        let ends = page.is_none_or(|page| to.index >= page.visible());
-        // Messages that are added or become visible later may expire too.
-        let is_final = page.is_none_or(|page| page.stage > Stage::Open && page.held.is_empty());
+        let is_at_end = match self.purpose {
+            Purpose::Next => false,
+            Purpose::Search => next_place(store.state(), self.queue, to).is_none(),
+            Purpose::Due => store
+                .page(to.page)
+                .is_none_or(|it| to.index >= it.visible()),
+        };
+        let newest = PageId(store.last_id().0);
         let Some(queue) = store.queue_mut(self.queue) else {
             return;
         };
         match self.purpose {
             Purpose::Next => queue.read_up_to(to),
-            Purpose::Search => queue.advance_search(self.from, to, self.window),
+            Purpose::Search => queue.end_search_step(self.from, to, newest, is_at_end),
             Purpose::Due => {
-                queue.advance_due((!ends).then_some(to));
-                if ends && !is_final {
-                    queue.rescan_for_expiry(to.page);
-                }
+                let goes_on = !is_at_end && to.index < queue.cursor().parts.until;
+                queue.advance_due(goes_on.then_some(to));
             }
         }
         store.set_alarm(self.queue);
@@ -431,12 +483,19 @@ pub(crate) fn scan_expired_pages(store: &mut Store, wall: u64) {
     let due: Vec<_> = pages
         .flat_map(|(id, page)| page.shares().map(move |(queue, _)| (id, *queue)))
         .collect();
-    for (page, queue) in due {
-        let Some(of) = store.queue_mut(queue) else {
+    for (page, id) in due {
+        let (Some(queue), Some(of)) = (store.queue(id), store.page(page)) else {
             continue;
         };
-        if of.scan_for_expiry(page, wall) {
-            store.mark_to_depage(queue);
+        let (index, end) = (queue.cursor().parts.unscanned(page), of.visible());
+        let from = Place {
+            page,
+            index,
+            offset: of.offset_of(index),
+        };
+        if let Some(queue) = store.queue_mut(id).filter(|_| index < end) {
+            queue.scan_for_expiry(from, end, wall);
+            store.mark_to_depage(id);
         }
     }
 }

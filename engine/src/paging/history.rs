@@ -7,18 +7,20 @@ use std::time::Duration;
 use hind_model::history::settings::HistorySettings;
 use hind_model::id::{AddressId, PageId};
 use hind_model::message::Message;
+use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::PageStore;
 use super::store::make_visible;
 use crate::address::histories::{History, HistoryLink, OpenPage};
-use crate::address::pages::Stage;
+use crate::address::pages::{Page, Stage};
 use crate::address::registry::Address;
 use crate::gate::Held;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
+use crate::state::State;
 use crate::storage::Level;
 use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::record::{
@@ -31,6 +33,10 @@ use crate::turn::Turn;
 const PAGES_PER_LIMIT: u64 = 8;
 /// The most memory for the names and records of all histories and stored offsets, in bytes.
 pub(crate) const WEIGHT_MAX: u64 = 64 * 1024 * 1024;
+/// A page with fewer bytes is small.
+const SMALL: u64 = 64 * 1024;
+/// Compaction rewrites a page with fewer bytes.
+const QUIET: u64 = 4 * 1024;
 /// The least time between two warnings of one kind.
 pub(crate) const WARNING_PAUSE: Duration = Duration::from_secs(60);
 
@@ -43,6 +49,10 @@ pub(crate) struct Appends {
     is_peer_older: bool,
     suspended: RateLimitedCondition,
     too_many: RateLimitedCondition,
+    /// Small pages that are to be closed, and the one of them that is being sealed. Each takes a file and a sync, and thousands at
+    /// once would hold up the pages and large messages of other addresses.
+    to_close: OrderedSet<PageId>,
+    closing: Option<PageId>,
     /// The histories whose limits retention is to check.
     pub to_review: Vec<HistoryId>,
 }
@@ -110,15 +120,10 @@ impl PageStore {
             HistoryLink::Off => return None,
             HistoryLink::Unknown => self.link_history(store, address, turn)?,
         };
-        let (wall, pages) = (turn.now.wall, store.pages());
-        let open = store.histories().get(id)?.open;
-        let takes = |open: &OpenPage| {
-            let page = pages.get(open.id).filter(|it| it.stage == Stage::Open);
-            wall <= open.time_max && page.is_some_and(|it| it.history_bytes() < open.bytes_max)
-        };
-        let page = match open.filter(takes) {
+        let (wall, open) = (turn.now.wall, store.histories().get(id)?.open);
+        let page = match open.filter(|it| takes(store, it, wall)) {
             Some(open) => open.id,
-            None => self.begin_history_page(store, (id, address), turn)?,
+            None => self.open_history_page(store, (id, address), turn)?,
         };
         let (at, page) = store.reserve_in_history((id, page), wall);
         if !std::mem::replace(&mut page.has_new_entries, true) {
@@ -182,18 +187,14 @@ impl PageStore {
         Some(id)
     }
 
-    /// Closes the newest page of a history, and returns the id of the next.
+    /// Chooses the page for a history's next message: the newest if that is within the limits, as after a restart, or else a new one.
     #[cold]
-    fn begin_history_page(
+    fn open_history_page(
         &mut self,
         store: &mut Store,
         (history, address): (HistoryId, AddressId),
         turn: &mut Turn<'_>,
     ) -> Option<PageId> {
-        if let Some(newest) = store.histories().get(history)?.page_at(u64::MAX) {
-            self.close_page(store, newest);
-        }
-        let id = PageId(FIRST_HISTORY_PAGE.0 + store.new_id(turn));
         let address = store.address(address)?;
         let settings = history_settings(store.settings(), &address.record.name);
         let retention = store.settings().address_settings.retention();
@@ -204,14 +205,98 @@ impl PageStore {
         let parts = limits.into_iter().flatten().map(|it| it / PAGES_PER_LIMIT);
         let age = settings.max_age.map(|it| it.as_millis().try_into());
         let span = age.map_or(u64::MAX, |it| it.unwrap_or(u64::MAX) / PAGES_PER_LIMIT);
-        let open = OpenPage {
+        let (bytes_max, wall) = (
+            parts.fold(address.settings.page_size_bytes, u64::min),
+            turn.now.wall,
+        );
+        let open_since = |id, time: u64| OpenPage {
             id,
-            bytes_max: parts.fold(address.settings.page_size_bytes, u64::min),
-            time_max: turn.now.wall.saturating_add(span),
+            bytes_max,
+            time_max: time.saturating_add(span),
         };
+        let of = store.histories().get(history)?;
+        let newest = of.page_at(u64::MAX);
+        let resumed = newest.and_then(|id| {
+            let (page, part) = store.pages().of_history(id)?;
+            // A salvaged journal may lack its last entries.
+            let is_whole = part.first + u64::from(page.messages) == of.bounds().next;
+            Some(open_since(id, part.first_time)).filter(|it| is_whole && takes(store, it, wall))
+        });
+        let open = resumed.unwrap_or_else(|| {
+            newest.into_iter().for_each(|it| self.close_soon(store, it));
+            open_since(PageId(FIRST_HISTORY_PAGE.0 + store.new_id(turn)), wall)
+        });
         store.history_mut(history)?.open = Some(open);
         self.appends.to_review.push(history);
-        Some(id)
+        Some(open.id)
+    }
+
+    /// Frees the oldest segment of the journal of an unsealed page. A quiet history stays in the journal, and needs no file.
+    pub(crate) fn compact_page(&mut self, store: &mut Store, id: PageId, turn: &mut Turn<'_>) {
+        let is_quiet = |page: &Page| {
+            let is_in_memory =
+                page.unwritten.len() == page.messages as usize && page.large().next().is_none();
+            page.stage == Stage::Open && page.history_bytes() < QUIET && is_in_memory
+        };
+        let page = store.pages().of_history(id).map(|(page, _)| page);
+        let Some(page) = page.filter(|it| is_quiet(it) && turn.storage.allows(Level::FOURTH))
+        else {
+            return self.close_soon(store, id);
+        };
+        let end = HistoryRecord::Rewritten {
+            page: id,
+            entries: page.messages,
+        };
+        for entry in store.pages().history_entries(id) {
+            turn.storage
+                .append(&Record::History(HistoryRecord::Entry(entry)), true, false);
+        }
+        turn.storage.append(&Record::History(end), false, false);
+    }
+
+    /// Closes a page now, or in its turn if it is a small page of a history.
+    fn close_soon(&mut self, store: &mut Store, id: PageId) {
+        match store.pages().of_history(id).map(|(page, _)| page) {
+            Some(page) if page.stage == Stage::Open && page.history_bytes() < SMALL => {
+                self.appends.to_close.insert(id);
+            }
+            _ => self.close_page(store, id),
+        }
+    }
+
+    /// Closes the next small page, once the one before is sealed.
+    pub(super) fn close_next_small(&mut self, store: &mut Store) {
+        while self.has_small_to_close(store.state())
+            && let Some(id) = self.appends.to_close.pop_first()
+        {
+            self.appends.closing = Some(id);
+            self.close_page(store, id);
+        }
+    }
+
+    pub(super) fn has_small_to_close(&self, state: &State) -> bool {
+        let closing = || state.pages().get(self.appends.closing?);
+        !self.appends.to_close.is_empty() && closing().is_none_or(|it| it.stage == Stage::Sealed)
+    }
+
+    /// After replay: lets the newest page of each history take more messages, and closes the other unsealed ones.
+    pub(super) fn resume_histories(&mut self, store: &mut Store) {
+        store.make_histories_durable();
+        let unsealed = store
+            .pages()
+            .of_histories()
+            .filter(|(_, page)| page.stage != Stage::Sealed);
+        let unsealed = unsealed.filter_map(|(id, page)| {
+            let history = store.histories().get(page.history.as_ref()?.history)?;
+            Some((id, history.page_at(u64::MAX) == Some(id)))
+        });
+        for (id, is_newest) in Vec::from_iter(unsealed) {
+            self.unwritten.insert(id);
+            self.touched.insert(id);
+            if !is_newest {
+                self.close_soon(store, id);
+            }
+        }
     }
 
     /// Whether [`PageStore::finish_entries`] has work.
@@ -262,4 +347,14 @@ impl PageStore {
             turn.notices.push(Notice::History(event.into()));
         }
     }
+}
+
+/// Whether an open page takes a message at `wall`.
+#[inline]
+fn takes(store: &Store, open: &OpenPage, wall: u64) -> bool {
+    let page = store
+        .pages()
+        .get(open.id)
+        .filter(|it| it.stage == Stage::Open);
+    wall <= open.time_max && page.is_some_and(|it| it.history_bytes() < open.bytes_max)
 }

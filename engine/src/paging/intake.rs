@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Decides which messages of a page a queue takes into memory now, and which stay in the page until they are due.
 
-use hind_model::id::{ConnectionId, MessageId, PageId, QueueId};
+use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 
 use super::depage::{Pass, ReadMessage};
@@ -9,50 +9,55 @@ use super::depage_limit::{depage_window, has_prefetched, may_depage};
 use super::non_destructive::reveal_up_to;
 use crate::address::ledger::Ledger;
 use crate::consumer_key::ConsumerKey;
+use crate::queue::Entry;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::packet_id::reserve_again;
 use crate::state::State;
-use crate::storage::page::Entry;
-use crate::storage::record::{LastAddress, Mark, MessageRecord, PagePlace};
+
+use crate::storage::record::{Mark, MessageRecord, PagePlace};
 use crate::store::Store;
 use crate::turn::Turn;
-
-/// Whether a message in a page is needed, and so worth copying out of the read buffer.
-pub(super) fn is_wanted(
-    state: &State,
-    pass: Pass,
-    entry: &Entry<'_>,
-    addresses: &mut LastAddress,
-) -> bool {
-    pass.purpose != Purpose::Search
-        || entry
-            .decode_shared(addresses)
-            .and_then(|record| searching_consumer(state, pass, entry.index, &record.message))
-            .is_some()
-}
-
-/// The searching consumer that accepts a message, if any.
-fn searching_consumer(
-    state: &State,
-    pass: Pass,
-    index: u32,
-    message: &Message,
-) -> Option<ConsumerKey> {
-    let queue = state.queues().get(pass.queue)?;
-    let origin = origin_of(
-        state,
-        PagePlace {
-            page: pass.from.page,
-            index,
-        },
-    );
-    queue.searching_consumer(message, origin, pass.from, pass.window)
-}
 
 /// The connection that sent a paged message; 0 if unknown.
 pub(crate) fn origin_of(state: &State, place: PagePlace) -> ConnectionId {
     let page = state.pages().get(place.page);
     page.map_or_else(ConnectionId::default, |page| page.origins.of(place.index))
+}
+
+/// The read position of a message in a page.
+pub(super) fn position_of(state: &State, place: PagePlace) -> Place {
+    let page = state.pages().get(place.page);
+    Place {
+        page: place.page,
+        index: place.index,
+        offset: page.map_or(0, |it| it.offset_of(place.index)),
+    }
+}
+
+/// Drops a depaged message from memory. It stays in its page.
+pub(super) fn evict(store: &mut Store, id: QueueId, message: MessageId) -> Option<Entry> {
+    let entry = store.take_off(id, message)?;
+    if let Some(place) = entry.paged.filter(|_| entry.message.expiration != 0) {
+        check_expiry_at(store, id, place, entry.message.expiration);
+    }
+    Some(entry)
+}
+
+/// Has a message in a page read at `wall`, if the expiry scan has passed over it. That scan does not come back.
+pub(crate) fn check_expiry_at(store: &mut Store, id: QueueId, place: PagePlace, wall: u64) {
+    let queue = store.queue(id);
+    if queue.is_some_and(|it| place.index < it.cursor().parts.unscanned(place.page)) {
+        leave_until(store, id, position_of(store.state(), place), wall);
+    }
+}
+
+/// What a pass does with one message.
+enum Intake {
+    /// Into memory; ahead of the cursor if it is for a searching consumer.
+    Take(Option<ConsumerKey>),
+    Leave,
+    /// The pass ends before it.
+    Stop,
 }
 
 impl Pass {
@@ -69,78 +74,120 @@ impl Pass {
             record,
         } in found
         {
-            let place = PagePlace {
-                page: self.from.page,
-                index,
-            };
-            let message = &record.message;
+            let (page, message) = (self.from.page, &record.message);
+            let place = PagePlace { page, index };
             let Some(mark) = mark_of_absent(store.state(), self.queue, place, message.id) else {
                 continue;
             };
-            if !self.is_for_now(store, place, message, mark) {
-                continue;
-            }
-            let enough = self.purpose == Purpose::Next && has_prefetched(store.state(), self.queue);
-            let searches = self.purpose == Purpose::Search;
-            let takes = searches || (!enough && may_depage(store, self.queue, self.purpose));
-            if !has_expired(store.state(), self.queue, message, self.wall) && !takes {
-                if self.purpose == Purpose::Due {
-                    wait_for_capacity(store, self.queue, place.page);
-                    continue;
-                }
-                return Some(Place {
-                    page: place.page,
-                    index,
-                    offset: offset.unwrap_or(self.from.offset),
-                });
-            }
-            let finder = if searches {
-                searching_consumer(store.state(), self, index, message)
-            } else {
-                None
+            let at = Place {
+                page,
+                index,
+                offset: offset.unwrap_or(self.from.offset),
             };
-            self.take_one(store, place, &record, mark, finder, turn);
-            let window = depage_window(store, self.queue);
-            if let Some((finder, queue)) = finder.zip(store.queue_mut(self.queue)) {
-                let behind = Place {
-                    page: place.page,
-                    index: index + 1,
-                    offset: offset.unwrap_or(self.from.offset),
-                };
-                queue.stop_search_if_full(finder, behind, window);
+            let intake = match self.purpose {
+                _ if has_expired(store.state(), self.queue, message, self.wall) => {
+                    Intake::Take(None)
+                }
+                Purpose::Next => self.intake_in_order(store, at, message, mark),
+                Purpose::Due => self.intake_if_due(store, at, message, mark),
+                Purpose::Search => self.intake_for_search(store, at, message, mark),
+            };
+            match intake {
+                Intake::Take(finder) => self.take_one(store, place, &record, mark, finder, turn),
+                Intake::Leave => {}
+                Intake::Stop => return Some(at),
             }
         }
         None
     }
 
-    /// Whether a message is to be taken now. One that is not due yet is left in its page.
-    fn is_for_now(
+    fn intake_in_order(
         self,
         store: &mut Store,
-        place: PagePlace,
+        at: Place,
         message: &Message,
         mark: Mark,
-    ) -> bool {
-        if has_expired(store.state(), self.queue, message, self.wall) {
-            return true;
+    ) -> Intake {
+        if self.leaves_scheduled(store, at, message, mark) {
+            Intake::Leave
+        } else if !has_prefetched(store.state(), self.queue)
+            && may_depage(store, self.queue, self.purpose)
+        {
+            Intake::Take(None)
+        } else {
+            Intake::Stop
         }
-        match self.purpose {
-            Purpose::Due => self.is_due(store, place, message, mark),
-            Purpose::Search
-                if searching_consumer(store.state(), self, place.index, message).is_none() =>
-            {
-                false
-            }
-            Purpose::Search | Purpose::Next => {
-                let now = is_handed_over(store.state(), self.queue)
-                    || mark.scheduled <= self.wall
-                    || may_hold_scheduled(store, self.queue);
-                if !now {
-                    leave_behind(store, self.queue, place.page, message, mark);
-                }
-                now
-            }
+    }
+
+    /// If no consumer that accepts the message can take it now, they all stay at it while the others search on.
+    fn intake_for_search(
+        self,
+        store: &mut Store,
+        at: Place,
+        message: &Message,
+        mark: Mark,
+    ) -> Intake {
+        if self.leaves_scheduled(store, at, message, mark) {
+            return Intake::Leave;
         }
+        let (origin, window) = (
+            origin_at(store.state(), at),
+            depage_window(store, self.queue),
+        );
+        let Some(queue) = store.queue_mut(self.queue) else {
+            return Intake::Leave;
+        };
+        let takers = queue.searching_for(self.from, message, origin, &mut { usize::MAX });
+        if let Some(finder) = takers.iter().find(|it| queue.can_search(**it, window)) {
+            return Intake::Take(Some(*finder));
+        }
+        takers
+            .into_iter()
+            .for_each(|it| queue.stop_searching(it, at));
+        Intake::Leave
+    }
+
+    /// Leaves a message in its page if it is not due yet and memory is short.
+    fn leaves_scheduled(self, store: &mut Store, at: Place, message: &Message, mark: Mark) -> bool {
+        let is_for_now = is_handed_over(store.state(), self.queue)
+            || mark.scheduled <= self.wall
+            || may_hold_scheduled(store, self.queue);
+        if !is_for_now {
+            leave_behind(store, self.queue, at, message, mark.scheduled);
+        }
+        !is_for_now
+    }
+
+    /// A due message that the sequential read has not reached is left to that read, and to the searches.
+    fn intake_if_due(self, store: &mut Store, at: Place, message: &Message, mark: Mark) -> Intake {
+        let (origin, has_room) = (
+            origin_at(store.state(), at),
+            may_depage(store, self.queue, self.purpose),
+        );
+        let Some(queue) = store.queue_mut(self.queue) else {
+            return Intake::Leave;
+        };
+        let next = queue.cursor().next;
+        let is_reached = (at.page, at.index) < (next.page, next.index);
+        let is_due = mark.scheduled <= queue.due_until(self.wall);
+        if is_due && is_reached {
+            if has_room && !queue.cursor().is_crowded_before(at) {
+                return Intake::Take(None);
+            }
+            queue.wait_for_capacity(at);
+        } else if is_due && mark.scheduled != 0 {
+            queue.search_again(message, origin, at);
+        }
+        if !queue.is_handed_over() {
+            leave_behind(
+                store,
+                self.queue,
+                at,
+                message,
+                if is_due { 0 } else { mark.scheduled },
+            );
+        }
+        Intake::Leave
     }
 
     fn take_one(
@@ -173,24 +220,6 @@ impl Pass {
             store.make_ready(id, message, turn.now);
         }
     }
-
-    /// Whether a message that was left in its page is due. One that the sequential read has not reached is never due here,
-    /// although it may expire.
-    fn is_due(self, store: &mut Store, place: PagePlace, message: &Message, mark: Mark) -> bool {
-        let queue = store.queue(self.queue);
-        let next = queue.map_or_else(Place::default, |queue| queue.cursor().next);
-        let come_to = (place.page, place.index) < (next.page, next.index);
-        if is_handed_over(store.state(), self.queue) {
-            return come_to;
-        }
-        if come_to && mark.scheduled <= self.wall {
-            return true;
-        }
-        let scheduled = if come_to { mark.scheduled } else { 0 };
-        let mark = Mark { scheduled, ..mark };
-        leave_behind(store, self.queue, place.page, message, mark);
-        false
-    }
 }
 
 /// The delivery count and scheduled time of a message that is pending for the queue and not in memory.
@@ -217,26 +246,32 @@ fn is_handed_over(state: &State, id: QueueId) -> bool {
     state.queues().get(id).is_some_and(|it| it.is_handed_over())
 }
 
-/// Leaves a message in its page until it is due or expires.
-fn leave_behind(store: &mut Store, id: QueueId, page: PageId, message: &Message, mark: Mark) {
+fn origin_at(state: &State, at: Place) -> ConnectionId {
+    origin_of(
+        state,
+        PagePlace {
+            page: at.page,
+            index: at.index,
+        },
+    )
+}
+
+/// Leaves a message in its page until it expires, or until `scheduled` unless that is 0.
+fn leave_behind(store: &mut Store, id: QueueId, at: Place, message: &Message, scheduled: u64) {
     let is_away = store.client_sessions().is_away(id, message.id);
     let expiration = if is_away { 0 } else { message.expiration };
-    let times = [mark.scheduled, expiration].into_iter();
-    if let Some(at) = times.filter(|at| *at != 0).min() {
-        leave_until(store, id, page, at);
+    if let Some(due) = [scheduled, expiration]
+        .into_iter()
+        .filter(|it| *it != 0)
+        .min()
+    {
+        leave_until(store, id, at, due);
     }
 }
 
-/// Marks a page whose due messages must wait for capacity in the depage window.
-fn wait_for_capacity(store: &mut Store, id: QueueId, page: PageId) {
+pub(super) fn leave_until(store: &mut Store, id: QueueId, at: Place, due: u64) {
     if let Some(queue) = store.queue_mut(id) {
-        queue.wait_for_capacity(page);
-    }
-}
-
-pub(super) fn leave_until(store: &mut Store, id: QueueId, page: PageId, at: u64) {
-    if let Some(queue) = store.queue_mut(id) {
-        queue.leave_in_page(page, at);
+        queue.leave_in_page(at, due);
     }
     store.set_alarm(id);
 }

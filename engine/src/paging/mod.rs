@@ -13,6 +13,7 @@ mod page_limit;
 pub(crate) mod paged_message;
 mod read;
 pub(crate) mod search;
+mod sieve;
 pub(crate) mod store;
 
 use std::sync::Arc;

@@ -4,6 +4,7 @@
 use hind_model::id::{MessageId, PageId, QueueId};
 
 use super::depage_limit::may_depage;
+use super::intake::evict;
 use crate::queue::page_cursor::Purpose;
 use crate::store::Store;
 
@@ -25,7 +26,7 @@ pub(crate) fn restart_depaging(store: &mut Store, id: QueueId) {
     };
     queue.request_restart(first);
     for message in queue.left_in_pages(true) {
-        store.take_off(id, message);
+        evict(store, id, message);
     }
 }
 
@@ -42,7 +43,7 @@ pub(super) fn leave_in_pages(store: &mut Store, id: QueueId) {
     let queue = store.queue(id);
     let left = queue.map(|queue| queue.left_in_pages(false));
     for message in left.unwrap_or_default() {
-        store.take_off(id, message);
+        evict(store, id, message);
     }
 }
 

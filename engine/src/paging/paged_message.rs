@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::message::Message;
 
-use super::intake::{leave_until, mark_of_absent};
+use super::intake::{evict, leave_until, mark_of_absent, position_of};
 use crate::storage::record::{Mark, PagePlace, Record};
 use crate::store::Store;
 use crate::turn::Turn;
@@ -34,7 +34,7 @@ pub(crate) fn load_paged(
 pub(crate) fn unload_paged(store: &mut Store, id: QueueId, message: MessageId) {
     let queue = store.queue(id);
     if queue.is_some_and(|queue| queue.entry(message).is_some()) {
-        store.take_off(id, message);
+        evict(store, id, message);
     }
 }
 
@@ -61,7 +61,12 @@ pub(crate) fn deliver_from_page(
             mark,
         };
         store.commit(None, &[record], true, turn);
-        leave_until(store, queue, place.page, turn.now.wall);
+        leave_until(
+            store,
+            queue,
+            position_of(store.state(), place),
+            turn.now.wall,
+        );
         store.mark_to_depage(queue);
     }
     true

@@ -1,13 +1,58 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Limits the memory of messages that were read ahead for consumers with a filter, once those consumers have closed.
+//! Searches the pages for consumers with a filter: skips what cannot match, and limits what closed consumers leave in memory.
 
 use hind_model::id::QueueId;
 
+use super::depage::{Pass, next_place};
 use super::depage_limit::depage_window;
+use super::intake::evict;
+use super::sieve::search_budget;
 use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;
+use crate::queue::page_cursor::Purpose;
 use crate::storage::record::Mark;
 use crate::store::Store;
+
+/// Prepares the search that reads at `place` next, and moves it past the blocks that have nothing for it. Returns whether it has
+/// moved.
+pub(super) fn skip_summarized(store: &mut Store, id: QueueId, place: InPage) -> bool {
+    let Some(queue) = store.queue(id) else {
+        return false;
+    };
+    let reads_there = |at: &InPage| {
+        let next = next_place(store.state(), id, queue.cursor().next.max(*at));
+        next.is_some_and(|it| (it.page, it.index) == (place.page, place.index))
+    };
+    let joining = Vec::from_iter(queue.search_positions().filter(reads_there));
+    if let Some(queue) = store.queue_mut(id) {
+        joining
+            .into_iter()
+            .for_each(|at| queue.move_search(at, place));
+        queue.summarize_for(place);
+    }
+    let (state, allowed) = (store.state(), search_budget(store.state()));
+    let (mut to, mut next, mut budget) = (place, Some(place), allowed);
+    while let Some((at, queue)) = next.zip(state.queues().get(id))
+        && let Some(block) = queue.summaries().block_at(at)
+        && budget > 0
+        && queue.rules_out(place, block, &mut budget)
+    {
+        to = block.end;
+        next = next_place(state, id, to);
+    }
+    store.spend_each(allowed - budget);
+    if to != place {
+        let pass = Pass {
+            queue: id,
+            purpose: Purpose::Search,
+            from: place,
+            wall: 0,
+        };
+        pass.advance_cursor(store, to);
+        store.mark_to_depage(id);
+    }
+    to != place
+}
 
 /// Runs after a consumer has closed. If the read-ahead messages of closed consumers exceed the depage window, evicts
 /// those that are not being delivered. They stay in their pages until the cursor or another search reaches them.
@@ -38,9 +83,9 @@ pub(crate) fn forget_left_behind(store: &mut Store, id: QueueId) {
         if count > 0 && !logged {
             store.mark_in_page(id, place, Mark { count, scheduled });
         }
-        let entry = store.take_off(id, message);
+        let entry = evict(store, id, message);
         if let Some((queue, entry)) = store.queue_mut(id).zip(entry) {
-            queue.rewind_search(&entry.message, at);
+            queue.search_again(&entry.message, entry.origin, at);
         }
     }
 }

@@ -67,12 +67,7 @@ impl PageStore {
                 .for_each(|before| self.close_page(store, before));
             schedule_depage(store, id);
         }
-        store.make_histories_durable();
-        let unsealed = store.pages().of_histories();
-        let unsealed = unsealed.filter(|(_, page)| page.stage != Stage::Sealed);
-        for id in Vec::from_iter(unsealed.map(|(id, _)| id)) {
-            self.close_page(store, id);
-        }
+        self.resume_histories(store);
         let of = store.pages().iter().map(|(_, page)| page.address);
         for address in of.collect::<OrderedSet<_>>() {
             self.check_page_limit(store.state(), address, turn);
@@ -129,6 +124,7 @@ impl PageStore {
         clients: &mut Clients,
         turn: &mut Turn<'_>,
     ) {
+        self.close_next_small(store);
         for id in std::mem::take(&mut self.touched) {
             // A page that was written in the meantime may be sealed by now, and must never be written again.
             if self.unwritten.contains(&id) && is_due_to_be_written(store.state(), id) {
@@ -155,7 +151,8 @@ impl PageStore {
     pub(crate) fn is_idle(&self, state: &State) -> bool {
         let has_pages =
             self.open > 0 || state.pages().unwritten_bytes() > 0 || state.pages().has_done();
-        let has_changes = !self.touched.is_empty() || !self.closed.is_empty();
+        let has_changes =
+            !self.touched.is_empty() || !self.closed.is_empty() || self.has_small_to_close(state);
         !has_pages && !has_changes && self.blocked.is_empty() && self.full.is_empty()
     }
 
@@ -202,7 +199,12 @@ impl PageStore {
         if store.pages().unwritten_bytes() <= limit {
             return;
         }
-        while store.pages().unwritten_bytes() > limit / 2 {
+        // Thousands of quiet histories must not all get their files at once.
+        for written in 0.. {
+            let target = if written < 16 { limit / 2 } else { limit };
+            if store.pages().unwritten_bytes() <= target {
+                return;
+            }
             let Some(id) = self.unwritten.first().copied() else {
                 return;
             };
@@ -272,7 +274,7 @@ impl PageStore {
         }
     }
 
-    /// Closes a page to new messages so that it can be sealed. Compaction also uses this to free journal space.
+    /// Closes a page to new messages so that it can be sealed.
     pub(crate) fn close_page(&mut self, store: &mut Store, id: PageId) {
         let Some(page) = store.page_mut(id) else {
             return;

@@ -12,10 +12,12 @@ use hind_model::id::{ConnectionId, DeliveryId, MessageId, SessionId};
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
+use super::message_index::{INDEXED_AFTER, ReadyMessages};
 use super::page_cursor::Place as InPage;
 use super::role_filter::RoleFilter;
 use super::{Entry, Place, Queue};
 use crate::consumer_key::ConsumerKey;
+use crate::selector_index::Term;
 
 /// The most messages that one browser examines before the next one runs.
 const PORTION: usize = 2_048;
@@ -37,6 +39,7 @@ pub(crate) struct Browser {
     /// Whether the client has been notified that the browser is open.
     active: bool,
     selector: Option<Selector>,
+    terms: Box<[Term]>,
     roles: Option<Box<RoleFilter>>,
     no_local: bool,
     /// Per priority level: every message up to this id has been examined.
@@ -56,6 +59,7 @@ impl Browser {
             at_least: 0,
             busy: false,
             active: false,
+            terms: Term::all_of(selector.as_ref()),
             selector,
             roles,
             no_local: open.no_local,
@@ -163,7 +167,8 @@ impl Queue {
         };
         let mut portion = PORTION;
         for level in (0..10).rev() {
-            for id in self.ready.after(level, browser.seen[level]) {
+            let mut rejected = 0;
+            while let Some(id) = self.ready.after(level, browser.seen[level]).next() {
                 if !browser.credit.is_left() {
                     return BrowseEnd::NoCredit;
                 }
@@ -174,8 +179,23 @@ impl Queue {
                 let entry = self.entries.get(id).expect("ready ids have entries");
                 if browser.examine(&entry.message, entry.origin, key.0, wall) {
                     events.push(browser.deliver(key, entry.message.clone()));
+                    rejected = 0;
+                } else {
+                    rejected += 1;
                 }
-                super::dispatch::charge_selector(browser.selector.as_ref(), budget);
+                super::scan::charge_selector(browser.selector.as_ref(), budget);
+                if rejected > INDEXED_AFTER && !browser.terms.is_empty() {
+                    let index = self.message_index.get_or_insert_default();
+                    let (ready, seen) = (
+                        ReadyMessages {
+                            ids: &self.ready,
+                            entries: &self.entries,
+                        },
+                        &mut browser.seen[level],
+                    );
+                    (*seen, rejected) =
+                        (index.skip(ready, &browser.terms, level, *seen, budget), 0);
+                }
             }
         }
         BrowseEnd::EndOfQueue

@@ -13,7 +13,6 @@ use hind_model::selector::Selector;
 use smallvec::SmallVec;
 
 use super::Queue;
-use super::page_cursor::Place;
 use super::role_filter::RoleFilter;
 use crate::address::ledger::Ledger;
 
@@ -74,13 +73,6 @@ pub struct Consumer {
     pub(crate) unanswered_since: u64,
     /// How many messages it had settled at the previous slow consumer check.
     pub(super) settled_at_check: Option<u64>,
-    /// Per priority level: every message up to this id was examined and skipped, or is in `returned`.
-    pub(crate) scanned: [MessageId; 10],
-    /// How far the pages have been searched for matching messages.
-    pub(crate) searched: Place,
-    /// Matching messages that became available after the scan had passed them, keyed by nine minus the priority, and
-    /// id. Some may have left the queue since.
-    pub(crate) returned: OrderedSet<(u8, MessageId)>,
     /// Messages that must not be redelivered to this consumer.
     declined: OrderedSet<MessageId>,
 }
@@ -119,10 +111,8 @@ impl Consumer {
             last_acknowledged: 0,
             unanswered_since: 0,
             settled_at_check: None,
-            scanned: Default::default(),
-            returned: OrderedSet::new(),
+
             declined: OrderedSet::new(),
-            searched: Place::default(),
         }
     }
 
@@ -170,12 +160,9 @@ impl Consumer {
 
     /// Excludes a message from redelivery. Beyond a limit the oldest are forgotten, because they have most likely left
     /// the queue.
-    fn decline(&mut self, message: &Message) {
+    fn decline(&mut self, message: MessageId) {
         const REMEMBERED: usize = 10_000;
-        self.declined.insert(message.id);
-        // Messages in `returned` are delivered without being matched again.
-        let rank = 9 - message.priority.min(9);
-        self.returned.remove(&(rank, message.id));
+        self.declined.insert(message);
         if self.declined.len() > REMEMBERED {
             self.declined.pop_first();
         }
@@ -202,10 +189,11 @@ impl Queue {
         let Some(consumer) = self.consumers.get_mut(&key) else {
             return;
         };
-        let given = consumer.unsettled.message(delivery);
-        if let Some(entry) = given.and_then(|id| self.entries.get(id)) {
-            consumer.decline(&entry.message);
-            self.scanning.insert(key);
+        if let Some(id) = consumer.unsettled.message(delivery) {
+            consumer.decline(id);
+            self.classify(key);
+            // An offered message is delivered without being matched again.
+            self.withdraw_offer(key, id);
         }
     }
 

@@ -86,6 +86,9 @@ impl Queue {
         let stays = self.options.non_destructive;
         if stays {
             self.scan_past(key, id);
+        } else if self.message_index.is_some() || self.groups.is_some() {
+            let message = self.entries[id].message.clone();
+            self.update_indexes(&message, false);
         }
         let entry = self.entries.get_mut(id).expect("ready ids have entries");
         let consumer = self
@@ -136,7 +139,7 @@ impl Queue {
             }),
         }
         let is_exhausted = !consumer.can_receive();
-        self.last_served = Some(key);
+        self.round_robin.serve(key);
         if is_exhausted {
             self.consumer_changed(key);
         }

@@ -22,7 +22,7 @@ impl Queue {
     pub(super) fn may_search(&self, key: ConsumerKey, window: Window) -> bool {
         let ahead = &self.cursor.ahead;
         let (own, left) = (ahead.found_for(Some(key)), ahead.found_for(None));
-        let consumers = self.scanning.len().max(1) as u64;
+        let consumers = self.scanners.as_ref().map_or(1, |it| it.len()) as u64;
         own.messages == 0
             || (own.messages + left.messages < window.messages / consumers
                 && own.bytes + left.bytes < window.bytes / consumers

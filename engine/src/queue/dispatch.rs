@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Chooses the next consumer and its next message: higher consumer priority first, round robin among equals.
 
-use std::ops::Bound;
-
 use hind_model::event::{Delivery, Event};
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
-use hind_model::ordered::OrderedSet;
-use hind_model::selector::Selector;
 
+use super::Queue;
 use super::consumer::Consumer;
-use super::{Place, Queue};
+use super::roster::Rank;
 use crate::client_session::ClientSessions;
 use crate::consumer_key::ConsumerKey;
 use crate::storage::record::Record;
@@ -141,283 +138,85 @@ impl Queue {
         dispatched.unfinished = true;
     }
 
-    /// Adds a consumer, and rebalances the groups if so configured.
-    pub(crate) fn add_consumer(&mut self, key: ConsumerKey, consumer: Consumer) {
-        self.rebalance();
-        if !consumer.takes_all() || self.is_scanned_by_all() {
-            self.scanning.insert(key);
-        }
-        self.consumers.insert(key, Box::new(consumer));
-        self.consumer_changed(key);
-    }
-
-    /// Removes a consumer, and frees its groups and its exclusive status.
-    pub(crate) fn remove_consumer(&mut self, key: ConsumerKey) -> Option<Consumer> {
-        let consumer = self.consumers.remove(&key)?;
-        self.scanning.remove(&key);
-        // The messages that this consumer selected stay for `redistribution-delay`.
-        self.stop_redistribution();
-        if !self.cursor.ahead.is_empty() {
-            self.cursor.ahead.leave(key);
-        }
-        self.set_available(key, consumer.priority, false);
-        if self.exclusive == Some(key) {
-            self.choose_exclusive();
-        }
-        self.free_groups(key);
-        if self.consumers.is_empty() {
-            self.clear_consumers();
-            self.delay_after_last_consumer();
-        }
-        Some(*consumer)
-    }
-
-    /// Removes all consumers without settling their deliveries, and frees the maps' nodes, which outlast the last removal.
-    pub(crate) fn clear_consumers(&mut self) {
-        self.consumers.clear();
-        self.stop_redistribution();
-        self.available.clear();
-        self.scanning.clear();
-        self.scanned_max = None;
-    }
-
-    /// Whether a consumer could take a delivery and no message is ready.
-    pub(crate) fn is_starved(&self) -> bool {
-        !self.available.is_empty() && self.ready.is_empty()
-    }
-
-    /// Updates the index of available consumers after a change to this one's credit or state.
-    pub(crate) fn consumer_changed(&mut self, key: ConsumerKey) {
-        if let Some(consumer) = self.consumers.get(&key) {
-            let (priority, available) = (consumer.priority, consumer.can_receive());
-            self.set_available(key, priority, available);
-        }
-    }
-
-    fn set_available(&mut self, key: ConsumerKey, priority: i8, available: bool) {
-        let keys = self.available.entry(priority).or_default();
-        if available {
-            keys.insert(key);
-        } else {
-            keys.remove(&key);
-        }
-        if keys.is_empty() {
-            self.available.remove(&priority);
-        }
-    }
-
     /// The next consumer that can take a message, with that message. `None` also if the budget runs out.
-    fn next_pair(
+    pub(super) fn next_pair(
         &mut self,
         unsettled_max: usize,
         budget: &mut usize,
     ) -> Option<(ConsumerKey, MessageId)> {
+        if self.groups.is_some() && !self.offer_freed(budget) {
+            return None;
+        }
         if let Some(key) = self.exclusive {
             return self.next_of_exclusive(key, unsettled_max, budget);
         }
-        let mut below = None;
-        while *budget > 0 {
-            let lower = match below {
-                None => self.available.last_key_value(),
-                Some(priority) => self.available.range(..priority).next_back(),
-            };
-            let priority = *lower?.0;
-            if let Some(pair) = self.next_of(priority, unsettled_max, budget) {
-                return Some(pair);
-            }
-            below = Some(priority);
-        }
-        None
-    }
-
-    /// Like [`Self::next_pair`], among the consumers of one priority.
-    fn next_of(
-        &mut self,
-        priority: i8,
-        unsettled_max: usize,
-        budget: &mut usize,
-    ) -> Option<(ConsumerKey, MessageId)> {
-        let keys = self.available.get(&priority)?;
-        if let (Some(&key), 1) = (keys.first(), keys.len()) {
+        if let Some(key) = self.available.only().filter(|_| self.scanners.is_none()) {
             // The common case: a single consumer needs no round robin.
-            return Some((key, self.next_within_limit(key, unsettled_max, budget)?));
+            return Some((key, self.ask(key, unsettled_max, budget)?));
         }
-        let last = self.last_served;
-        let mut at = last;
-        let mut round = last.is_none();
-        while *budget > 0 {
-            let keys = self.available.get(&priority)?;
-            let after = at.map_or(Bound::Unbounded, Bound::Excluded);
-            let Some(&key) = keys.range((after, Bound::Unbounded)).next() else {
-                if round {
-                    return None;
-                }
-                (at, round) = (None, true);
-                continue;
-            };
-            if round && last.is_some_and(|last| key > last) {
+        let mut asked = None;
+        while let Some(next) = self.next_to_ask(asked) {
+            if let Some(id) = self.ask(next.key, unsettled_max, budget) {
+                self.round_robin.finish();
+                return Some((next.key, id));
+            }
+            if *budget == 0 {
+                self.round_robin.interrupt(asked);
                 return None;
             }
-            at = Some(key);
-            if let Some(id) = self.next_within_limit(key, unsettled_max, budget) {
-                return Some((key, id));
-            }
+            asked = Some(next);
         }
+        self.round_robin.finish();
         None
     }
 
-    /// The consumer's next message, unless it has reached the limit of unsettled deliveries.
-    fn next_within_limit(
+    /// The next consumer after `asked` that can take a delivery and may have a message.
+    fn next_to_ask(&self, asked: Option<Rank>) -> Option<Rank> {
+        let unfiltered = match self.group_backlog() {
+            Some(backlog) if !backlog.has_unscanned(&self.ready) => Some(&backlog.owners),
+            _ => Some(&self.available).filter(|_| !self.ready.is_empty()),
+        };
+        let rosters = unfiltered
+            .into_iter()
+            .chain(self.scanners.as_ref().map(|it| it.awake()));
+        rosters
+            .filter_map(|it| it.next(&self.round_robin, asked))
+            .min()
+    }
+
+    /// The consumer's next message, unless it has reached the limit of unsettled deliveries. If it has none, it is not asked again
+    /// until one arrives for it.
+    #[inline]
+    fn ask(
         &mut self,
         key: ConsumerKey,
         unsettled_max: usize,
         budget: &mut usize,
     ) -> Option<MessageId> {
-        *budget -= 1;
-        let is_full = self.consumers[&key].unsettled.len() >= unsettled_max;
-        match is_full {
-            true => None,
-            false => self.next_for(key, budget),
+        *budget = budget.checked_sub(1)?;
+        if self.consumers[&key].unsettled.len() >= unsettled_max {
+            return None;
         }
-    }
-
-    /// The consumer's next message. Records how far it has scanned, so that no message is examined twice.
-    pub(super) fn next_for(&mut self, key: ConsumerKey, budget: &mut usize) -> Option<MessageId> {
-        let scans = self.is_scanned_by_all();
-        let consumer = self.scanner_mut(key)?;
-        if !scans && consumer.takes_all() {
-            return self.ready.first();
-        }
-        let mut scan = Scan {
-            scanned: consumer.scanned,
-            returned: std::mem::take(&mut consumer.returned),
-            has_skipped: false,
-        };
-        let next = self.scan_ready(key, &mut scan, budget);
-        if let Some(consumer) = self.scanner_mut(key) {
-            consumer.scanned = scan.scanned;
-            consumer.returned = scan.returned;
-        }
-        let scanned_max = self.scanned_max.get_or_insert_default();
-        for (max, scanned) in scanned_max.iter_mut().zip(scan.scanned) {
-            *max = scanned.max(*max);
-        }
-        if let Some(groups) = &mut self.groups {
-            groups.has_skipped |= scan.has_skipped;
+        let next = self.next_for(key, budget);
+        if next.is_none() && *budget > 0 {
+            match self.scanners.as_mut().filter(|it| it.contains(key)) {
+                Some(scanners) => scanners.sleep(key),
+                None => self.consumer_changed(key),
+            }
         }
         next
     }
 
-    fn scan_ready(
-        &self,
-        key: ConsumerKey,
-        scan: &mut Scan,
-        budget: &mut usize,
-    ) -> Option<MessageId> {
-        let scanner = (key, self.scanner(key)?);
-        for level in (0..10u8).rev() {
-            let returned = self.returned_to(key, 9 - level, scan);
-            let level = usize::from(level);
-            let scanned = &mut scan.scanned[level];
-            if returned.is_some_and(|id| id <= *scanned) {
-                return returned;
-            }
-            let mut found = None;
-            // Messages read ahead from pages come after those that have not been scanned.
-            let before = returned.or(self.cursor.read_before);
-            let before = before.unwrap_or(MessageId(u64::MAX));
-            let unseen = self.ready.after(level, *scanned);
-            for id in unseen.take_while(|id| *id < before) {
-                let entry = self.entries.get(id).expect("ready ids have entries");
-                let takes = *budget > 0 && self.is_taken_by(scanner, &entry.message, entry.origin);
-                charge_selector(scanner.1.selector.as_ref(), budget);
-                if *budget == 0 || takes && self.has_group(key, entry) {
-                    found = Some(id);
-                    break;
-                }
-                scan.has_skipped |= takes;
-                *budget -= 1;
-                *scanned = id;
-            }
-            if *budget == 0 {
-                return None;
-            }
-            if found.is_some() || returned.is_some() {
-                return found.or(returned);
-            }
-        }
-        None
-    }
-
-    /// The first available message of a rank that the consumer's scan has passed. Forgets the entries before it.
-    fn returned_to(&self, key: ConsumerKey, rank: u8, scan: &mut Scan) -> Option<MessageId> {
-        let of_rank = (rank, MessageId(0))..=(rank, MessageId(u64::MAX));
-        while let Some(&(_, id)) = scan.returned.range(of_rank.clone()).next() {
-            let entry = self.entries.get(id).filter(|entry| is_deliverable(entry));
-            if entry.is_some_and(|entry| self.has_group(key, entry)) {
-                return Some(id);
-            }
-            scan.has_skipped |= entry.is_some();
-            scan.returned.remove(&(rank, id));
-        }
-        None
-    }
-
-    /// Offers a message that has become ready to the consumers whose scan has passed it.
-    pub(super) fn offer_to_scanners(&mut self, id: MessageId, priority: u8) {
-        let level = usize::from(priority.min(9));
-        if self.scanned_max.as_ref().is_none_or(|max| id > max[level]) {
-            return;
-        }
-        let mut past = Vec::new();
-        for key in &self.scanning {
-            let scanned = self.scanner(*key).map(|of| of.scanned[level]);
-            if scanned.is_some_and(|scanned| scanned >= id) {
-                past.push(*key);
-            }
-        }
-        past.into_iter().for_each(|key| self.offer(key, id));
-    }
-
-    /// Adds a message that a consumer's scan will not reach to its `returned`, if the consumer accepts it.
-    pub(super) fn offer(&mut self, key: ConsumerKey, id: MessageId) {
-        let (Some(entry), Some(consumer)) = (self.entries.get(id), self.scanner(key)) else {
-            return;
-        };
-        let takes_first = consumer.takes_all() && !self.is_scanned_by_all();
-        if takes_first || !self.is_taken_by((key, consumer), &entry.message, entry.origin) {
-            return;
-        }
-        let rank = 9 - entry.message.priority.min(9);
-        let there = self.ready.len() + self.cursor.ahead.len();
-        let compacted = (consumer.returned.len() >= 64.max(2 * there)).then(|| {
-            let is_there = |(_, id): &_| self.entries.get(*id).is_some_and(is_deliverable);
-            consumer.returned.iter().copied().filter(is_there).collect()
-        });
-        if let Some(consumer) = self.scanner_mut(key) {
-            if let Some(compacted) = compacted {
-                consumer.returned = compacted;
-            }
-            consumer.returned.insert((rank, id));
+    /// The next message of a consumer. `None` also if the budget runs out.
+    #[inline]
+    pub(super) fn next_for(&mut self, key: ConsumerKey, budget: &mut usize) -> Option<MessageId> {
+        match self.scanners.as_mut().and_then(|it| it.take_scan(key)) {
+            Some(scan) => self.next_by_scan(key, scan, budget),
+            None if self.groups.is_some() => self.next_in_groups(key, budget),
+            None => self.ready.first(),
         }
     }
 }
 
-/// A consumer's scan position, taken out of the consumer during the scan.
-struct Scan {
-    scanned: [MessageId; 10],
-    returned: OrderedSet<(u8, MessageId)>,
-    /// Whether the scan skipped a message of another consumer's group.
-    has_skipped: bool,
-}
-
-fn is_deliverable(entry: &super::Entry) -> bool {
-    matches!(entry.place, Place::Ready | Place::Ahead)
-}
-
-/// Takes the work of a costly selector from a scan's budget, but for the unit of the message that it has just examined.
-#[inline]
-pub(super) fn charge_selector(selector: Option<&Selector>, budget: &mut usize) {
-    let work = selector.map_or(0, Selector::take_work);
-    *budget = budget.saturating_sub(work).max((*budget).min(1));
-}
+#[cfg(test)]
+mod tests;

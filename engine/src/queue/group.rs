@@ -12,6 +12,7 @@ use hind_model::message::{Message, properties};
 use hind_model::ordered::OrderedMap;
 use rustc_hash::FxHasher;
 
+use super::group_backlog::GroupBacklog;
 use super::{Entry, Queue};
 use crate::consumer_key::ConsumerKey;
 
@@ -32,8 +33,7 @@ pub struct Groups {
     named: OrderedMap<Arc<str>, ConsumerKey>,
     /// The owners of the hash buckets.
     buckets: OrderedMap<u32, ConsumerKey>,
-    /// Whether a consumer has skipped a message of another consumer's group.
-    pub(super) has_skipped: bool,
+    pub(super) backlog: GroupBacklog,
 }
 
 impl Groups {
@@ -73,11 +73,13 @@ impl Groups {
         if self.named.remove(group).is_none() {
             self.buckets.remove(&bucket(group, buckets));
         }
+        self.backlog.free_bucket(bucket(group, buckets));
     }
 
     fn leave(&mut self, consumer: ConsumerKey) {
         self.named.retain(|_, owner| *owner != consumer);
         self.buckets.retain(|_, owner| *owner != consumer);
+        self.backlog.free_owner(consumer);
     }
 }
 
@@ -123,7 +125,7 @@ impl Queue {
         Some((group, owner))
     }
 
-    /// Starts tracking groups at the first message with a group id. From then on every consumer scans the queue.
+    /// Starts tracking groups at the first message with a group id.
     pub(super) fn note_group(&mut self, message: &Message) {
         let matter = self.groups.is_none()
             && !message.properties.is_empty()
@@ -133,7 +135,6 @@ impl Queue {
             && self.options.group_buckets != Some(0);
         if matter && group_of(message).is_some() {
             self.groups = Some(Box::default());
-            self.scanning.extend(self.consumers.keys());
         }
     }
 
@@ -142,20 +143,20 @@ impl Queue {
         message.properties.is_empty() || !self.is_shared() || group_of(message).is_none()
     }
 
-    /// Whether the message's group allows delivery to this consumer.
-    pub(super) fn has_group(&self, key: ConsumerKey, entry: &Entry) -> bool {
-        let Some(groups) = &self.groups else {
-            return true;
-        };
-        let Some(group) = group_of(&entry.message) else {
-            return true;
-        };
-        let owner = groups.owner(&group, self.options.group_buckets);
-        owner.is_none_or(|owner| {
-            // An owner that does not accept the message does not keep it from other consumers.
-            let other = self.consumers.get(&owner);
-            owner == key || !other.is_some_and(|it| it.takes(&entry.message, entry.origin, owner.0))
-        })
+    /// The owner of the message's group, if that keeps the message from this consumer.
+    pub(super) fn other_owner(&self, key: ConsumerKey, entry: &Entry) -> Option<ConsumerKey> {
+        let (_, owner) = self.group_owner(&entry.message).filter(|it| it.1 != key)?;
+        // An owner that does not accept the message does not keep it from other consumers.
+        let takes = self
+            .consumers
+            .get(&owner)?
+            .takes(&entry.message, entry.origin, owner.0);
+        takes.then_some(owner)
+    }
+
+    /// The bucket of the message's group, whether or not the group is tracked by name.
+    pub(super) fn bucket_of(&self, message: &Message) -> Option<u32> {
+        Some(bucket(&group_of(message)?, self.options.group_buckets))
     }
 
     /// Assigns the message's group to the consumer, or the whole queue if it is exclusive. Returns a copy of the
@@ -171,9 +172,7 @@ impl Queue {
         let group = group_of(&message)?;
         if closes(&message) {
             groups.close(&group, buckets);
-            if groups.has_skipped {
-                self.rewind_scans(id);
-            }
+
             return None;
         }
         if groups.owner(&group, buckets).is_some() {
@@ -210,37 +209,21 @@ impl Queue {
     pub(crate) fn reset_group(&mut self, group: &str) {
         if let Some(groups) = &mut self.groups {
             groups.close(group, self.options.group_buckets);
-            self.rewind_scans(MessageId(0));
         }
     }
 
     /// Clears all group assignments.
     pub(crate) fn reset_groups(&mut self) {
-        if self.groups.is_some() {
-            self.groups = Some(Box::default());
-            self.rewind_scans(MessageId(0));
+        self.forget_group_backlog();
+        if let Some(groups) = &mut self.groups {
+            **groups = Groups::default();
         }
     }
 
     /// Frees the groups of a consumer that has closed.
     pub(super) fn free_groups(&mut self, consumer: ConsumerKey) {
-        let Some(groups) = &mut self.groups else {
-            return;
-        };
-        groups.leave(consumer);
-        if std::mem::take(&mut groups.has_skipped) {
-            self.rewind_scans(MessageId(0));
-        }
-    }
-
-    /// Makes all consumers scan again from the message after `id`.
-    fn rewind_scans(&mut self, id: MessageId) {
-        for consumer in self.consumers.values_mut() {
-            for scanned in &mut consumer.scanned {
-                *scanned = id.min(*scanned);
-            }
-            consumer.returned.clear();
-            consumer.searched = Default::default();
+        if let Some(groups) = &mut self.groups {
+            groups.leave(consumer);
         }
     }
 }

@@ -9,13 +9,14 @@ use hind_model::message::Message;
 
 use super::{Place, Queue};
 
-/// Later than any scheduled time. [`u64::MAX`] itself marks a page in which nothing is due.
+/// Later than any scheduled time. [`u64::MAX`] itself marks a part of a page in which nothing is due.
 const END_OF_TIME: u64 = u64::MAX - 1;
 
 impl Queue {
     /// Suspends pauses, schedules and the options that would keep a message from the next consumer, or on the queue.
     pub(crate) fn begin_hand_over(&mut self) {
         self.cursor.read_before = None;
+        self.scanners.iter_mut().for_each(|it| it.wake_all());
         self.is_handed_over = true;
         let options = &mut self.options;
         (options.max_consumers, options.consumers_before_dispatch) = (None, 0);
@@ -28,6 +29,8 @@ impl Queue {
     /// Restores what [`Queue::begin_hand_over`] has suspended.
     pub(crate) fn end_hand_over(&mut self) {
         self.is_handed_over = false;
+        // The hand-over's reads have not noted when messages expire.
+        self.cursor.forget_expiry_scans();
         self.options = QueueOptions::from_record(&self.record.options);
         self.apply_options();
     }

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Checks of a queue's invariants, which hold at the end of every turn.
 
+use super::Entry;
+use super::consumer::Consumer;
 use super::tally::Tally;
 use super::{Place, Queue};
+use crate::consumer_key::ConsumerKey;
+use hind_model::id::MessageId;
 
 impl Queue {
     /// Checks the invariants; for the simulator and tests.
@@ -46,20 +50,9 @@ impl Queue {
                 self.name()
             );
         }
-        for (key, consumer) in &self.consumers {
-            let listed = self.available.get(&consumer.priority);
-            assert!(
-                !consumer.can_receive() || listed.is_some_and(|keys| keys.contains(key)),
-                "{}: an available consumer is not indexed",
-                self.name()
-            );
-            let scanned_max = self.scanned_max.as_deref().copied().unwrap_or_default();
-            let scanned = consumer.scanned.iter().zip(&scanned_max);
-            assert!(
-                scanned.into_iter().all(|(one, max)| one <= max),
-                "{}: a consumer has scanned past scanned_max",
-                self.name()
-            );
+        self.check_consumers();
+        if let Some(index) = &self.message_index {
+            index.check(self);
         }
         let paged = self.entries.values().filter(|e| e.paged.is_some());
         assert_eq!(
@@ -88,6 +81,68 @@ impl Queue {
             self.name()
         );
     }
+    /// Dispatch must ask every consumer that can take a ready message.
+    fn check_consumers(&self) {
+        let (scanners, backlog) = (self.scanners.as_deref(), self.group_backlog());
+        for (key, consumer) in self.consumers.iter().filter(|(_, it)| it.can_receive()) {
+            let (name, priority) = (self.name(), consumer.priority);
+            let is_asked = match scanners.filter(|it| it.contains(*key)) {
+                Some(it) => {
+                    let is_awake = it.awake().contains(priority, *key);
+                    assert!(
+                        is_awake != it.is_asleep(*key),
+                        "{name}: {key:?} is not listed"
+                    );
+                    is_awake
+                }
+                None => {
+                    assert!(
+                        self.available.contains(priority, *key),
+                        "{name}: {key:?} is not listed"
+                    );
+                    backlog.is_none_or(|it| {
+                        it.owners.contains(priority, *key) || it.has_unscanned(&self.ready)
+                    })
+                }
+            };
+            if is_asked || self.options.non_destructive || backlog.is_some_and(|it| it.is_freeing())
+            {
+                continue;
+            }
+            let missed = self.first_for(*key, consumer);
+            assert_eq!(
+                missed, None,
+                "{name}: {key:?} would never be offered this message"
+            );
+        }
+    }
+
+    /// Checks that no consumer can take a ready message; for a queue whose dispatch has ended.
+    pub(crate) fn check_dispatched(&self, unsettled_max: usize) {
+        if self.is_suspended() || self.options.non_destructive {
+            return;
+        }
+        for (key, consumer) in &self.consumers {
+            let is_willing = consumer.can_receive()
+                && self.is_served(key)
+                && consumer.unsettled.len() < unsettled_max;
+            let left = is_willing.then(|| self.first_for(*key, consumer)).flatten();
+            assert_eq!(
+                left,
+                None,
+                "{}: {key:?} waits for this message",
+                self.name()
+            );
+        }
+    }
+
+    fn first_for(&self, key: ConsumerKey, consumer: &Consumer) -> Option<MessageId> {
+        let is_for_it = |it: &&Entry| {
+            consumer.takes(&it.message, it.origin, key.0) && self.other_owner(key, it).is_none()
+        };
+        self.ready_entries().find(is_for_it).map(|it| it.message.id)
+    }
+
     fn check_tallies(&self) {
         let tally = |of: &dyn Fn(Place) -> bool| {
             let entries = self.entries.values().filter(|entry| of(entry.place));

@@ -5,25 +5,31 @@ mod accessors;
 pub(crate) mod admission;
 pub(crate) mod browse;
 pub mod consumer;
+mod consumers;
 mod deliver;
 pub(crate) mod depage_limit;
 mod direct_delivery;
 pub mod dispatch;
 mod dispatch_delay;
+mod due_parts;
 mod entry;
 mod exclusive;
 mod expiry;
 pub mod group;
+mod group_backlog;
 mod hand_over;
 mod invariants;
 mod last_value;
 mod lifetime;
 pub(crate) mod listing;
 pub(crate) mod message_counter;
+mod message_index;
 mod mirrored;
 mod non_destructive;
 pub mod page_cursor;
 mod page_read;
+mod page_search;
+pub(crate) mod page_summary;
 pub(crate) mod pause;
 mod purge;
 mod read_ahead;
@@ -34,6 +40,10 @@ mod reserved;
 mod resume;
 mod ring;
 pub(crate) mod role_filter;
+mod roster;
+mod scan;
+mod scanners;
+mod searches;
 pub(crate) mod slow_consumer;
 pub(crate) mod stream;
 pub mod tally;
@@ -60,11 +70,14 @@ use consumer::Consumer;
 use dispatch_delay::DispatchDelay;
 use group::Groups;
 use last_value::LastValues;
+use message_index::MessageIndex;
 use mirrored::Mirrored;
 use page_cursor::LazyCursor;
 use pause::Pauses;
 use ready::Ready;
 use redistributor::Redistributor;
+use roster::{Roster, RoundRobin};
+use scanners::Scanners;
 use slow_consumer::LastCheck;
 use tally::Tally;
 
@@ -114,7 +127,7 @@ with_released_fields! {
     /// *Invariants*: an id is in `ready` exactly if its entry is [`Place::Ready`], and in `scheduled` exactly if it is
     /// [`Place::Scheduled`]; `held`, `delivering` and `waiting` agree with the entries; `ready_bytes` is the size of the
     /// ready messages; every entry with an expiration is in `expiring`; every consumer that [`Consumer::can_receive`] is in
-    /// `available`.
+/// `available` or `scanners`.
     #[derive(Debug)]
     pub struct Queue {
         released {
@@ -186,15 +199,13 @@ with_released_fields! {
         /// The number of termini whose links are attached or may resume.
         sources: usize,
         browsers: OrderedMap<ConsumerKey, Browser>,
-        /// The consumers that can take a delivery now, by priority, lowest first. Maintained by
-        /// [`Queue::consumer_changed`].
-        available: OrderedMap<i8, OrderedSet<ConsumerKey>>,
-        /// The consumers that scan the queue instead of taking its head: because of a filter, groups or a non-destructive
-        /// queue.
-        scanning: OrderedSet<ConsumerKey>,
-        /// Per priority level: no consumer has scanned past this id. `None` until a consumer scans.
-        scanned_max: Option<Box<[MessageId; 10]>>,
-        last_served: Option<ConsumerKey>,
+        /// The consumers that can take a delivery now and do not scan. Maintained by [`Queue::consumer_changed`].
+        available: Roster,
+        /// `None` while no consumer scans.
+        scanners: Option<Box<Scanners>>,
+        round_robin: RoundRobin,
+        /// It outlasts the consumers that need it, because a client may open one for each message.
+        message_index: Option<Box<MessageIndex>>,
         entries: IdMap<MessageId, Entry>,
         ready: Ready,
         /// Scheduled messages, collected during replay.
@@ -246,10 +257,10 @@ impl Queue {
             redistributor: None,
             sources: 0,
             browsers: OrderedMap::new(),
-            available: OrderedMap::new(),
-            scanning: OrderedSet::new(),
-            scanned_max: None,
-            last_served: None,
+            available: Roster::default(),
+            scanners: None,
+            round_robin: RoundRobin::default(),
+            message_index: None,
             entries: IdMap::default(),
             ready: Ready::default(),
             scheduled_in_replay: Vec::new(),
@@ -299,12 +310,13 @@ impl Queue {
             self.pauses.dispatch_delay = self.options.consumers_before_dispatch > 0;
         }
         self.end_exclusive_option();
+        self.forget_group_backlog();
         let by_message = !self.options.exclusive && !self.options.non_destructive;
         if !by_message || self.options.group_buckets == Some(0) {
             self.groups = None;
         }
-        if self.is_scanned_by_all() {
-            self.scanning.extend(self.consumers.keys());
+        for key in Vec::from_iter(self.consumers.keys().copied()) {
+            self.classify(key);
         }
         match self.options.last_value {
             true if self.values.is_none() => self.values = Some(Box::default()),
@@ -323,9 +335,12 @@ impl Queue {
         entry.place = Place::Ready;
         self.ready.insert(priority, id);
         self.ready_bytes += entry.message.size();
-        // Consumers that have scanned past a message which is depaged again have already received it.
-        if !(self.options.non_destructive && is_from_page) {
-            self.offer_to_scanners(id, priority);
+        if self.message_index.is_some() || self.groups.is_some() {
+            let message = entry.message.clone();
+            self.update_indexes(&message, true);
+        }
+        if self.scanners.is_some() {
+            self.offer_to_scanners(id, !(self.options.non_destructive && is_from_page));
         }
         if self.values.is_some() {
             self.track_value(id);
@@ -455,6 +470,20 @@ impl Queue {
             }
             Place::Delivering => self.delivering.subtract(message),
             Place::Held | Place::Ahead => {}
+        }
+        if matches!(place, Place::Ready | Place::Ahead) {
+            self.update_indexes(message, false);
+        }
+    }
+
+    /// Notes that a message has become ready, or can no longer be delivered.
+    #[inline]
+    fn update_indexes(&mut self, message: &Message, is_ready: bool) {
+        if let Some(index) = &mut self.message_index {
+            index.set_ready(message, is_ready);
+        }
+        if self.groups.is_some() {
+            self.update_groups(message, is_ready);
         }
     }
 

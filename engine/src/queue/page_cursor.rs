@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::sync::LazyLock;
 
-use hind_model::id::{ConnectionId, MessageId, PageId};
-use hind_model::message::Message;
+use hind_model::id::{MessageId, PageId};
 use hind_model::time::Instant;
 
 use super::Queue;
-use super::depage_limit::Window;
+use super::due_parts::DueParts;
+use super::page_summary::PageSummaries;
 use super::read_ahead::ReadAhead;
 use super::reserved::Reserved;
 use crate::address::ledger::Ledger;
@@ -75,6 +75,10 @@ pub struct PageCursor {
     pub(crate) held_warned: Option<Instant>,
     /// The minimum length of the next read, so that it contains a whole message.
     pub(crate) at_least: u64,
+    pub(crate) parts: DueParts,
+    pub(super) summaries: PageSummaries,
+    /// The consumers that have stopped during the search's current read, with the message at which each continues.
+    pub(super) stopped: Vec<(ConsumerKey, Place)>,
 }
 
 /// A [`PageCursor`] that takes memory only once it is changed. Most queues never read a page.
@@ -102,7 +106,7 @@ impl PageCursor {
     pub fn next_due(&self) -> Option<u64> {
         let due = self.behind.values().min().copied();
         let goes_on = self.reading.is_some() || self.due.page != PageId(0);
-        due.filter(|at| *at != u64::MAX && !goes_on)
+        due.filter(|_| !goes_on)
     }
 
     /// The first page with a message that is due.
@@ -130,77 +134,5 @@ impl Queue {
             self.cursor.ahead.insert(place, &entry.message, finder);
         }
         Some(entry.message.size())
-    }
-
-    /// The earliest search position among the searching consumers.
-    pub(crate) fn searched_least(&self, window: Window) -> Option<Place> {
-        let searching = self.searching(window).into_iter();
-        searching.map(|(_, searched)| searched).min()
-    }
-
-    /// Moves the searching consumers at or before `from` to `to`. No message lies between the two.
-    pub(crate) fn skip_search_to(&mut self, from: Place, to: Place, window: Window) {
-        self.move_searches(|searched| searched <= from, to, window);
-    }
-
-    /// A consumer that is searching at `place` and accepts this message from `origin`.
-    pub(crate) fn searching_consumer(
-        &self,
-        message: &Message,
-        origin: ConnectionId,
-        place: Place,
-        window: Window,
-    ) -> Option<ConsumerKey> {
-        self.receivers().find(|key| {
-            self.scanner(*key).is_some_and(|consumer| {
-                !consumer.takes_all()
-                    && consumer.searched == place
-                    && self.is_taken_by((*key, consumer), message, origin)
-                    && self.may_search(*key, window)
-            })
-        })
-    }
-
-    /// Moves the searching consumers at `from` to `to`. A consumer that was opened during the read is not at `from`.
-    pub(super) fn searched(&mut self, from: Place, to: Place, window: Window) {
-        self.move_searches(|searched| searched == from, to, window);
-    }
-
-    /// Ends a consumer's search just after the message found for it, if its share of the window is used up.
-    pub(crate) fn stop_search_if_full(
-        &mut self,
-        finder: ConsumerKey,
-        behind: Place,
-        window: Window,
-    ) {
-        if !self.may_search(finder, window) {
-            self.set_search_position(vec![finder], behind);
-        }
-    }
-
-    fn move_searches(&mut self, whose: impl Fn(Place) -> bool, to: Place, window: Window) {
-        let searching = self.searching(window).into_iter();
-        let moved = searching.filter(|(_, searched)| whose(*searched));
-        let moved: Vec<ConsumerKey> = moved.map(|(key, _)| key).collect();
-        self.set_search_position(moved, to);
-    }
-
-    fn set_search_position(&mut self, consumers: Vec<ConsumerKey>, to: Place) {
-        for key in consumers {
-            if let Some(consumer) = self.scanner_mut(key) {
-                let from = std::mem::replace(&mut consumer.searched, to);
-                self.offer_between(key, from, to);
-            }
-        }
-    }
-
-    /// The consumers with a filter that can take a delivery and may search further, with their search positions.
-    fn searching(&self, window: Window) -> Vec<(ConsumerKey, Place)> {
-        let available = self
-            .receivers()
-            .filter_map(|key| Some((key, self.scanner(key)?)));
-        let searching =
-            available.filter(|(key, of)| !of.takes_all() && self.may_search(*key, window));
-        searching.map(|(key, of)| (key, of.searched)).collect()
     }
 }

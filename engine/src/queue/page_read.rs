@@ -2,14 +2,12 @@
 //! Moves a queue's [page cursor](super::page_cursor::PageCursor) as its reads begin and end.
 
 use std::collections::BTreeSet;
-use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use hind_model::id::{MessageId, PageId};
 use hind_model::time::Instant;
 
 use super::Queue;
-use super::depage_limit::Window;
 use super::page_cursor::{Place, Purpose};
 
 impl Queue {
@@ -39,61 +37,39 @@ impl Queue {
         self.cursor.at_least = bytes;
     }
 
-    /// Moves the search, and the consumers that search at `from`, to `to`.
-    pub(crate) fn advance_search(&mut self, from: Place, to: Place, window: Window) {
-        self.cursor.search = to;
-        self.searched(from, to, window);
-    }
-
-    /// Starts to look for due messages in the page of `place`, unless that has begun.
-    pub(crate) fn begin_due_page(&mut self, place: Place) {
-        if self.cursor.due.page != place.page {
-            // The read determines when the page is due next.
-            self.cursor.behind.insert(place.page, u64::MAX);
-            self.cursor.crowded.remove(&place.page);
-            self.cursor.due = place;
+    /// Starts to look for the messages in a page that are due by `wall`, unless that has begun. Returns where the read continues.
+    pub(crate) fn begin_due_read(&mut self, page: PageId, wall: u64) -> Place {
+        if self.cursor.due.page != page {
+            let until = self.due_until(wall);
+            self.cursor.begin_due(page, until);
         }
+        self.cursor.due
     }
 
-    /// Moves the read for due messages; `None` at the end of its page.
+    /// Moves the read for due messages; `None` at its end.
     pub(crate) fn advance_due(&mut self, to: Option<Place>) {
         self.cursor.due = to.unwrap_or_default();
     }
 
-    /// Records that a page holds a message that is due at `at`.
-    pub(crate) fn leave_in_page(&mut self, page: PageId, at: u64) {
-        let earliest = self.cursor.behind.entry(page).or_insert(at);
-        *earliest = at.min(*earliest);
+    /// Records that the message at `place` is due at `at`.
+    pub(crate) fn leave_in_page(&mut self, place: Place, at: u64) {
+        self.cursor.leave(place, at);
     }
 
-    /// Makes a page with expired messages due. Returns false if the queue knows already when the page is due.
-    pub(crate) fn scan_for_expiry(&mut self, page: PageId, wall: u64) -> bool {
-        let Entry::Vacant(unknown) = self.cursor.behind.entry(page) else {
-            return false;
-        };
-        unknown.insert(wall);
-        true
+    /// Has the messages of a page from `from` to `end` read, to find when each expires.
+    pub(crate) fn scan_for_expiry(&mut self, from: Place, end: u32, wall: u64) {
+        self.cursor.scan_for_expiry(from, end, wall);
     }
 
-    /// Lets the expiry scan examine a page again, because it may have changed since the last scan.
-    pub(crate) fn rescan_for_expiry(&mut self, page: PageId) {
-        if self.cursor.behind.get(&page) == Some(&u64::MAX) {
-            self.cursor.behind.remove(&page);
-        }
-    }
-
-    /// Marks a page whose due messages must wait for capacity in the depage window.
-    pub(crate) fn wait_for_capacity(&mut self, page: PageId) {
-        self.cursor.crowded.insert(page);
+    /// Marks a due message that must wait for capacity in the depage window.
+    pub(crate) fn wait_for_capacity(&mut self, place: Place) {
+        self.cursor.crowd(place);
     }
 
     /// Forgets a deleted page.
     pub(crate) fn forget_page(&mut self, page: PageId) {
-        self.cursor.behind.remove(&page);
-        self.cursor.crowded.remove(&page);
-        if self.cursor.due.page == page {
-            self.cursor.due = Place::default();
-        }
+        self.cursor.forget_due(page);
+        self.cursor.summaries.forget_page(page);
     }
 
     /// Takes the unpaged messages that were held behind pages and are older than `message`.
@@ -123,6 +99,7 @@ impl Queue {
         let is_restarted = self.cursor.read_before.is_some() && !self.cursor.must_restart;
         if is_restarted {
             self.cursor.read_before = message.map(|message| MessageId(message.0 + 1));
+            self.scanners.iter_mut().for_each(|it| it.wake_all());
         }
         is_restarted
     }

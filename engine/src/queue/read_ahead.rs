@@ -130,7 +130,7 @@ impl ReadAhead {
     }
 
     /// The messages in `from..to`.
-    fn between(&self, from: InPage, to: InPage) -> Vec<MessageId> {
+    pub(super) fn between(&self, from: InPage, to: InPage) -> Vec<MessageId> {
         let (from, to) = ((from.page, from.index), (to.page, to.index));
         if self.found.is_empty() || from >= to {
             return Vec::new();
@@ -160,47 +160,16 @@ impl Queue {
         }
     }
 
-    /// Rewinds the search of every consumer that was offered a message which has been evicted from memory.
-    pub(crate) fn rewind_search(&mut self, message: &Message, at: InPage) {
-        let returned = (9 - message.priority.min(9), message.id);
-        let scanning = std::mem::take(&mut self.scanning);
-        for key in &scanning {
-            if let Some(consumer) = self.scanner_mut(*key)
-                && consumer.returned.remove(&returned)
-            {
-                consumer.searched = consumer.searched.min(at);
-            }
-        }
-        self.scanning = scanning;
-    }
-
-    /// Offers a consumer with a filter the read-ahead messages in the range that it has just searched.
-    pub(super) fn offer_between(&mut self, key: ConsumerKey, from: InPage, to: InPage) {
-        if !self.may_read_ahead(&key) {
-            return;
-        }
-        for id in self.cursor.ahead.between(from, to) {
-            self.offer(key, id);
-        }
-    }
-
     /// Offers a released read-ahead message to the consumers that have searched past its place.
     pub(super) fn offer_ahead(&mut self, id: MessageId, place: PagePlace) {
-        let has_searched_past = |key: &ConsumerKey| {
-            let consumer = self.scanner(*key);
-            let searched = consumer.map_or_else(InPage::default, |consumer| consumer.searched);
-            (place.page, place.index) < (searched.page, searched.index)
+        let at = InPage {
+            page: place.page,
+            index: place.index,
+            offset: 0,
         };
-        let keys = self.scanning.iter().copied();
-        let keys = keys.filter(|key| self.may_read_ahead(key) && has_searched_past(key));
-        let keys: Vec<ConsumerKey> = keys.collect();
-        keys.into_iter().for_each(|key| self.offer(key, id));
-    }
-
-    /// Whether the consumer has a filter. Any other waits for the page cursor, even if it skips some message groups.
-    fn may_read_ahead(&self, key: &ConsumerKey) -> bool {
-        let consumer = self.scanner(*key);
-        consumer.is_some_and(|consumer| !consumer.takes_all())
+        for key in self.searched_past(&self.entries[id].message, at) {
+            self.offer(key, id);
+        }
     }
 
     /// Checks the invariants; for the simulator and tests.
@@ -235,7 +204,8 @@ impl Queue {
         assert_eq!(sum, ahead.memory, "{}: ahead", self.name());
         let finders = ahead.by_finder.iter();
         let found = finders.map(|(finder, of)| {
-            let gone = finder.is_some_and(|key| self.scanner(key).is_none());
+            let gone = finder
+                .is_some_and(|key| !self.scanners.as_ref().is_some_and(|it| it.contains(key)));
             assert!(!gone, "{}: {finder:?} has left", self.name());
             of.messages
         });

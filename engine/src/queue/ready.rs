@@ -77,6 +77,23 @@ impl Ready {
         ids.map(|(id, ())| id)
     }
 
+    /// Whether a level has an id above `after`.
+    pub(super) fn has_after(&self, priority: usize, after: MessageId) -> bool {
+        let level = self
+            .levels
+            .iter()
+            .find(|it| usize::from(it.priority) == priority);
+        level.is_some_and(|it| it.ids.after(after).next().is_some())
+    }
+
+    /// The priority and id of the next message among those above the given id of their level.
+    pub(super) fn first_after(&self, after: &[MessageId; 10]) -> Option<(u8, MessageId)> {
+        self.levels.iter().find_map(|level| {
+            let (id, ()) = level.ids.after(after[usize::from(level.priority)]).next()?;
+            Some((level.priority, id))
+        })
+    }
+
     /// Every id, highest level first.
     pub fn iter(&self) -> impl Iterator<Item = MessageId> + '_ {
         self.levels.iter().flat_map(|level| level.ids.keys())

@@ -7,8 +7,7 @@
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
-use hind_model::command::Credit;
-use hind_model::id::{ConnectionId, ConsumerId, MessageId, QueueId, SessionId};
+use hind_model::id::{ConnectionId, ConsumerId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::OrderedSet;
 use hind_model::selector::Selector;
@@ -71,8 +70,6 @@ impl Demand {
 /// The state of a queue's redistribution.
 #[derive(Debug)]
 pub(super) struct Redistributor {
-    /// Holds the scan and search positions. It never gets a delivery.
-    scanner: Consumer,
     demands: Vec<Demand>,
     /// The round-robin position among `demands`.
     next: usize,
@@ -119,48 +116,42 @@ impl Queue {
             }
             return;
         }
-        // As a no-local consumer it counts as one with a filter.
-        let scanner = Consumer::new(SessionId(0), None, true, 0, Credit::messages(0));
         self.redistributor = Some(Box::new(Redistributor {
-            scanner,
             demands,
             next: 0,
             is_idle,
         }));
-        self.scanning.insert(REDISTRIBUTOR);
+        let scanners = self.scanners.get_or_insert_default();
+        scanners.remove(REDISTRIBUTOR);
+        scanners.insert(REDISTRIBUTOR, 0, Box::default());
+        scanners.searches.join(REDISTRIBUTOR, Default::default());
     }
 
     /// Ends redistribution, if it has started.
     pub(crate) fn stop_redistribution(&mut self) {
-        if self.redistributor.take().is_none() {
-            return;
-        }
-        self.scanning.remove(&REDISTRIBUTOR);
-        if !self.cursor.ahead.is_empty() {
-            self.cursor.ahead.leave(REDISTRIBUTOR);
+        if self.redistributor.take().is_some() {
+            self.remove_scanner(REDISTRIBUTOR);
         }
     }
 
     /// The number of selectors that the redistributor may test one message against.
     pub(crate) fn redistribution_cost(&self) -> usize {
         let demands = self.redistributor.iter().flat_map(|it| &it.demands);
-        self.consumers.len() + demands.map(Demand::cost).sum::<usize>()
+        self.unkeyed_scanners() + demands.map(Demand::cost).sum::<usize>()
     }
 
     /// The next message to redistribute, which stays the next one until it leaves. Each message examined takes one from `budget`.
     pub(crate) fn next_to_redistribute(&mut self, budget: &mut usize) -> Option<MessageId> {
         while *budget > 0 {
-            let id = self.next_for(REDISTRIBUTOR, budget)?;
+            let scan = self.scanners.as_mut()?.take_scan(REDISTRIBUTOR)?;
+            let id = self.next_by_scan(REDISTRIBUTOR, scan, budget)?;
             *budget = budget.saturating_sub(1);
             let message = &self.entries.get(id)?.message;
             if self.is_unwanted_here(message) {
                 return Some(id);
             }
             // It was offered before the consumers changed.
-            let rank = 9 - message.priority.min(9);
-            self.scanner_mut(REDISTRIBUTOR)?
-                .returned
-                .remove(&(rank, id));
+            self.withdraw_offer(REDISTRIBUTOR, id);
         }
         None
     }
@@ -180,48 +171,25 @@ impl Queue {
 
     /// Whether a message belongs on another node. Only selectors count, because other nodes know nothing else about a consumer
     /// and would send the message back. As in Artemis, a message of a group stays.
-    fn is_unwanted_here(&self, message: &Message) -> bool {
+    pub(super) fn is_unwanted_here(&self, message: &Message) -> bool {
         let mut demands = self.redistributor.iter().flat_map(|it| &it.demands);
-        let mut selectors = self.consumers.values().map(|it| it.announced_selector());
+        let selects =
+            |_, it: &Consumer| it.announced_selector().is_none_or(|it| it.matches(message));
         group_of(message).is_none()
             && demands.any(|demand| demand.includes(message))
-            && !selectors.any(|selector| selector.is_none_or(|it| it.matches(message)))
+            && !self.any_consumer(message, selects)
     }
 
-    /// The consumer or the redistributor with this key.
-    pub(super) fn scanner(&self, key: ConsumerKey) -> Option<&Consumer> {
-        match self.consumers.get(&key) {
-            Some(consumer) => Some(consumer),
-            None if key == REDISTRIBUTOR => Some(&self.redistributor.as_ref()?.scanner),
-            None => None,
-        }
-    }
-
-    pub(super) fn scanner_mut(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
-        match self.consumers.get_mut(&key) {
-            Some(consumer) => Some(consumer),
-            None if key == REDISTRIBUTOR => Some(&mut self.redistributor.as_mut()?.scanner),
-            None => None,
-        }
-    }
-
-    /// Whether [`Queue::scanner`] of this key accepts a message that `origin` sent.
+    /// Whether the consumer or the redistributor with this key accepts a message that `origin` sent.
     pub(super) fn is_taken_by(
         &self,
-        (key, scanner): (ConsumerKey, &Consumer),
+        key: ConsumerKey,
         message: &Message,
         origin: ConnectionId,
     ) -> bool {
-        match key == REDISTRIBUTOR {
-            true => self.is_unwanted_here(message),
-            false => scanner.takes(message, origin, key.0),
+        match self.consumers.get(&key) {
+            Some(consumer) => consumer.takes(message, origin, key.0),
+            None => key == REDISTRIBUTOR && self.is_unwanted_here(message),
         }
-    }
-
-    /// The keys of the consumers that can take a delivery, and of the redistributor if it is at work.
-    pub(super) fn receivers(&self) -> impl Iterator<Item = ConsumerKey> {
-        let available = self.available.values().flatten().copied();
-        let served = available.filter(|key| self.is_served(key));
-        served.chain(self.is_redistributing().then_some(REDISTRIBUTOR))
     }
 }

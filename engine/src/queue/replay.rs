@@ -17,6 +17,7 @@ impl Queue {
                 entry.place = Place::Ready;
                 self.ready.insert(entry.message.priority, id);
                 self.ready_bytes += entry.message.size();
+                debug_assert!(self.message_index.is_none(), "only consumers make one");
             }
             (Place::Held, _) => self.scheduled_in_replay.push(id),
             (Place::Ready, time) if time != 0 => {

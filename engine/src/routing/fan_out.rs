@@ -23,6 +23,7 @@ use super::plan::limit_expiration;
 use super::stamp::stamp_with;
 use crate::clients::Clients;
 use crate::id_map::IdMap;
+use crate::queue::WithPublisher;
 use crate::queue_operation::purge::purge_returned;
 use crate::routed::{Chosen, Routed, deliver_directly};
 use crate::state::State;
@@ -248,7 +249,14 @@ pub(crate) fn wide_reach(
             wildcards.flat_map(|it| &it.queues).copied().collect()
         }
     };
-    (reach.len() > most).then_some(reach)
+    let is_narrow = |queues: &[QueueId]| queues.len() <= most;
+    let publisher = || clients.get(from)?.client_id();
+    let message = WithPublisher {
+        message: &send.message,
+        publisher,
+    };
+    let candidates = || store.state().candidates(&reach, &message, &mut Vec::new());
+    (!is_narrow(&reach) && !candidates().is_some_and(|it| is_narrow(&it))).then_some(reach)
 }
 
 /// Whether a message has too many queues for one turn, and none that takes it through a page.

@@ -302,6 +302,15 @@ impl Router<'_> {
                 queue.count_filtered(*has_matched, turn.now.wall);
             }
         }
+        for (id, candidates) in &advances.lookups {
+            if let Some(filters) = self
+                .store
+                .address_mut(*id)
+                .and_then(|it| it.filters.as_mut())
+            {
+                filters.count_lookup(candidates, turn.now.wall);
+            }
+        }
         if !advances.namesakes.is_empty() || !advances.groups.is_empty() {
             self.cluster.advance_namesakes(&advances.namesakes);
             self.cluster

@@ -58,9 +58,13 @@ pub(super) fn report_address(
     added: bool,
     turn: &mut Turn<'_>,
 ) {
-    let Some(to) = notified(router.store, NotifyAddresses) else { return; };
+    let Some(to) = notified(router.store, NotifyAddresses) else {
+        return;
+    };
     // Its first subscriber has created it, and did not exist before.
-    if address.name == router.store.settings().management.notification_address { return; }
+    if address.name == router.store.settings().management.notification_address {
+        return;
+    }
     let mut properties = PropertiesBuilder::default();
     properties.push("_AMQ_Address", Value::Text(&address.name));
     push_routing_type(&mut properties, !address.multicast);

@@ -18,8 +18,11 @@ impl Level {
     /// Adds record kinds for cluster entries, remote bindings and the parts of large commits.
     #[doc(hidden)]
     pub const THIRD: Self = Self(3);
+    /// Adds the record that lets compaction keep a quiet history in the journal.
+    #[doc(hidden)]
+    pub const FOURTH: Self = Self(4);
     /// The highest level that this build reads and writes.
-    pub const HIGHEST: Self = Self::THIRD;
+    pub const HIGHEST: Self = Self::FOURTH;
     /// The level of a store until it needs a record of a higher one.
     #[doc(hidden)]
     pub const INITIAL: Self = Self::REPAIR;

@@ -11,6 +11,7 @@ mod digest;
 pub mod duplicate_id_cache;
 mod fates;
 mod files;
+pub(crate) mod filters;
 mod histories;
 mod logged;
 mod lost_bindings;
@@ -464,7 +465,7 @@ impl State {
         } else {
             self.queues.replace_record(record);
             if !self.unnamed.remove(&id) {
-                return;
+                return self.index_filter(id);
             }
         }
         self.queues.index_name(name, id);
@@ -481,6 +482,7 @@ impl State {
         if let Some(queue) = self.queues.get_mut(id) {
             queue.bind(address.record.name.clone(), address.is_paused());
             self.addresses.bind(address_id, id);
+            self.index_filter(id);
         }
     }
 

@@ -20,6 +20,7 @@
 //! # Ok::<(), hind_model::selector::SelectorError>(())
 //! ```
 
+mod equalities;
 mod error;
 mod evaluate;
 mod expression;
@@ -32,6 +33,8 @@ pub mod required_role;
 mod steps;
 mod xpath;
 
+#[doc(hidden)]
+pub use equalities::Equality;
 pub use error::{Reason, SelectorError};
 pub use evaluate::Truth;
 

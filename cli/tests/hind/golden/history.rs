@@ -147,3 +147,13 @@ fn recovery_counts_what_a_damaged_file_has_lost_and_readers_get_the_rest() {
     let expected = (0..KEPT).filter(|it| *it != 2).map(|it| it.to_string());
     assert_eq!(offsets, Vec::from_iter(expected));
 }
+
+#[test]
+fn a_history_that_compaction_has_rewritten_has_its_messages_and_no_file() {
+    let place = instance(&golden().join("level-4/quiet"), "", 0);
+    keep_histories(&place);
+    let broker = Running::start(&place, &[]);
+    check(&golden().join("level-4/quiet.json"), &place, broker.port);
+    let has_file = |name: &str| name.starts_with("hind-history-");
+    assert_eq!(super::files_named(&place.path("i/data"), &has_file), []);
+}

@@ -31,10 +31,12 @@ fn golden() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../conformance/golden")
 }
 
-/// The folder of every level. The package `hind-conformance` tests that none is missing.
+/// The folder of every level that has a single broker and a pair. The package `hind-conformance` tests that none is missing.
 fn levels() -> Vec<PathBuf> {
     let folders = (1..).map(|level| golden().join(format!("level-{level}")));
-    let folders: Vec<_> = folders.take_while(|folder| folder.is_dir()).collect();
+    let folders: Vec<_> = folders
+        .take_while(|folder| folder.join("single").is_dir())
+        .collect();
     assert!(!folders.is_empty(), "no golden data");
     folders
 }

@@ -25,6 +25,9 @@ use crate::simulator::settings;
 pub fn at_any_time(process: &Process) -> Result<(), Violation> {
     let node = process.node();
     node.engine().state().check();
+    if node.activation().serves() {
+        node.engine().check_dispatch();
+    }
     let waiting = node.engine().gate().waiting();
     if waiting > 0 {
         return broken(format!("{waiting} things wait at an open gate"));

@@ -10,7 +10,15 @@ use std::path::{Path, PathBuf};
 use hind_engine::storage::Level;
 
 /// The highest record kind of each level, from level 1 on.
-const LAST_KINDS: [u8; 3] = [36, 36, 45];
+const LAST_KINDS: [u8; 4] = [36, 36, 45, 46];
+
+/// The brokers whose stores have a level. Level 4 changes nothing but the compaction of histories.
+fn brokers(level: usize) -> &'static [&'static str] {
+    match level {
+        ..=3 => &["single", "primary", "backup"],
+        _ => &["quiet"],
+    }
+}
 
 fn level(number: usize) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/level-{number}"))
@@ -35,7 +43,7 @@ fn kinds_in(segment: &[u8]) -> Vec<u8> {
 fn every_level_up_to_the_highest_of_this_build_has_golden_data() {
     let highest = Level::HIGHEST.0 as usize;
     for number in 1..=highest {
-        for name in ["single", "primary", "backup", "peer-stream.txt"] {
+        for name in brokers(number).iter().chain(&["peer-stream.txt"]) {
             let path = level(number).join(name);
             let advice = "see conformance/golden/README.md";
             assert!(path.exists(), "{} is missing; {advice}", path.display());
@@ -47,7 +55,7 @@ fn every_level_up_to_the_highest_of_this_build_has_golden_data() {
 #[test]
 fn the_manifests_state_the_level_of_their_folder() {
     for number in 1..=Level::HIGHEST.0 {
-        for broker in ["single", "primary", "backup"] {
+        for broker in brokers(number as usize) {
             let journal = level(number as usize).join(broker).join("journal");
             let manifest = fs::read(journal.join("journal.manifest")).ok();
             let stated = manifest.map(|bytes| bytes[8..12].to_vec());
@@ -59,10 +67,14 @@ fn the_manifests_state_the_level_of_their_folder() {
 
 #[test]
 fn the_journals_of_every_level_hold_every_record_kind_of_that_level() {
+    let mut kinds = BTreeSet::new();
     for (number, last) in (1..).zip(LAST_KINDS) {
-        let mut kinds = BTreeSet::new();
-        let added = ["node", "history"].into_iter().take(number - 1);
-        for broker in ["single", "primary", "backup"].into_iter().chain(added) {
+        let mut added: &[&str] = &[];
+        if number <= 3 {
+            kinds.clear();
+            added = &["node", "history"][..number - 1];
+        }
+        for broker in brokers(number).iter().chain(added) {
             let journal = level(number).join(broker).join("journal");
             for entry in fs::read_dir(journal).expect("a journal") {
                 let path = entry.expect("an entry").path();

@@ -189,9 +189,10 @@ fn every_frame_that_level_2_adds_has_its_golden_bytes() {
 }
 
 #[test]
-fn the_announcement_of_level_3_has_its_golden_bytes() {
-    let messages = vec![("level", Message::Level(Level(3)))];
-    assert_eq!(check_frames(3, messages), [15].into());
+fn the_announcements_of_the_later_levels_have_their_golden_bytes() {
+    let announcement = |level| vec![("level", Message::Level(Level(level)))];
+    assert_eq!(check_frames(3, announcement(3)), [15].into());
+    assert_eq!(check_frames(4, announcement(4)), [15].into());
 }
 
 #[test]

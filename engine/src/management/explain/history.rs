@@ -146,7 +146,7 @@ fn destination(of: Subject<'_>, cause: Cause) -> String {
 }
 
 fn filtered(of: Subject<'_>, report: &mut Report) {
-    let (queue, counts) = (of.queue, of.queue.incidents().filter());
+    let (queue, counts) = (of.queue, of.store.state().filter_counts(of.queue));
     let is_recent = |at| at != 0 && of.age(at) < RECENT;
     let filter = excerpt(&queue.record().filter);
     let text = if queue.has_broken_filter() {

@@ -100,7 +100,12 @@ impl View<'_> {
         };
         let named = sent.target.queue.and_then(|id| self.queue(id));
         let mut examined = 0;
-        for (key, namesakes) in self.cluster.bindings.reach(address) {
+        let publisher = || self.clients.get(sent.from?)?.client_id();
+        let fields = WithPublisher {
+            message: sent.message,
+            publisher,
+        };
+        for (key, namesakes) in self.cluster.bindings.candidates(address, &fields) {
             examined += namesakes.bindings.len();
             // A wildcard must not take the messages of the broker's own addresses to other nodes.
             if key.0 != *address && !is_announced(self.store.settings(), address)

@@ -11,6 +11,7 @@ use super::{Planner, Sent};
 use crate::address::full_policy::Admission;
 use crate::clients::Clients;
 use crate::queue::Queue;
+use crate::queue::WithPublisher;
 use crate::queue::admission::Exclusion;
 use crate::routed::Chosen;
 use crate::routing::Target;
@@ -19,6 +20,7 @@ use crate::routing::cluster::remote_address::reaches_remote_queues;
 use crate::routing::fan_out::Matches;
 use crate::routing::named::reaches;
 use crate::routing::origin::Origin;
+use crate::selector_index::INDEXED_MIN;
 
 /// Whether a queue of the message's address, or of a wildcard address that matches it, takes the message.
 #[inline]
@@ -52,9 +54,7 @@ impl Sent<'_> {
 
     /// Whether a queue has a consumer for the message.
     pub fn is_wanted_on(self, queue: &Queue) -> bool {
-        let origin = self.from.unwrap_or_default();
-        let mut consumers = queue.consumers().iter();
-        consumers.any(|(key, consumer)| consumer.takes(self.message, origin, key.0))
+        queue.has_consumer_for(self.message, self.from.unwrap_or_default())
     }
 }
 
@@ -73,8 +73,31 @@ impl Planner<'_> {
         let reach = self.view.reach(sent.target.address);
         match matches.filter(|_| !sent.overflows) {
             Some(matches) => self.choose_among(&matches.choose(&reach, chosen), sent, chosen),
-            None => self.choose_among(&reach, sent, chosen),
+            None => {
+                let candidates = self.candidates(&reach, sent);
+                self.choose_among(candidates.as_deref().unwrap_or(&reach), sent, chosen);
+            }
         }
+    }
+
+    /// Those of many queues that the indexes of their filters do not rule out.
+    #[inline]
+    fn candidates(&mut self, reach: &[QueueId], sent: Sent<'_>) -> Option<Vec<QueueId>> {
+        let View { store, clients, .. } = self.view;
+        if reach.len() < INDEXED_MIN
+            || self.view.reach_max < usize::MAX
+            || !self.view.creations().is_empty()
+        {
+            return None;
+        }
+        let publisher = || clients.get(sent.from?)?.client_id();
+        let message = WithPublisher {
+            message: sent.message,
+            publisher,
+        };
+        store
+            .state()
+            .candidates(reach, &message, &mut self.advances.lookups)
     }
 
     fn choose_among(&mut self, reach: &[QueueId], sent: Sent<'_>, chosen: &mut Chosen) {

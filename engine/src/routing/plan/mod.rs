@@ -30,6 +30,7 @@ use crate::address::divert::Divert;
 use crate::cluster::registry::RoutingKey;
 use crate::fate::DeadReason;
 use crate::routed::{Chosen, SeenId};
+use crate::state::filters::Lookup;
 use crate::store::Store;
 use diverts::Path;
 use groups::{Assignment, is_grouped};
@@ -127,6 +128,7 @@ pub(crate) struct Advances {
     pub namesakes: Vec<(RoutingKey, usize)>,
     /// Whether each queue's filter has matched.
     pub filters: SmallVec<[(QueueId, bool); 4]>,
+    pub lookups: Vec<Lookup>,
     pub groups: Vec<Assignment>,
 }
 

@@ -9,12 +9,13 @@ use hind_model::ordered::OrderedMap;
 use super::locations::{Location, Locations};
 use crate::storage::Position;
 use crate::storage::record::Key;
+use crate::storage::record::{HistoryRecord, Record};
 use crate::storage::request::Segment;
 
 /// The live records of the journal, per key and per segment.
 ///
-/// An unsealed page has no location. It *pins* every segment that holds one of its messages; compaction does not rewrite these,
-/// but has the page sealed instead.
+/// An unsealed page has no location. It *pins* every segment that holds one of its messages; compaction has the page sealed,
+/// or rewrites all messages of a small page of a history.
 ///
 /// *Invariants*: a key has at most one location, the segment of its latest record; a segment's live bytes are the total size of
 /// the records located in it or pinning it; segments ascend.
@@ -180,6 +181,30 @@ impl Liveness {
         if new {
             usage.live_keys += 1;
             usage.keys.push(Key::OpenPage(page));
+        }
+    }
+
+    /// Notes a record at `position` that has no key. One that ends the rewriting of a page frees the segments before its entries.
+    #[inline]
+    pub(super) fn note_unkeyed(&mut self, record: &Record, position: Position) {
+        if let Record::History(HistoryRecord::Rewritten { page, entries }) = record {
+            self.unpin_before(
+                *page,
+                Position(position.0.saturating_sub(u64::from(*entries))),
+            );
+        }
+    }
+
+    fn unpin_before(&mut self, page: PageId, position: Position) {
+        let Some((kept, _)) = self.newest(position) else {
+            return;
+        };
+        while let Some(pins) = self.pins.get_mut(&page)
+            && pins.len() > 1
+            && let Some(oldest) = pins.first_entry().filter(|it| *it.key() < kept)
+        {
+            let (segment, size) = (*oldest.key(), oldest.remove());
+            self.vacate(Location { segment, size });
         }
     }
 

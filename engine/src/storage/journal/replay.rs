@@ -383,8 +383,9 @@ impl Replay {
     }
 
     fn hand_out(&mut self, held: Held, out: &mut Visitor<'_>) {
-        if let Some(key) = held.record.key() {
-            self.live.set_location(key, held.segment, held.size);
+        match held.record.key() {
+            Some(key) => self.live.set_location(key, held.segment, held.size),
+            None => self.live.note_unkeyed(&held.record, held.position),
         }
         self.records += 1;
         out(&mut self.live, held.position, held.record);

@@ -239,8 +239,9 @@ impl Storage {
         self.sync |= sync;
         let (segment, size) = self.put(record, position, more);
         self.appended = position;
-        if let Some(key) = key {
-            self.live.set_location(key, segment, size);
+        match key {
+            Some(key) => self.live.set_location(key, segment, size),
+            None => self.live.note_unkeyed(record, position),
         }
         position
     }

@@ -29,6 +29,13 @@ pub enum HistoryRecord {
     Offset(StoredOffset),
     /// Removes a stored offset, or a history with its offsets.
     Removed(HistoryId),
+    /// The last `entries` records hold all messages of an open page, which needs no earlier record any more.
+    Rewritten {
+        /// The page.
+        page: PageId,
+        /// The number of its messages.
+        entries: u32,
+    },
 }
 
 /// The name and the extent of a history.
@@ -136,6 +143,7 @@ impl HistoryRecord {
             Self::Page(_) => kind::HISTORY_PAGE,
             Self::Offset(_) => kind::STORED_OFFSET,
             Self::Removed(_) => kind::HISTORY_REMOVED,
+            Self::Rewritten { .. } => kind::HISTORY_REWRITTEN,
         }
     }
 
@@ -145,7 +153,7 @@ impl HistoryRecord {
             Self::Entry(entry) => Some(Key::OpenPage(entry.at.place.page)),
             Self::Page(page) => Some(Key::Page(page.id)),
             Self::Offset(offset) => Some(Key::History(offset.id)),
-            Self::Removed(_) => None,
+            Self::Removed(_) | Self::Rewritten { .. } => None,
         }
     }
 
@@ -190,6 +198,10 @@ impl HistoryRecord {
                 out.text(&it.name);
             }
             Self::Removed(id) => out.u64(id.0),
+            Self::Rewritten { page, entries } => {
+                out.u64(page.0);
+                out.u32(*entries);
+            }
         }
     }
 
@@ -215,6 +227,10 @@ impl HistoryRecord {
                 name: from.shared_text()?,
             }),
             kind::HISTORY_REMOVED => Self::Removed(id),
+            kind::HISTORY_REWRITTEN => Self::Rewritten {
+                page: Some(PageId(id.0)).filter(|it| is_history(*it))?,
+                entries: from.u32()?,
+            },
             _ => return None,
         };
         from.end()?;

@@ -24,7 +24,7 @@ pub enum Key {
     IdCounter,
     /// A sealed page.
     Page(PageId),
-    /// The messages of an unsealed page. Compaction has the page sealed instead of rewriting them.
+    /// The messages of an unsealed page. They are rewritten only all at once.
     OpenPage(PageId),
     /// A retained message.
     Retained(MessageId),

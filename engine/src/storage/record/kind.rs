@@ -48,13 +48,15 @@ pub const HISTORY_ENTRY: u8 = 42;
 pub const HISTORY_PAGE: u8 = 43;
 pub const STORED_OFFSET: u8 = 44;
 pub const HISTORY_REMOVED: u8 = 45;
+pub const HISTORY_REWRITTEN: u8 = 46;
 /// The highest kind of this build.
-pub const LAST: u8 = HISTORY_REMOVED;
+pub const LAST: u8 = HISTORY_REWRITTEN;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {
     match kind {
         ..=MERGED => Level::FIRST,
-        _ => Level::THIRD,
+        CLUSTER_ENTRY..=HISTORY_REMOVED => Level::THIRD,
+        _ => Level::FOURTH,
     }
 }

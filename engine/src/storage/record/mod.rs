@@ -406,7 +406,7 @@ impl Record {
             kind::CLUSTER_ENTRY => Self::ClusterEntry(ClusterEntry::decode(from)?),
             kind::REMOTE_BINDING => Self::RemoteBinding(RemoteBindingRecord::decode(from)?),
             kind::COMMIT_PART => Self::CommitPart(Box::new(CommitPartRecord::decode(from)?)),
-            kind::HISTORY..=kind::HISTORY_REMOVED => {
+            kind::HISTORY..=kind::HISTORY_REWRITTEN => {
                 Self::History(HistoryRecord::decode(kind, from, near)?)
             }
             kind::DUPLICATE_IDS_CLEARED => {

@@ -298,6 +298,7 @@ fn histories() -> Vec<HistoryRecord> {
             offset: 61,
         }),
         HistoryRecord::Removed(HistoryId(60)),
+        HistoryRecord::Rewritten { page, entries: 62 },
     ]);
     records
 }

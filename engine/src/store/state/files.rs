@@ -31,6 +31,12 @@ impl State {
         unneeded.dedup();
         unneeded
     }
+
+    /// Whether [`State::take_unneeded_bodies`] has a body to check.
+    #[inline]
+    pub(crate) fn has_released_bodies(&self) -> bool {
+        self.large.has_released() || self.pages.large.has_released()
+    }
 }
 
 impl State {

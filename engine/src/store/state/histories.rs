@@ -18,6 +18,7 @@ impl State {
             HistoryRecord::Page(page) => page.id.0 - FIRST_HISTORY_PAGE.0,
             HistoryRecord::Offset(offset) => offset.id.0,
             HistoryRecord::Removed(id) => id.0,
+            HistoryRecord::Rewritten { .. } => return,
         };
         // No other record has the id of a message that reached no queue.
         let message = record.message().map_or(0, |it| it.message.id.0);

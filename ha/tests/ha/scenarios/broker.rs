@@ -55,6 +55,7 @@ pub(crate) struct Broker {
     pub(crate) page_answers: Option<Vec<Input>>,
     /// Pages of which something was read, in order.
     pub(crate) reads: Vec<PageId>,
+    pub(crate) bytes_read: usize,
     /// How many reads of pages fail from now on.
     pub(crate) failing_reads: u32,
     /// Pages whose files were set aside.
@@ -127,6 +128,7 @@ impl Broker {
             sealed: BTreeSet::new(),
             page_answers: None,
             reads: Vec::new(),
+            bytes_read: 0,
             failing_reads: 0,
             requests: VecDeque::new(),
             is_busy: false,
@@ -364,6 +366,7 @@ impl Broker {
                 Some(file) => {
                     self.reads.push(page);
                     let bytes = part(file, offset, length);
+                    self.bytes_read += bytes.len();
                     PageCompletion::Read {
                         page,
                         offset,

@@ -17,8 +17,9 @@ use crate::scenarios::broker::*;
 const IN_A_BRANCH: u64 = 33;
 const IN_THE_COMMIT: u64 = 48;
 
+/// The levels that store these things each in its own way.
 fn levels() -> impl Iterator<Item = u32> {
-    2..=Level::HIGHEST.0
+    2..=Level::THIRD.0
 }
 
 fn journal(level: u32, node: &str) -> PathBuf {

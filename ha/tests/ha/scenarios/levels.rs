@@ -60,9 +60,9 @@ impl Broker {
     /// Checks the files that state the level, and the kinds of the records.
     #[track_caller]
     pub(crate) fn assert_level(&self, level: u32) {
-        let format = if level == 3 { 4 } else { 3 };
+        let format = if level >= 3 { 4 } else { 3 };
         assert_eq!(self.stated(), (Some(Level(level)), Some(format)));
-        assert_eq!(self.has_new_kind(), level == 3);
+        assert_eq!(self.has_new_kind(), level >= 3);
     }
 }
 

@@ -61,6 +61,7 @@ mod retained;
 mod retroactive;
 mod routing;
 mod scale_down;
+mod selector_index;
 mod session_control;
 mod session_end;
 mod sets;

@@ -664,3 +664,28 @@ fn a_queue_that_is_purged_when_its_last_consumer_leaves_is_purged_in_its_pages_t
     broker.crash_and_restart();
     assert_eq!((broker.count("q"), broker.pages_left()), (0, 0));
 }
+
+#[test]
+fn a_page_is_not_read_whole_for_each_message_that_expires_in_it() {
+    let settings = AddressSettingsOverrides {
+        page_size_bytes: Some(400_000),
+        ..small()
+    };
+    let mut broker = Broker::with(&[("#", settings)]);
+    broker.is_checked = false;
+    broker.connect(1, "a");
+    broker.send_many(1, "q", 0..3);
+    let start = broker.now.wall + 1_000;
+    for number in 0..6_000 {
+        let mut sent = message("q", "m");
+        sent.expiration = start + 1_000 * number;
+        broker.send(1, sent, routing("q"));
+    }
+    (0..70).for_each(|_| broker.pass(1_000));
+    for _ in 0..40 {
+        let (count, read) = (broker.count("q"), broker.bytes_read);
+        broker.pass(1_000);
+        assert_eq!(broker.count("q"), count - 1);
+        assert!(broker.bytes_read - read <= 64 * 1024);
+    }
+}

@@ -251,8 +251,9 @@ impl Storage {
         let segment = self.make_room(size);
         self.collector.foreign(segment, bytes);
         self.sync = true;
-        if let Some(key) = record.key() {
-            self.live.set_location(key, segment, size);
+        match record.key() {
+            Some(key) => self.live.set_location(key, segment, size),
+            None => self.live.note_unkeyed(record, head.position),
         }
         self.stale.needs.get_or_insert(head.position);
     }

@@ -237,3 +237,61 @@ fn damaged_truncated_and_missing_files_are_reported_once_and_skipped() {
     assert_eq!(read(&mut broker, "q", "first"), expected);
     assert_eq!(events(&mut broker), []);
 }
+
+/// Passes messages through `q`, which keeps no history, until the first segment has been released.
+fn compact(broker: &mut Broker) {
+    let first = *broker.files.keys().next_back().expect("a segment");
+    broker.consume(2, 7, "q", Some(Anycast));
+    while broker.files.keys().any(|it| *it <= first) {
+        broker.send_many(1, "q", 0..20);
+        assert_eq!(broker.drain(2, 7).len(), 20);
+    }
+    close(broker, 7);
+}
+
+#[test]
+fn quiet_histories_get_no_files_from_compaction_or_a_start_and_keep_their_times() {
+    let mut settings = with_history(Settings::default(), ON);
+    settings.journal.file_size = 8_192;
+    let off = HistoryOverrides {
+        enabled: Some(false),
+        ..ON
+    };
+    settings.engine.address_settings.put_history("q", off);
+    let mut broker = started(settings);
+    let mut times = Vec::new();
+    for number in 0..4 {
+        broker.pass(1_000);
+        times.push(broker.now.wall);
+        for address in ["a", "b", "c"] {
+            broker.send_many(1, address, number..number + 1);
+        }
+        compact(&mut broker);
+        let before = broker.node.engine().state().durable_digest();
+        restart(&mut broker);
+        assert_eq!(broker.node.engine().state().durable_digest(), before);
+    }
+    assert_eq!(broker.pages.len(), 0);
+    let pages = &broker.node.engine().state().pages;
+    for (page, _) in pages.of_histories() {
+        assert_eq!(
+            Vec::from_iter(pages.history_entries(page).map(|it| it.at.time)),
+            times
+        );
+    }
+    assert_eq!(read(&mut broker, "b", "first"), numbered(0..4));
+}
+
+#[test]
+fn small_pages_of_many_histories_are_sealed_one_at_a_time() {
+    let mut broker = keeping(ON);
+    broker.page_answers = Some(Vec::new());
+    // Each fills its first page, and begins a second.
+    (0..5).for_each(|it| broker.send_many(1, &format!("h{it}"), 0..12));
+    for files in 1..=5 {
+        assert_eq!(broker.pages.len(), files);
+        broker.answer_pages();
+    }
+    broker.page_answers = None;
+    assert_eq!(read(&mut broker, "h4", "first"), numbered(0..12));
+}

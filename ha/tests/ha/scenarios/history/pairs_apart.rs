@@ -7,6 +7,7 @@ use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use super::*;
 use crate::scenarios::levels::at_level_2;
 use crate::scenarios::merge::{available, heal};
+use crate::scenarios::pair_files::take_over;
 use crate::scenarios::pairs::{self, Pair};
 use crate::scenarios::resources::queue;
 
@@ -174,4 +175,40 @@ fn a_merge_keeps_the_messages_of_an_address_that_is_only_a_stream() {
     let (own, other) = [(100, 200), (200, 100)][active];
     let merged = counted((0..13).chain(own..own + 30).chain(other..other + 30));
     assert_eq!(history(&mut pair, active), merged);
+}
+
+#[test]
+fn a_quiet_history_stays_in_both_journals_unless_the_peer_is_older() {
+    for level in [3, 4] {
+        let mut pair = Pair::with(|it| {
+            let mut settings = with_history(pairs::settings(it), ON);
+            settings.journal.file_size = 8_192;
+            let off = HistoryOverrides {
+                enabled: Some(false),
+                ..ON
+            };
+            settings.engine.address_settings.put_history("other", off);
+            settings
+        });
+        pair.kill(1);
+        pair.level = Level(level);
+        pair.restart(1);
+        pair.pass(500);
+        send(&mut pair, 0, 0..2);
+        pair.brokers[0].connect(2, "a");
+        pair.brokers[0].consume_with(2, 1, "other", Some(Anycast), |it| {
+            it.settling = Settling::BySending
+        });
+        for _ in 0..40 {
+            pair.brokers[0].send_many(2, "other", 0..10);
+            pair.exchange();
+        }
+        for broker in &pair.brokers {
+            broker.assert_level(level);
+            assert!(broker.files.keys().all(|it| it.0 > 2), "level {level}");
+        }
+        assert_eq!(pair.brokers[0].pages.is_empty(), level == 4);
+        take_over(&mut pair);
+        assert_eq!(history(&mut pair, 1), counted(0..2));
+    }
 }
