@@ -211,7 +211,7 @@ func fld(d described, i int) any {
 }
 
 func amqpDial(o *opts, id string) (*amqpConn, error) {
-	w, err := dial(o.addr)
+	w, err := dial(o)
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ type coreConn struct {
 }
 
 func coreDial(o *opts, confirms bool) (*coreConn, error) {
-	w, err := dial(o.addr)
+	w, err := dial(o)
 	if err != nil {
 		return nil, err
 	}

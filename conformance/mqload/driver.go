@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -26,13 +27,17 @@ type wire struct {
 	frame []byte // the buffer of readSized
 }
 
-func dial(addr string) (*wire, error) {
-	c, err := net.DialTimeout("tcp", addr, 10*time.Second)
+func dial(o *opts) (*wire, error) {
+	c, err := net.DialTimeout("tcp", o.addr, 10*time.Second)
 	if err != nil {
 		return nil, err
 	}
 	if t, ok := c.(*net.TCPConn); ok {
 		t.SetNoDelay(true)
+	}
+	if o.tls {
+		// The broker under test has a sample certificate.
+		c = tls.Client(c, &tls.Config{InsecureSkipVerify: true})
 	}
 	return &wire{c: c, r: bufio.NewReaderSize(c, 64<<10), w: bufio.NewWriterSize(c, 64<<10)}, nil
 }
@@ -77,6 +82,6 @@ type opts struct {
 	durability                                              string
 	pid, n, size, prod, cons, queues, window, qos, conns    int
 	e2e, rate, warm, ackBatch                               int
-	persistent, topic, shared, durSub, backlog, stream      bool
+	persistent, topic, shared, durSub, backlog, stream, tls bool
 	maxSec                                                  float64
 }

@@ -56,6 +56,7 @@ func main() {
 	flag.BoolVar(&o.shared, "shared", false, "mqtt: shared subscriptions")
 	flag.BoolVar(&o.backlog, "backlog", false, "the consumers connect after the last send")
 	flag.BoolVar(&o.stream, "stream", false, "amqp: after the last send, read /queues/NAME from its first offset, and measure only that")
+	flag.BoolVar(&o.tls, "tls", false, "connect with TLS, and accept any certificate")
 	flag.IntVar(&o.ackBatch, "ack-batch", 1, "core, openwire: the most messages that one acknowledgement covers")
 	flag.Float64Var(&o.maxSec, "max-sec", 60, "stop sending or connecting after this time; a warm-up stops after a quarter of it")
 	flag.StringVar(&ports, "ports", "", "startup: ports to wait for, comma separated")

@@ -38,7 +38,7 @@ func mstr(b []byte, s string) []byte {
 }
 
 func mqttDial(o *opts, id string) (*mqttConn, error) {
-	w, err := dial(o.addr)
+	w, err := dial(o)
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ type owConn struct {
 }
 
 func owDial(o *opts, name, dest string) (*owConn, error) {
-	w, err := dial(o.addr)
+	w, err := dial(o)
 	if err != nil {
 		return nil, err
 	}

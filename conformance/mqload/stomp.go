@@ -23,7 +23,7 @@ type stompConn struct {
 }
 
 func stompDial(o *opts, id string) (*stompConn, error) {
-	w, err := dial(o.addr)
+	w, err := dial(o)
 	if err != nil {
 		return nil, err
 	}

@@ -4,11 +4,13 @@
 
 Progress goes to standard error. A run that reaches its time limit counts with the messages that it has sent. Incomplete runs are
 counted in the table and left out of its figures. RabbitMQ and Artemis are suspended (SIGSTOP) while another broker is measured.
+The Java clients are taken from the distribution of --artemis, and run against Hind and Artemis.
 """
 
 import argparse
 import contextlib
 import dataclasses
+import itertools
 import json
 import re
 import shutil
@@ -21,9 +23,9 @@ from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
-from measure import chart
+from measure import chart, jms
 from measure.load import SCENARIOS, Load, Result, Scenario, build_mqload, raise_file_limit
-from measure.peers import Contender, started
+from measure.peers import Contender, pair, started
 from measure.process import Running
 from measure.report import header, row
 
@@ -33,6 +35,8 @@ CPU, LATENCY, MEMORY = "broker_cpu_us_per_msg", "p50_ms", "rss_kb_per_conn"
 FRESH_MEMORY, FIRST_PORT = "broker_rss_before_mb", "first_port_ms"
 IDLE, IDLE_CONNECTIONS = "mqtt-idle", 10_000
 JVM_WARM_UP_SECONDS, AFTER_START_SECONDS = 2.5, 1
+JMS_WARM_UP_ROUNDS = 2
+NAMED: list[Scenario | jms.JmsScenario] = [*SCENARIOS, *jms.SINGLE, *jms.PAIRED]
 
 # By scenario, then by broker.
 Results = dict[str, dict[str, list[Result]]]
@@ -45,7 +49,7 @@ def arguments() -> argparse.Namespace:
     for _, kind, program in PEERS:
         parser.add_argument(f"--{kind}", default=program, metavar="PATH", help="default: %(default)s; skipped if absent")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
-    parser.add_argument("--only", default="", metavar="REGEX", help="of " + ", ".join([*(each.name for each in SCENARIOS), IDLE]))
+    parser.add_argument("--only", default="", metavar="REGEX", help="of " + ", ".join([*(each.name for each in NAMED), IDLE]))
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies the numbers of messages and connections")
     parser.add_argument("--chart", type=Path, metavar="FILE.svg")
     parser.add_argument("--json", type=Path, metavar="FILE", help="receives the result of every run")
@@ -114,6 +118,21 @@ def run_rounds(load: Load, brokers: list[Contender], scenarios: list[Scenario], 
                     progress(f"round {number + 1}", scenario.name, broker, result, CPU)
 
 
+def run_jms(load: jms.JmsLoad, brokers: list[Contender], scenarios: list[jms.JmsScenario], rounds: int, results: Results) -> None:
+    """The first rounds warm up the JVMs, and are not recorded. A pair is not suspended, because it would fail over."""
+    for start, group in ((started, jms.SINGLE), (pair, jms.PAIRED)):
+        chosen = [each for each in scenarios if each in group]
+        with contextlib.ExitStack() as stack:
+            running = {each: stack.enter_context(start(each)) for each in brokers if chosen and each.kind in ("hind", "artemis")}
+            for number in range(-JMS_WARM_UP_ROUNDS, rounds):
+                for scenario, broker in itertools.product(chosen, running):
+                    with turn(broker, running[broker]) if start is started else contextlib.nullcontext():
+                        result = {**load.messages(running[broker], scenario), "version": running[broker].version}
+                    if number >= 0:
+                        results[scenario.name].setdefault(broker.label, []).append(result)
+                    progress(f"round {number + 1}" if number >= 0 else "warm-up", scenario.name, broker, result, CPU)
+
+
 def run_idle(load: Load, brokers: list[Contender], results: Results) -> None:
     """Each broker is started afresh, since memory that earlier work has freed would hide the growth."""
     connections = min(IDLE_CONNECTIONS, raise_file_limit() - 500)
@@ -154,7 +173,7 @@ def table(title: str, field: str, digits: int, rows: dict[str, dict[str, list[Re
 
 
 def print_versions(results: Results, labels: list[str]) -> None:
-    versions = {label: runs[0]["version"] for by_broker in results.values() for label, runs in by_broker.items()}
+    versions = {label: runs[0]["version"] for by_broker in results.values() for label, runs in by_broker.items() if runs[0]["version"]}
     print("\nMeasured: " + ", ".join(f"{label} {versions[label]}".strip() for label in labels if label in versions) + ".")
 
 
@@ -164,7 +183,8 @@ def main() -> None:
     options = arguments()
     scenarios = [each for each in SCENARIOS if re.search(options.only, each.name)]
     idle = re.search(options.only, IDLE)
-    if not scenarios and not idle:
+    with_java = [each for each in [*jms.SINGLE, *jms.PAIRED] if re.search(options.only, each.name)]
+    if not scenarios and not idle and not with_java:
         sys.exit(f"no scenario matches {options.only}")
     brokers = contenders(options)
     results: Results = defaultdict(dict)
@@ -174,6 +194,9 @@ def main() -> None:
         run_rounds(load, brokers, scenarios, options.rounds, results)
         if idle:
             run_idle(load, brokers, results)
+    if artemis := find(options.artemis) if with_java else None:
+        with jms.started_clients(artemis, options.scale) as clients:
+            run_jms(clients, brokers, with_java, options.rounds, results)
     if options.json:
         options.json.write_text(json.dumps(results, indent=1) + "\n")
 
@@ -181,6 +204,8 @@ def main() -> None:
     print_versions(results, labels)
     table("Broker CPU per message, µs", CPU, 1, {each.title: results[each.name] for each in scenarios}, labels, ours)
     table("Median latency, ms", LATENCY, 3, {each.title: results[each.name] for each in scenarios if each.fixed_rate}, labels, ours)
+    of_java = {each.title: results[each.name] for each in with_java if artemis}
+    table("Broker CPU per message with the Java clients, µs", CPU, 1, of_java, [*ours, "Artemis"], ours)
     if idle:
         table("Resident memory, KiB", MEMORY, 2, {"An idle MQTT connection": results[IDLE]}, labels, ours)
         table("Resident memory, MiB", FRESH_MEMORY, 1, {"Idle after the first start": results[IDLE]}, labels, ours)

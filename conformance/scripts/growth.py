@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures how Hind's stalls and memory grow from N to 10 N items, and prints Markdown tables. Each stall and memory figure has a fresh broker.
+"""Measures how Hind's stalls, costs and memory grow from N to 10 N items, and prints Markdown tables. Each such figure has a fresh broker.
 
 A stall is the broker's CPU time during one round trip of another client.
 """
@@ -15,6 +15,9 @@ import time
 from collections.abc import Callable
 
 from measure.bystander import observe
+from measure.costs import COSTS
+from measure.load import raise_file_limit
+from measure.process import cpu_seconds
 from measure.report import header, row
 from measure.stalls import STALLS
 from measure.subject import QUEUE, Subject, fresh
@@ -23,7 +26,7 @@ from measure.wire import TIMEOUT, subscription
 
 MIB, BODY = 1 << 20, 100
 DRAINED, BACKLOG, DRAINED_AIM, DRAINED_SECONDS = "memory-drained", 300_000, 40 * MIB, 60
-WEB_QUEUES, WEB_REPEATS = 50_000, 5
+WEB_QUEUES, WEB_REPEATS = 100_000, 5
 
 Fill = Callable[[Subject, int], None]
 
@@ -70,6 +73,25 @@ def stall_table(hind: str, only: str, scale: float) -> None:
             with fresh(hind) as subject:
                 figures.append(observe(subject, prepare(subject, count)))
         row(title, f"{counts[0]:,}", *(f"{cpu * 1000:,.0f} ms" for cpu, _ in figures), *(f"{stall * 1000:,.1f} ms" for _, stall in figures))
+
+
+def cost_table(hind: str, only: str, scale: float) -> None:
+    """The first pieces of work are not counted, because they may build an index."""
+    if chosen := [each for each in COSTS if re.search(only, each[0])]:
+        header("CPU for each", "N", "At N", "At 10 N")
+        raise_file_limit()
+    for _, title, largest, times, prepare in chosen:
+        counts, cells = sizes(largest, scale), []
+        for count in counts:
+            with fresh(hind, expiry_scan_ms=1000) as subject:
+                work, uncounted = prepare(subject, count), 1 + times // 3
+                for number in range(uncounted):
+                    work(number)
+                before = cpu_seconds(subject.pid)
+                for number in range(uncounted, uncounted + times):
+                    work(number)
+                cells.append(f"{1e6 * (cpu_seconds(subject.pid) - before) / times:,.0f} µs")
+        row(title, f"{counts[0]:,}", *cells)
 
 
 def web_table(hind: str, only: str, scale: float) -> None:
@@ -156,7 +178,7 @@ def million_table(hind: str, only: str, scale: float) -> None:
 def main() -> None:
     # Ended from outside, the program still stops its brokers and removes their folders.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    names = [*(each[0] for each in STALLS), *(each[0] for each in REQUESTS), *(each[0] for each in FOOTPRINTS), DRAINED]
+    names = [*(each[0] for table in (STALLS, COSTS, REQUESTS, FOOTPRINTS) for each in table), DRAINED]
     millions = [each[0] for each in MILLIONS]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--hind", required=True, metavar="PATH")
@@ -166,7 +188,7 @@ def main() -> None:
     options = parser.parse_args()
     if not any(re.search(options.only, name) for name in (millions if options.million else names)):
         sys.exit(f"no row matches {options.only}")
-    for table in [million_table] if options.million else [stall_table, web_table, memory_table]:
+    for table in [million_table] if options.million else [stall_table, cost_table, web_table, memory_table]:
         table(options.hind, options.only, options.scale)
 
 

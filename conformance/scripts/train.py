@@ -7,17 +7,22 @@ stop in an orderly way.
 """
 
 import argparse
+import contextlib
 import os
 import signal
+import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 from measure.load import MQTT_QOS1, NON_PERSISTENT, PERSISTENT, SCENARIOS, Load, Result, Scenario, build_mqload, raise_file_limit
+from measure.peers import PAGED, add_tls_and_paging
 from measure.process import Running
+from measure.wire import Stomp, message, subscription
 
-from support.broker import Broker
+from support.broker import PASSWORD, USER, Broker
+from support.raw_stomp import encode
 
 SENDING_SECONDS, IDLE_CONNECTIONS = 3, 2000
 QUEUE_PROTOCOLS = ["amqp", "core", "openwire", "stomp"]
@@ -40,6 +45,9 @@ VARIATIONS = [
     *(variation(each, "single", 15_000, "--window 0 --e2e 1 --persistent=false --size 100") for each in QUEUE_PROTOCOLS),
     *(variation(each, "large", 5000, f"{PERSISTENT} --size 20011") for each in QUEUE_PROTOCOLS),
     *(variation(each, "8x8x4", 48_000, f"{PERSISTENT} --producers 8 --consumers 8 --queues 4") for each in QUEUE_PROTOCOLS),
+    *(variation(each, "tls", 20_000, f"{PERSISTENT} --tls") for each in QUEUE_PROTOCOLS),
+    variation("mqtt", "tls", 40_000, f"{MQTT_QOS1} --size 100 --tls"),
+    *(variation(each, "paged", 20_000, f"--window 200 --backlog --ack-batch 100 --dest {PAGED}.{each}") for each in QUEUE_PROTOCOLS),
     *(variation(each, "backlog", 30_000, "--window 200 --backlog --ack-batch 100") for each in QUEUE_PROTOCOLS),
 ]
 
@@ -58,9 +66,41 @@ def runs(load: Load, broker: Running) -> Iterator[tuple[str, Result]]:
     yield "mqtt-idle", load.idle(broker, IDLE_CONNECTIONS)
 
 
+def select(broker: Broker, queue: str, count: int) -> None:
+    """Replies that are found by an index behind a backlog, and messages for waiting consumers with selectors and groups."""
+    with contextlib.closing(Stomp(broker.port("stomp"))) as producer, contextlib.closing(Stomp(broker.port("stomp"))) as consumer:
+        producer.pipeline(message(queue, f"correlation-id:old-{number}") for number in range(count))
+        for number in range(count // 10):
+            consumer.socket.sendall(subscription(queue, f"selector:JMSCorrelationID = 'new-{number}'"))
+            producer.pipeline([message(queue, f"correlation-id:new-{number}")])
+            consumer.read(b"MESSAGE")
+            consumer.pipeline([encode("UNSUBSCRIBE", f"id:{queue}")])
+        selectors = [f"region = 'r{number}' AND JMSPriority > 1" if number % 4 else f"region LIKE '_{number}'" for number in range(40)]
+        consumer.pipeline(subscription(queue, f"selector:{each}", name=str(number)) for number, each in enumerate(selectors[1:], 1))
+        for first in range(0, count, 100):
+            regions = (1 + number % 39 for number in range(first, first + 100))
+            producer.pipeline(message(queue, f"region:r{each}", f"JMSXGroupID:{each}") for each in regions)
+            consumer.read(b"MESSAGE", 100)
+
+
+def transact(broker: Broker, count: int) -> None:
+    """The program's own clients commit sends and acknowledgements. Their counts must not enter the broker's profile."""
+    common = ["--user", USER, "--password", PASSWORD, "--message-count", str(count), "--txt-size", "10"]
+    for protocol, scheme in (("CORE", "tcp"), ("AMQP", "amqp")):
+        target = ["--protocol", protocol, "--url", f"{scheme}://127.0.0.1:{broker.port('core')}", "--destination", f"queue://tx.{protocol}"]
+        for command in (["producer", "--message-size", "1024"], ["consumer"]):
+            subprocess.run([broker.program, *command, *common, *target], env={**os.environ, "LLVM_PROFILE_FILE": os.devnull},
+                           stdout=subprocess.DEVNULL, check=True, timeout=300)
+
+
 def train(load: Load, hind: Path) -> None:
-    with Broker(hind) as broker:
-        for name, result in runs(load, Running(broker.process.pid, broker.offset)):
+    broker = Broker(hind)
+    tls_port = add_tls_and_paging(broker)
+    with broker:
+        for queue in ("selected", f"{PAGED}.selected"):
+            select(broker, queue, load.scaled(20_000))
+        transact(broker, load.scaled(20_000))
+        for name, result in runs(load, Running(broker.process.pid, broker.offset, tls_port=tls_port)):
             if "error" in result:
                 broker.print_log()
                 sys.exit(f"{name} is incomplete: {result['error']}")

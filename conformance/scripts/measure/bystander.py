@@ -2,20 +2,15 @@
 """Measures how long an operation holds up another client, in broker CPU time, which other load on the machine hardly changes."""
 
 import multiprocessing
-import time
 from collections.abc import Callable
 from multiprocessing.connection import Connection
 
+from measure.process import cpu_seconds
 from measure.subject import Subject
 from measure.wire import Stomp, subscription
 from support.raw_stomp import encode
 
 PAUSE = 0.004
-
-
-def cpu_seconds(pid: int) -> float:
-    """Reads Linux's CPU clock of a process, which covers all its threads."""
-    return time.clock_gettime(~pid << 3 | 2)
 
 
 def round_trips(port: int, pid: int, parent: Connection) -> None:

@@ -105,7 +105,8 @@ class Load:
 
     def run(self, mode: str, broker: Running, protocol: str, flags: str) -> Result:
         """The result has an `error` if the run was incomplete."""
-        command = [self.program, mode, "--proto", protocol, "--addr", broker.address(protocol), "--broker-pid", str(broker.pid)]
+        address = f"127.0.0.1:{broker.tls_port}" if "--tls" in flags else broker.address(protocol)
+        command = [self.program, mode, "--proto", protocol, "--addr", address, "--broker-pid", str(broker.pid)]
         command += ["--user", USER, "--pass", PASSWORD, *flags.split()]
         if broker.queue_prefix and protocol != "mqtt":
             command += ["--version", "slash"]

@@ -14,7 +14,12 @@ from pathlib import Path
 from measure import rabbitmq
 from measure.mqtt_peers import CONFIGURATIONS
 from measure.process import START_SECONDS, Running, port, spawned, wait_for_ports
-from support.broker import Broker, free_offset, wait_until
+from support.broker import Broker, Standby, address_setting, free_offset, free_offsets, wait_until
+from support.paths import TLS_SAMPLES
+from support.replicated_pair import half
+
+# The addresses below this name page from 1 MiB on.
+PAGED = "paged"
 
 
 @dataclass(frozen=True)
@@ -40,10 +45,30 @@ def started(contender: Contender) -> contextlib.AbstractContextManager[Running]:
     return mqtt_broker(contender) if contender.kind in CONFIGURATIONS else instance(contender)
 
 
+def add_tls_and_paging(broker: Broker) -> int:
+    """Makes `create` add an acceptor with TLS and the settings of `PAGED`. Returns the port of that acceptor."""
+    number, keys = broker.further_port(1), f"keyStorePath={TLS_SAMPLES / 'server.p12'};keyStorePassword=store-secret"
+    acceptor = f'<acceptors><acceptor name="tls">tcp://127.0.0.1:{number}?sslEnabled=true;{keys}</acceptor>'
+    paging = address_setting(f"{PAGED}.#", max_size_bytes="1M", address_full_policy="PAGE")
+    broker.configure = lambda xml: paging(xml).replace("<acceptors>", acceptor, 1)
+    return number
+
+
+@contextlib.contextmanager
+def pair(contender: Contender) -> Iterator[Running]:
+    """Hind or Artemis as a replicated pair whose backup is in sync."""
+    first, second = free_offsets(2)
+    flags = ["--no-web"] if contender.kind == "artemis" else []
+    with (half(Broker, contender.program, first, second, *flags) as primary,
+          half(Standby, contender.program, second, first, "--backup", *flags) as backup):
+        yield Running(primary.process.pid, first, backup_pid=backup.process.pid)
+
+
 @contextlib.contextmanager
 def instance(contender: Contender) -> Iterator[Running]:
-    """Hind or Artemis, with the configuration that its `create` writes."""
+    """Hind or Artemis, with the configuration that its `create` writes and `add_tls_and_paging`."""
     broker = Broker(contender.program, ["--no-web"] if contender.kind == "artemis" else [])
+    tls_port = add_tls_and_paging(broker)
     with contextlib.ExitStack() as stack:
         stack.push(broker)
         broker.create()
@@ -55,7 +80,7 @@ def instance(contender: Contender) -> Iterator[Running]:
         else:
             wait_until(lambda: broker.ready in broker.log_text(), START_SECONDS, f"{contender.label}'s start")
             version = reported_version(contender)
-        yield Running(broker.process.pid, broker.offset, version, seconds)
+        yield Running(broker.process.pid, broker.offset, version, seconds, tls_port=tls_port)
 
 
 @contextlib.contextmanager

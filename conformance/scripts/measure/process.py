@@ -18,6 +18,11 @@ START_SECONDS = 120
 SETTLED_SHARE, SETTLE_INTERVAL_SECONDS, SETTLE_SECONDS_MAX = 0.1, 0.05, 1.0
 
 
+def cpu_seconds(pid: int) -> float:
+    """Reads Linux's CPU clock of a process, which covers all its threads."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 def port(protocol: str, offset: int) -> int:
     return DEFAULT_PORTS["core" if protocol == "openwire" else protocol] + offset
 
@@ -31,6 +36,12 @@ class Running:
     version: str = ""
     first_port_seconds: float = 0
     queue_prefix: bool = False  # whether STOMP and AMQP name a queue `/queue/NAME`
+    tls_port: int = 0  # of an acceptor for all protocols
+    backup_pid: int = 0
+
+    def cpu_seconds(self) -> float:
+        """With those of its backup."""
+        return sum(cpu_seconds(pid) for pid in (self.pid, self.backup_pid) if pid)
 
     def address(self, protocol: str) -> str:
         return f"127.0.0.1:{port(protocol, self.offset)}"
@@ -41,12 +52,11 @@ class Running:
     def resume(self) -> None:
         """Returns when the broker has caught up with its overdue timers, so that they do not count as the cost of messages."""
         os.killpg(self.pid, signal.SIGCONT)
-        clock = ~self.pid << 3 | 2  # Linux's id of the CPU clock of a process
         end = time.monotonic() + SETTLE_SECONDS_MAX
         while time.monotonic() < end:
-            before = time.clock_gettime(clock)
+            before = self.cpu_seconds()
             time.sleep(SETTLE_INTERVAL_SECONDS)
-            if time.clock_gettime(clock) - before < SETTLED_SHARE * SETTLE_INTERVAL_SECONDS:
+            if self.cpu_seconds() - before < SETTLED_SHARE * SETTLE_INTERVAL_SECONDS:
                 return
 
 

@@ -114,6 +114,18 @@ def schedule(subject: Subject, count: int) -> Operation:
     return lambda: subject.add_messages(count, "AMQ_SCHEDULED_DELAY:3600000")
 
 
+def search(subject: Subject, count: int) -> Operation:
+    subject.admin.pipeline(message("paged.work", f"k:<{number}>", size=1000) for number in range(40_000))
+    consumer = subject.stomp()
+
+    def find() -> None:
+        selectors = (f"selector:k LIKE '%<{39_999 + number}>%'" for number in range(count))
+        consumer.socket.sendall(b"".join(subscription("paged.work", each, name=str(name)) for name, each in enumerate(selectors)))
+        consumer.read(b"MESSAGE")
+
+    return find
+
+
 def list_queues(subject: Subject, count: int) -> Operation:
     subject.add_queues(count)
     options = json.dumps({"field": "", "operation": "", "value": "", "sortColumn": "messageCount", "sortOrder": "desc"})
@@ -130,5 +142,6 @@ STALLS: list[tuple[str, str, int, Callable[[Subject, int], Operation]]] = [
     ("stall-reload", "Reload with N queues and N / 10 address settings", 10_000, reload),
     ("stall-grow", "Growing a queue to N messages", 1_000_000, grow),
     ("stall-schedule", "Growing the scheduled set to N messages", 1_000_000, schedule),
+    ("stall-search", "N consumers with `LIKE` search 40,000 paged messages", 300, search),
     ("stall-list", "`listQueues` over N queues, first 50 by message count", 100_000, list_queues),
 ]

@@ -7,7 +7,7 @@ import json
 from collections.abc import Callable, Iterator
 
 from measure.wire import TIMEOUT, Mqtt, Stomp, batches, message
-from support.broker import Broker, core_settings, wait_until
+from support.broker import Broker, address_setting, changes, core_settings, wait_until
 
 QUEUE, SHARED_TOPIC = "work", "fleet/all"
 
@@ -70,9 +70,11 @@ class Subject:
 
 
 @contextlib.contextmanager
-def fresh(program: str) -> Iterator[Subject]:
-    """Nothing pages, no scan expires messages, and a changed broker.xml is noticed soon."""
-    settings = core_settings(message_expiry_scan_period=3_600_000, configuration_file_refresh_period=200)
+def fresh(program: str, expiry_scan_ms: int = 3_600_000) -> Iterator[Subject]:
+    """Only the addresses below `paged` page, and those below `full` block. A changed broker.xml is noticed soon."""
+    settings = changes(core_settings(message_expiry_scan_period=expiry_scan_ms, configuration_file_refresh_period=200),
+                       address_setting("paged.#", max_size_bytes="1M", address_full_policy="PAGE"),
+                       address_setting("full.#", max_size_messages=1, address_full_policy="BLOCK"))
     with Broker(program, ["--global-max-size", "8G"], start_seconds=TIMEOUT, configure=settings) as broker:
         subject = Subject(broker)
         with subject.links:

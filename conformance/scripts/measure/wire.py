@@ -31,8 +31,8 @@ def message(queue: str, *headers: str, size: int = 100) -> bytes:
     return encode("SEND", f"destination:{queue}", "destination-type:ANYCAST", "persistent:true", *headers, body=b"m" * size)
 
 
-def subscription(address: str, *headers: str, kind: str = "ANYCAST") -> bytes:
-    return encode("SUBSCRIBE", f"id:{address}", f"destination:{address}", f"subscription-type:{kind}", *headers)
+def subscription(address: str, *headers: str, kind: str = "ANYCAST", name: str = "") -> bytes:
+    return encode("SUBSCRIBE", f"id:{name or address}", f"destination:{address}", f"subscription-type:{kind}", *headers)
 
 
 class Stomp(RawStomp):
