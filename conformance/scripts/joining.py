@@ -19,7 +19,7 @@ import statistics
 import time
 from typing import NamedTuple
 
-from measure.bystander import cpu_seconds
+from measure.process import cpu_seconds
 from measure.report import header, row
 from measure.subject import Subject
 from measure.web import longest_turn, turn_buckets
