@@ -246,7 +246,7 @@ fn is_handed_over(state: &State, id: QueueId) -> bool {
     state.queues().get(id).is_some_and(|it| it.is_handed_over())
 }
 
-fn origin_at(state: &State, at: Place) -> ConnectionId {
+pub(super) fn origin_at(state: &State, at: Place) -> ConnectionId {
     origin_of(
         state,
         PagePlace {

@@ -5,13 +5,13 @@ use hind_model::id::QueueId;
 use hind_model::message::Message;
 
 use super::depage::Pass;
-use super::intake::origin_of;
+use super::intake::origin_at;
 use crate::address::pages::Page;
 use crate::queue::Queue;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue::page_summary::{Block, Summarizer};
 use crate::state::State;
-use crate::storage::record::PagePlace;
+
 use crate::store::Store;
 
 /// Examines the messages of one [`Pass`] in order. A search evaluates selectors until its budget is spent.
@@ -109,13 +109,7 @@ impl<'a> Sieve<'a> {
             summarizer.add(at, message);
         }
         self.budget = self.budget.saturating_sub(1);
-        let origin = origin_of(
-            self.state,
-            PagePlace {
-                page: at.page,
-                index: at.index,
-            },
-        );
+        let origin = origin_at(self.state, at);
         let takers = (self.queue).searching_for(self.pass.from, message, origin, &mut self.budget);
         !takers.is_empty()
     }

@@ -101,9 +101,9 @@ impl Trace<'_> {
         let message = Arc::new(message);
         // As for a send, what a plan creates can change that plan.
         let hop = loop {
-            let drafted = planner.view.drafted();
+            let drafted = planner.view.creations().len();
             let hop = planner.route(Arc::clone(&message), arrival, None, None);
-            if planner.view.drafted() == drafted {
+            if planner.view.creations().len() == drafted {
                 break hop;
             }
             planner = Planner::new(planner.view, self.look.now);

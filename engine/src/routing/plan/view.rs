@@ -105,11 +105,6 @@ impl<'a> View<'a> {
         self.draft.as_ref().map_or(&[], |it| &it.creations)
     }
 
-    /// How many creations it has drafted.
-    pub fn drafted(&self) -> usize {
-        self.draft.as_ref().map_or(0, |it| it.creations.len())
-    }
-
     #[inline]
     pub fn into_creations(self) -> Option<Vec<Creation>> {
         self.draft.map(|it| it.creations)
