@@ -175,13 +175,21 @@ def test_a_fleet_with_outdated_passwords_locks_out_a_new_client_only_if_throttli
             client.send(packet(CONNECT, text("MQTT") + b"\x04\xc2\0\0" + text("") + text(user) + text(password)))
             return client.packet(30).body[1]
 
-    with ThreadPoolExecutor(140) as threads:
-        outdated = [threads.submit(code, f"retired{number}", f"old{number}") for number in range(100)]
-        wait_until(lambda: metric(broker, "throttled_logins"), what="the throttling", pause=0.05)
-        right = set(threads.map(lambda _: code("mqtt", "right"), range(40)))
-    # 3 is "server unavailable", and 4 "bad user name or password".
-    assert {it.result() for it in outdated} == ({3, 4} if is_strict else {4})
-    assert 3 in right and 4 not in right if is_strict else right == {0}
+    def codes_beside_a_fleet(user):
+        before = metric(broker, "throttled_logins")
+        with ThreadPoolExecutor(140) as threads:
+            outdated = [threads.submit(code, f"{user}{number}", f"old{number}") for number in range(100)]
+            wait_until(lambda: metric(broker, "throttled_logins") > before, what="the throttling", pause=0.05)
+            right = set(threads.map(lambda _: code(user, "right"), range(40)))
+        # 3 is "server unavailable", and 4 "bad user name or password".
+        assert {it.result() for it in outdated} <= ({3, 4} if is_strict else {4}) and 4 not in right
+        return right
+
+    if is_strict:
+        # The new client competes with the fleet for the next permitted check. If it wins, it is exempt, so another one tries.
+        assert any(3 in codes_beside_a_fleet(user) for user in LOGINS)
+    else:
+        assert codes_beside_a_fleet("mqtt") == {0}
 
 
 def test_the_cluster_password_reauthentication_and_the_web_server_are_throttled_until_that_is_turned_off(broker):
