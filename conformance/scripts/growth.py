@@ -11,13 +11,15 @@ import re
 import signal
 import statistics
 import sys
+import tempfile
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from measure.bystander import observe
 from measure.costs import COSTS
-from measure.load import raise_file_limit
-from measure.process import cpu_seconds
+from measure.load import TOTAL_SECONDS, Load, Scenario, build_mqload, raise_file_limit
+from measure.process import Running, cpu_seconds
 from measure.report import header, row
 from measure.stalls import STALLS
 from measure.subject import QUEUE, Subject, fresh
@@ -28,7 +30,8 @@ MIB, BODY = 1 << 20, 100
 DRAINED, BACKLOG, DRAINED_AIM, DRAINED_SECONDS = "memory-drained", 300_000, 40 * MIB, 60
 WEB_QUEUES, WEB_REPEATS = 100_000, 5
 
-Fill = Callable[[Subject, int], None]
+# It returns the resident bytes when the broker was full, if that is not now.
+Fill = Callable[[Subject, int], int | None]
 
 
 def sessions(subject: Subject, count: int) -> None:
@@ -42,12 +45,26 @@ def retained(subject: Subject, count: int) -> None:
         publisher.confirm()
 
 
+def backlog(protocol: str) -> Fill:
+    def fill(subject: Subject, count: int) -> int:
+        scenario = Scenario("", "", protocol, count, 0, f"--backlog --window 200 --size {BODY}")
+        with tempfile.TemporaryDirectory(prefix="hind-mqload.") as folder:
+            result = Load(build_mqload(Path(folder)), 1).messages(Running(subject.pid, subject.broker.offset), scenario, TOTAL_SECONDS / 2)
+        if "error" in result or result["delivered"] != count:
+            sys.exit(f"the backlog over {protocol} is incomplete: {result}")
+        return int(result["broker_peak_rss_mb"] * MIB)
+
+    return fill
+
+
 # Name, title, 10 N, how to fill, bytes per item that are not counted.
 FOOTPRINTS: list[tuple[str, str, int, Fill, int]] = [
     ("memory-session", "An offline MQTT session with two filters", 100_000, sessions, 0),
     ("memory-queue", "An empty queue with its address", 100_000, Subject.add_queues, 0),
     ("memory-retained", "A retained message with its topic, beside its payload", 100_000, retained, BODY),
     ("memory-message", "A queued persistent message, beside its body", 1_000_000, lambda to, n: to.add_messages(n, size=BODY), BODY),
+    ("memory-core", "The same from a Core producer", 500_000, backlog("core"), BODY),
+    ("memory-openwire", "The same from an OpenWire producer", 500_000, backlog("openwire"), BODY),
 ]
 MILLIONS: list[tuple[str, str, Fill]] = [
     ("million-sessions", "Offline MQTT sessions with two filters", sessions),
@@ -122,8 +139,8 @@ def memory_table(hind: str, only: str, scale: float) -> None:
         for count in counts:
             with fresh(hind) as subject:
                 before = subject.resident()
-                fill(subject, count)
-                cells.append(f"{(subject.resident() - before) / count - payload:,.0f} B")
+                full = fill(subject, count) or subject.resident()
+                cells.append(f"{(full - before) / count - payload:,.0f} B")
         row(title, f"{counts[0]:,}", *cells)
     if re.search(only, DRAINED):
         counts = sizes(BACKLOG, scale)

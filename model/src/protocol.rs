@@ -8,6 +8,7 @@ mod encodings;
 mod holdback;
 pub mod options;
 #[doc(hidden)]
+mod repeats;
 pub mod routing;
 mod text;
 mod tunnelling;
@@ -35,6 +36,8 @@ pub use embedding::{Changes, EmbeddedReader, Embedding};
 pub use encodings::Encodings;
 #[doc(hidden)]
 pub use holdback::{Holdback, HoldsBack};
+#[doc(hidden)]
+pub use repeats::Repeats;
 pub use text::{CoreText, Utf8Validator, Utf16Decoder};
 #[doc(hidden)]
 pub use tunnelling::{TunnelReader, TunnelWriter, Tunnelled, Tunnelling, Untunnelled};
@@ -176,6 +179,12 @@ pub struct Scratch {
     /// The encodings that consumers share.
     #[doc(hidden)]
     pub encodings: Encodings,
+    /// The engine's form of the properties that Core producers repeat.
+    #[doc(hidden)]
+    pub received: Repeats<crate::message::Properties>,
+    /// Core's form of the properties that delivered messages repeat.
+    #[doc(hidden)]
+    pub delivered: Repeats<Vec<u8>>,
 }
 
 impl Scratch {

@@ -76,13 +76,23 @@ pub(crate) fn envelope(
         id.append_to(text);
         text.as_str().into()
     });
-    message.properties = engine_properties(head.properties(), scratch.text());
+    message.properties = shared_properties(head, scratch);
     let routing = match message.properties.get(ROUTING_TYPE) {
         Some(message::Value::Byte(number)) => routing_type(number),
         _ => None,
     };
     let compressed = is_compressed(&message);
     (message, routing, compressed)
+}
+
+/// A JMS producer adds the same properties to each message. Messages that repeat a block share its conversion and its memory.
+fn shared_properties(head: &Head, scratch: &mut Scratch) -> properties::Properties {
+    match scratch.received.of(head.encoded_properties()) {
+        Some(slot) => slot
+            .get_or_insert_with(|| engine_properties(head.properties(), &mut String::new()))
+            .clone(),
+        None => engine_properties(head.properties(), scratch.text()),
+    }
 }
 
 /// A message with the durability, priority and times of a head.
@@ -175,17 +185,7 @@ pub(crate) fn head(
     dialect: Dialect,
     buffer: &mut BytesMut,
 ) -> Head {
-    let builder = HeadBuilder {
-        id: message.id.0.cast_signed(),
-        address: Some(prefixed(prefix, &message.address)),
-        user_id: message.user_id.as_deref().map(uuid),
-        kind: (body.kind as u8).cast_signed(),
-        durable: message.durable,
-        expiration: i64::try_from(message.expiration).unwrap_or(i64::MAX),
-        timestamp: i64::try_from(message.timestamp).unwrap_or(i64::MAX),
-        priority: message.priority.cast_signed(),
-        properties: codec::PropertiesBuilder::default(),
-    };
+    let builder = head_builder(message, body, prefix);
     let published = message.published.as_ref().map_or(0, |_| PUBLISHED);
     let room = 2 * message.carried_size() + published;
     let head = if message.has_plain_properties() && !body.is_large() {
@@ -218,6 +218,52 @@ pub(crate) fn head(
     match dialect {
         Dialect::HornetQ => hornetq::to_hornetq_names(&head).unwrap_or(head),
         Dialect::Artemis => head,
+    }
+}
+
+/// As [`head`]. Properties that recent messages have repeated are not converted again.
+pub(crate) fn delivered_head(
+    message: &Message,
+    body: Description,
+    prefix: Option<&Arc<str>>,
+    dialect: Dialect,
+    scratch: &mut Scratch,
+) -> Head {
+    let mut buffer = std::mem::take(scratch.bytes());
+    let is_plain =
+        message.has_plain_properties() && !body.is_large() && dialect == Dialect::Artemis;
+    let slot = is_plain.then(|| scratch.delivered.of(message.properties.encoded()));
+    let converted = match slot.flatten() {
+        Some(Some(block)) => {
+            head_builder(message, body, prefix).finish_with_block(block, &mut buffer)
+        }
+        slot => {
+            let converted = head(message, body, prefix, dialect, &mut buffer);
+            if let Some(slot) = slot {
+                *slot = Some(converted.encoded_properties().to_vec());
+            }
+            converted
+        }
+    };
+    *scratch.bytes() = buffer;
+    converted
+}
+
+fn head_builder<'a>(
+    message: &'a Message,
+    body: Description,
+    prefix: Option<&Arc<str>>,
+) -> HeadBuilder<'a> {
+    HeadBuilder {
+        id: message.id.0.cast_signed(),
+        address: Some(prefixed(prefix, &message.address)),
+        user_id: message.user_id.as_deref().map(uuid),
+        kind: (body.kind as u8).cast_signed(),
+        durable: message.durable,
+        expiration: i64::try_from(message.expiration).unwrap_or(i64::MAX),
+        timestamp: i64::try_from(message.timestamp).unwrap_or(i64::MAX),
+        priority: message.priority.cast_signed(),
+        properties: codec::PropertiesBuilder::default(),
     }
 }
 

@@ -37,12 +37,12 @@ impl Consumer {
         let message = &*delivery.message;
         let (description, body) = body::inline(message);
         let (prefix, dialect, scratch) = (self.prefix(), cx.dialect, &mut cx.out.scratch);
-        let head =
-            |buffer: &mut BytesMut| convert::head(message, description, prefix, dialect, buffer);
         let encodings = prefix.is_none().then_some(&mut scratch.encodings);
-        let encode = || head(&mut BytesMut::new());
+        let encode = || convert::head(message, description, prefix, dialect, &mut BytesMut::new());
         let shared = encodings.and_then(|it| it.shared(&delivery.message, dialect as u8, encode));
-        let head = shared.cloned().unwrap_or_else(|| head(scratch.bytes()));
+        let head = shared.cloned().unwrap_or_else(|| {
+            convert::delivered_head(message, description, prefix, dialect, scratch)
+        });
         let receive = Receive {
             message: Message { body, head },
             consumer_id: self.number(),

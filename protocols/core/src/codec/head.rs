@@ -105,7 +105,12 @@ impl Head {
 
     /// The properties.
     pub fn properties(&self) -> Properties<'_> {
-        Properties::checked(&self.encoded[self.fixed_at as usize + FIXED..])
+        Properties::checked(self.encoded_properties())
+    }
+
+    /// The block of properties.
+    pub(crate) fn encoded_properties(&self) -> &[u8] {
+        &self.encoded[self.fixed_at as usize + FIXED..]
     }
 
     /// Appends the encoding.
@@ -205,6 +210,11 @@ impl HeadBuilder<'_> {
         buffer: &mut BytesMut,
     ) -> Head {
         self.finish_around(room, buffer, |out| put_properties(properties, out))
+    }
+
+    /// As [`Self::finish_with`], with the [`Head::encoded_properties`] of another head.
+    pub(crate) fn finish_with_block(&self, block: &[u8], buffer: &mut BytesMut) -> Head {
+        self.finish_around(block.len(), buffer, |out| out.put_slice(block))
     }
 
     fn finish_around(
