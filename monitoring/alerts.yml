@@ -128,6 +128,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The target of the mirror {{ $labels.connection }} on {{ $labels.instance }} is more than a minute behind."
+      - alert: HindMirrorDiffers
+        expr: artemis_mirror_differences > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The target of the mirror {{ $labels.connection }} on {{ $labels.instance }} has other messages than its source. `hind why` names the cause."
       - alert: HindQueueWithoutConsumer
         expr: delta(artemis_message_count{queue!~"(DLQ|ExpiryQueue|EXP)(\\..*)?"}[15m]) > 0 and artemis_consumer_count == 0
         for: 30m

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures a mirror with persistent messages of 1 KiB: their CPU time beside Artemis's, and how a target catches up.
+"""Measures a mirror with persistent messages of 1 KiB: their CPU time beside Artemis's, how a target catches up, and a comparison.
 
 `hind perf client` sends and receives over Core at the source.
 """
@@ -13,7 +13,9 @@ import time
 from collections.abc import Iterator
 
 from forwarding import cpu_seconds
+from measure.bystander import observe
 from measure.report import header, row
+from measure.subject import Subject
 
 from sites.linked import Site, addresses, connected
 from support.broker import PASSWORD, USER, Broker, address_setting, changes, wait_until
@@ -65,6 +67,23 @@ def catch_up(program: str, messages: int) -> None:
         row(f"{messages:,}", f"{seconds:.1f}", f"{cpu / messages * 1e6:.1f}", *(f"{it.memory_kib('VmHWM') // 1024}" for it in brokers))
 
 
+def comparison(program: str, queue: str, messages: int) -> None:
+    """Both sides have the same messages, of 100 bytes."""
+    with mirrored(program) as brokers:
+        run(program, brokers[0], "producer", "--message-count", str(messages), "--message-size", "100", "--destination", f"queue://{queue}", "--silent",
+            "--commit-interval", "500")
+        await_target(brokers, queue, messages)
+        source, target = map(Subject, brokers)
+
+        def compare() -> None:
+            number = source.admin.manage("broker", "compareMirror", "far")
+            wait_until(lambda: source.admin.manage("broker", "getSiteStates")[0]["mirror"]["comparison"] >= number, 900, "the comparison", pause=0.1)
+
+        with source.links, target.links:
+            measured = [observe(it, compare) for it in (source, target)]
+        row(queue, f"{messages:,}", *(f"{cpu:.2f}" for cpu, _ in measured), f"{max(stall for _, stall in measured) * 1e3:.1f}")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--hind", required=True, metavar="PATH")
@@ -72,6 +91,7 @@ def main() -> None:
     parser.add_argument("--messages", type=int, default=30_000, help="in each run of the comparison (default: %(default)s)")
     parser.add_argument("--rounds", type=int, default=3, help="after one that warms the JVMs up (default: %(default)s)")
     parser.add_argument("--backlogs", type=int, nargs="*", default=[100_000, 1_000_000], help="messages to catch up with (default: %(default)s)")
+    parser.add_argument("--compared", type=int, default=1_000_000, help="messages that both sides compare (default: %(default)s)")
     options = parser.parse_args()
     if options.artemis:
         with mirrored(options.hind) as hind, mirrored(options.artemis) as artemis:
@@ -82,6 +102,9 @@ def main() -> None:
     header("messages to catch up with", "seconds", "µs of CPU per message", "peak MiB of the source", "of the target")
     for messages in options.backlogs:
         catch_up(options.hind, messages)
+    header("queue", "equal messages", "CPU seconds of the source", "of the target", "longest stall, ms")
+    for queue in ("live", "paged"):
+        comparison(options.hind, queue, options.compared)
 
 
 if __name__ == "__main__":

@@ -58,8 +58,6 @@ use std::collections::BTreeSet;
 
 use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand};
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, TransactionId};
-use hind_model::site::SiteCommand;
-use hind_model::site::mirror::is_mirror_queue;
 use hind_model::terminus::TerminusCommand;
 
 use crate::audit_log::commands::audit_command;
@@ -232,7 +230,7 @@ impl Engine {
         self.store.open_gate(durable);
         self.management.record_start(turn.now.wall);
         self.replayed(turn.storage.live());
-        self.store.resume_ids();
+        self.store.resume_ids(turn);
         self.store.refresh_address_settings();
         find_large_files(&mut self.store, turn);
         self.store.recount();
@@ -250,6 +248,8 @@ impl Engine {
         self.mirrors.restore(&mut self.store, turn);
         self.deploy_mirrors(turn);
         restart_client_sessions(&mut self.store, turn);
+        // The clients may have gone on at another site meanwhile.
+        self.store.mirrors_mut().mqtt.clear();
         self.consumers.resume_copies(self.store.state());
         delete_temporary_addresses(&mut self.store, turn);
 
@@ -353,38 +353,17 @@ impl Engine {
             ),
             Command::Rights(rights) => self.change_rights(from, *rights, turn),
             Command::GivenName(name) => self.note_given_name(from, name),
-            Command::Peer(session, role) => self.clients.set_role(&self.store, from, session, role),
+            Command::Peer(session, role) => {
+                self.clients.set_role(&self.store, from, session, role);
+                self.sites
+                    .declared(&self.clients, (from, session), turn.now.monotonic);
+            }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
             Command::MeetInGroup(member, group) => {
                 (self.management).request_of_node(NodeRequest::MeetInGroup(*member, group))
             }
             Command::Outgoing(id, report) => self.outgoing_report(from, id, *report, turn),
-            Command::Site(SiteCommand::MaySend(session, address, ticket))
-                if is_mirror_queue(&address) =>
-            {
-                let result = (self.mirrors).attach(
-                    &mut self.store,
-                    &mut self.clients,
-                    (from, session),
-                    &address,
-                    turn,
-                );
-                self.clients
-                    .answer(&mut self.store, from, Some(ticket), result, turn);
-            }
-            Command::Site(SiteCommand::MirrorTarget(node)) => {
-                if let Some(connection) = self.bridges.site_of(from) {
-                    Mirrors::attached(&mut self.store, (&connection.name, from), node);
-                }
-            }
-            Command::Site(SiteCommand::Downstream(upstream)) => {
-                let (request, settings) = ((from, upstream), &self.sites.settings);
-                (self.bridges).accept_downstream(&mut router!(self), request, settings, turn);
-            }
-            Command::Site(command) => {
-                self.sites
-                    .command(&mut self.store, &mut self.clients, from, command, turn)
-            }
+            Command::Site(command) => self.site_command(from, command, turn),
             Command::Advisory(command) => self.routing.advisories.handle(
                 &mut self.store,
                 &mut self.clients,

@@ -43,6 +43,8 @@ pub(crate) struct Routed {
     /// Queues that receive it through a page, grouped by address.
     pub paged: Vec<PagedTo>,
     pub scheduled: u64,
+    /// Its failed deliveries at the site that it comes from.
+    pub attempts: u32,
     pub duplicate: Option<SeenId>,
     /// Its place in the history of its address.
     pub history: Option<Box<HistoryPlace>>,
@@ -174,6 +176,7 @@ impl Routed {
             volatile: (!logs).then_some(queue).into_iter().collect(),
             paged: Vec::new(),
             scheduled: 0,
+            attempts: 0,
             duplicate: None,
             history: None,
             diverted: Vec::new(),
@@ -199,6 +202,7 @@ impl Routed {
             logged: chosen.logged,
             volatile: chosen.volatile,
             scheduled,
+            attempts: 0,
             duplicate: None,
             history: None,
             diverted: Vec::new(),
@@ -265,7 +269,7 @@ impl Routed {
     fn routes(&self, queues: &[QueueId]) -> SmallVec<[Route; 1]> {
         let route = |queue: &QueueId| Route {
             queue: *queue,
-            count: 0,
+            count: self.attempts,
             scheduled: self.scheduled,
         };
         queues.iter().map(route).collect()
@@ -346,11 +350,11 @@ impl Routed {
             self.put_in_page(store, pages, from, paged, position, turn);
         }
         let mut volatile = self.volatile;
-        if self.scheduled == 0 && store.gate().is_open(position) {
+        if self.scheduled == 0 && self.attempts == 0 && store.gate().is_open(position) {
             volatile.retain(|queue| !deliver_directly(store, *queue, &self.message, turn));
         }
         for queue in &volatile {
-            store.put_on(*queue, &self.message, 0, self.scheduled);
+            store.put_on(*queue, &self.message, self.attempts, self.scheduled);
         }
         for queue in self.logged.into_iter().chain(volatile) {
             if let Some(queue) = store.queue_mut(queue) {
@@ -412,6 +416,7 @@ pub(crate) fn route_onto(
         logged: chosen.logged,
         volatile: chosen.volatile,
         scheduled,
+        attempts: 0,
         diverted: Vec::new(),
         history: None,
     }

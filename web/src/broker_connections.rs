@@ -43,7 +43,7 @@ impl SiteState {
         }
     }
 
-    /// Its mirror, with the numbers `lagMessages`, `lagMillis`, `backlog` and `sync`.
+    /// Its mirror, with the numbers of its lag and of its comparisons.
     pub fn mirror(&self) -> Option<&Json> {
         self.0.get("mirror").filter(|it| **it != Json::Null)
     }
@@ -66,6 +66,7 @@ impl SiteState {
             _ if self.sum(&["failed", "given up"]) > 0 => Some("link-failed"),
             _ if self.sum(&["refused"]) > 0 => Some("link-refused"),
             _ if count(self.mirror()?, "lagMillis") >= LAG_MILLIS_MAX => Some("mirror-lagging"),
+            _ if count(self.mirror()?, "unrepaired") > 0 => Some("mirror-differs"),
             _ => None,
         }
     }
@@ -112,9 +113,13 @@ mod tests {
     }
 
     #[test]
-    fn a_mirror_that_is_a_minute_behind_raises_an_alarm_even_if_it_was_stopped() {
-        for (millis, expected) in [(59_999, None), (60_000, Some("mirror-lagging"))] {
-            let members = format!(r#"{{"state":"stopped","mirror":{{"lagMillis":{millis}}}}}"#);
+    fn a_mirror_that_is_a_minute_behind_or_differs_raises_an_alarm_even_if_it_was_stopped() {
+        for (numbers, expected) in [
+            (r#""lagMillis":59999,"differences":1"#, None),
+            (r#""lagMillis":60000"#, Some("mirror-lagging")),
+            (r#""unrepaired":1"#, Some("mirror-differs")),
+        ] {
+            let members = format!(r#"{{"state":"stopped","mirror":{{{numbers}}}}}"#);
             assert_eq!(
                 SiteState(Json::parse(&members).expect("JSON")).alarm(),
                 expected

@@ -46,14 +46,14 @@ def backlog(site, address):
 
 
 def received(site, address, queue):
-    """The distinct bodies on a queue, as numbers."""
+    """The bodies on a queue, as numbers."""
     count = site.count(queue)
     with site.consumer(f"{address}::{queue}", "ANYCAST" if address == queue else "MULTICAST") as consumer:
-        return sorted({int(it) for it in consumer.bodies(count)})
+        return sorted(int(it) for it in consumer.bodies(count))
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_kill_9_of_either_site_under_load_loses_nothing(start_broker, kind):
+def test_kill_9_of_either_site_under_load_loses_and_repeats_nothing(start_broker, kind):
     source, target, address, routing, queue = start_link(start_broker, kind)
     sent = 0
     for victim in [target, source, target, source]:

@@ -168,7 +168,7 @@ BACKLOG = "federated.f.u.news.multicast"
 
 
 @pytest.mark.hind_only
-def test_kill_9_of_either_site_under_load_loses_nothing(start_broker):
+def test_kill_9_of_either_site_under_load_loses_and_repeats_nothing(start_broker):
     source, target = upstream_of(start_broker, NEWS, subscription)
     for turn, victim in enumerate([target, source, target, source]):
         source.await_consumers(BACKLOG, 1)
@@ -178,7 +178,7 @@ def test_kill_9_of_either_site_under_load_loses_nothing(start_broker):
     source.await_count(BACKLOG, 0)
     count = target.count("copy")
     with target.consumer("news::copy", "MULTICAST") as consumer:
-        assert {int(it) for it in consumer.bodies(count)} == set(range(8_000))
+        assert sorted(int(it) for it in consumer.bodies(count)) == list(range(8_000))
     assert source.count("DLQ") == 0
 
 

@@ -583,6 +583,43 @@ def write_quiet(program: Path, folder: Path) -> None:
     writer.save(folder / "quiet.json")
 
 
+def write_source_and_standby(program: Path, folder: Path) -> None:
+    """Both ends of a mirror, killed one after the other. The source has an event of each extended kind left."""
+    target = Instance(program, free_offset())
+    source = Instance(program, free_offset())
+    xml = (source.configure("") if source.configure else "").replace("<acceptors>", (GOLDEN / "mirror.xml").read_text() + "<acceptors>")
+    source.configure = lambda _: xml.replace("@TARGET_PORT@", str(target.port()))
+    with target, source:
+        here, there = Writer(source), Writer(target)
+        for body in ("first", "second"):
+            here.stomp.put("mirrored.orders", body)
+        wait_until(lambda: here.stomp.count("$ACTIVEMQ_ARTEMIS_MIRROR_dr") == 0, SECONDS, "the confirmations")
+        target.kill9()
+        here.stomp.put("mirrored.orders", "third")
+        here.lose_consumer("mirrored.orders", 3, ["first"])
+        here.manage("broker", "updateQueue", json.dumps({"name": "mirrored.orders", "max-consumers": 7}))
+        device = mqtt_client(here, "device")
+        device.subscribe("mirrored/news", 1)
+        leave(device)
+        publish(mqtt_client(here, "publisher", clean=True), "mirrored/news", "news", retain=True)
+        here.stomp.put("mirrored.deleted", "gone")
+        here.manage("broker", "destroyQueue", "mirrored.deleted")
+        source.kill9()
+        source.save(folder / "source")
+        target.save(folder / "standby")
+    there.expect_result("queue.mirrored.orders", "getMessageCount", [], 2)
+    there.expect_result("broker", "takeOverMirrors", [], 1)
+    there.expect_result("broker", "standByForMirrors", [], 1)
+    there.save(folder / "standby.json")
+    here.steps.append({"manage": ["queue.$ACTIVEMQ_ARTEMIS_MIRROR_dr", "getMessageCount", []], "await": True, "expect": 0})
+    here.save(folder / "source.json")
+    there.steps.clear()
+    there.expect_result("queue.mirrored.orders", "getMaxConsumers", [], 7)
+    there.expect_bodies("mirrored.orders", ["second", "third"])
+    there.expect_packets([mqtt_connect("device")], [{"kind": CONNACK, "present": True}, {"topic": "mirrored/news", "payload": "news", "qos": 1}])
+    there.save(folder / "caught-up.json")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
@@ -601,7 +638,7 @@ def main() -> None:
         writers["stamps"] = lambda: write_stamps(options.hind, folder)
         writers["history"] = lambda: write_history(options.hind, folder)
     if options.level == 4:
-        writers = {"quiet": lambda: write_quiet(options.hind, folder)}
+        writers = {"quiet": lambda: write_quiet(options.hind, folder), "source": lambda: write_source_and_standby(options.hind, folder)}
     missing = [write for name, write in writers.items() if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")

@@ -469,7 +469,17 @@ fn federation_and_amqp_bridges_under_faults_lose_nothing_for_all_seeds() {
 
 #[test]
 fn a_mirror_under_faults_comes_to_equal_its_source_for_all_seeds() {
-    let expected = ["check.mirrors_equal", "crossed.by_mirror"];
+    let expected = [
+        "check.mirrors_equal",
+        "crossed.by_mirror",
+        "mirror.sent_by_repair",
+        "mirror.removed_by_repair",
+        "mirror.filter_changed",
+        "mirror.target_wiped",
+        "mirror.target_restored",
+        "mirror.source_wiped",
+        "mirror.source_restored",
+    ];
     assert_met(
         &pass_kinds(&[cluster::FIRST_MIRROR_SEED], &expected),
         &expected,

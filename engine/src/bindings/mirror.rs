@@ -6,12 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_model::json::Json;
 use hind_model::site::mirror::{Action, MirrorEvent};
+use hind_model::site::mirror::{Extension, Traits};
 
 use super::queue_json::to_json;
+use crate::queue::Queue;
 use crate::storage::record::AddressRecord;
 use crate::store::Store;
 use crate::store::facts::Subject;
 use crate::store::mirrors::stage_event;
+use crate::store::mirrors::{Announcement, highest_received};
+use crate::store::state::State;
 use crate::turn::{Turn, Unit};
 
 /// Leaves out what holds only at this site. Artemis would take the id for its own queue, and delete a queue that its
@@ -21,6 +25,15 @@ fn queue_json(mut queue: Json) -> String {
         members.retain(|(name, _)| name != "id" && name != "configuration-managed");
     }
     queue.to_string()
+}
+
+/// A checksum of what a queue has in common with its copies at other sites.
+pub(crate) fn definition(state: &State, queue: &Queue) -> u32 {
+    let mut json = to_json(state, queue, true, false);
+    if let Json::Object(members) = &mut json {
+        members.retain(|(name, _)| name != "auto-created");
+    }
+    crc32c::crc32c(queue_json(json).as_bytes())
 }
 
 /// An address as Artemis's `AddressInfo`.
@@ -52,7 +65,7 @@ pub(crate) fn mirror_deletion(
             stage_binding(
                 store,
                 (source, via.as_deref()),
-                (subject, false),
+                (subject, Change::Deleted),
                 unit,
                 turn,
             );
@@ -60,28 +73,47 @@ pub(crate) fn mirror_deletion(
     }
 }
 
-/// Gives one mirror the event that creates an address or a queue.
+/// Gives one mirror the event that creates an address or a queue, or changes a queue.
 pub(crate) fn announce_binding(
     store: &mut Store,
-    to: (usize, Option<&str>),
-    subject: Subject,
+    index: usize,
+    announcement: &Announcement,
     turn: &mut Turn<'_>,
 ) {
-    if store.mirrors().sources[to.0].settings.queue_creation {
+    let source = &store.mirrors().sources[index];
+    if source.settings.queue_creation && (source.is_extended || !announcement.is_change) {
+        let change = if announcement.is_change {
+            Change::Changed
+        } else {
+            Change::Created
+        };
         let mut unit = Unit::new();
-        stage_binding(store, to, (subject, true), &mut unit, turn);
+        stage_binding(
+            store,
+            (index, announcement.via.as_deref()),
+            (announcement.subject, change),
+            &mut unit,
+            turn,
+        );
         store.commit(None, &unit, false, turn);
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Created,
+    Changed,
+    Deleted,
 }
 
 fn stage_binding(
     store: &mut Store,
     (source, via): (usize, Option<&str>),
-    (subject, is_created): (Subject, bool),
+    (subject, change): (Subject, Change),
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let state = store.state();
+    let (state, is_created) = (store.state(), change != Change::Deleted);
     let (action, address, queue, body) = match subject {
         Subject::Address(id)
             if let Some(it) = state.addresses().get(id)
@@ -125,11 +157,28 @@ fn stage_binding(
         false => mirror.takes(state, &address, via),
     };
     if is_taken {
+        let is_empty =
+            !is_created && matches!(subject, Subject::Queue(id) if store.message_count(id) == 0);
+        let extension = mirror.extension(
+            Traits::default()
+                .with(Traits::CHANGED, change == Change::Changed)
+                .with(Traits::EMPTY, is_empty),
+        );
+        let received = mirror
+            .target
+            .as_deref()
+            .filter(|_| action == Action::DeleteQueue)
+            .and_then(|it| highest_received(state, it));
+        let extension = extension.map(|it| Extension {
+            number: received.unwrap_or(0),
+            ..it
+        });
         store.spend(crate::work::BINDING);
         let event = MirrorEvent {
             id: store.new_id(turn),
             via: via.unwrap_or_default(),
             queues: queue.as_deref().into_iter().collect(),
+            extension,
             ..MirrorEvent::new(action, turn.now.wall)
         };
         stage_event(

@@ -53,6 +53,9 @@ pub struct ClientSession {
     pub(crate) ends_at: Option<u64>,
     /// When its client last connected, or it arrived from another node, ms since 1970; 0 after a restart.
     pub(crate) claimed_at: u64,
+    /// When its client last connected to this broker, ms since 1970; 0 after a restart, and once a mirror has replaced it. Of two
+    /// sites, the one with the later time has the current session.
+    pub(crate) connected_at: u64,
     /// Its client last connected with a clean start.
     pub(crate) is_clean: bool,
 }
@@ -76,6 +79,7 @@ impl ClientSession {
             will_at: None,
             ends_at: None,
             claimed_at: 0,
+            connected_at: 0,
             is_clean: false,
         }
     }

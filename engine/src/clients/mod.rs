@@ -4,6 +4,7 @@
 mod access;
 pub(crate) mod callers;
 pub(crate) mod denials;
+mod federated;
 pub(crate) mod outgoing;
 pub(crate) mod replies;
 pub(crate) mod settlements;
@@ -32,6 +33,7 @@ use settlements::Settlements;
 /// *Invariants*: the [`Store`] knows the same connections; `outgoing` has those whose role is outgoing.
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
+    pub federated: federated::Federated,
     /// Boxed, because the map moves its values.
     by_id: IndexedMap<ConnectionId, Box<Client>>,
     /// The counts of the closed consumers of each connection that this broker has made.

@@ -300,6 +300,7 @@ impl Clients {
         turn: &mut Turn<'_>,
     ) {
         store.forget_mirror_wait(client);
+        store.mirrors_mut().in_transit.forget(client);
         let Some(line) = self.replies.lines.get_mut(&client) else {
             return;
         };

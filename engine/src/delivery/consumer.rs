@@ -208,6 +208,9 @@ impl Consumers {
         let selector = selector.filter(|_| !own_subscription);
         let roles = role_filter(router.store, router.clients, from, open, selector.as_ref())
             .filter(|_| !is_stream);
+        let standby = router
+            .store
+            .standby_for(router.clients.role_of(from, open.session), queue_id);
         let queue = router.store.queue_mut(queue_id);
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
         // A browser of its own subscription consumes instead, or the messages would stay there forever.
@@ -238,6 +241,7 @@ impl Consumers {
         let mut consumer =
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
         (consumer.roles, consumer.browses) = (roles, open.browse);
+        consumer.standby = standby;
         consumer.since = turn.now.wall;
         consumer.stopped = stopped;
         queue.open_consumer((from, id), consumer, turn.now.wall);

@@ -195,7 +195,7 @@ impl Engine {
             item,
             Item::Record(Record::Prepared(_) | Record::CommitPart(_))
         );
-        self.store.skip_ids_of_peer(turn.now.wall);
+        self.store.skip_ids_of_peer(turn);
         target.merge_item(&mut router!(self), item, body, turn);
         self.publish_facts(turn);
         if is_branch {

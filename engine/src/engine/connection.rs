@@ -179,7 +179,8 @@ impl Engine {
         }
 
         self.sites.closed(client);
-        self.mirrors.closed(client);
+        self.clients.federated.closed(client);
+        self.mirrors.closed(&mut self.store, client);
         self.clients
             .forget_mirror_waits(&mut self.store, client, turn);
         if let Some(forwarded) = self.clients.take_forwarded(client) {

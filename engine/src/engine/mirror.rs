@@ -11,6 +11,17 @@ use crate::flow_control::refusal_without_replica;
 use crate::mirror::Applied;
 use crate::turn::Turn;
 
+/// Lends an engine's parts to the event of a mirror.
+macro_rules! applied {
+    ($engine:ident) => {
+        Applied {
+            router: router!($engine),
+            depager: &mut $engine.depager,
+            deletions: &mut $engine.deletions,
+        }
+    };
+}
+
 impl Engine {
     /// Sets up the mirrors of the configuration.
     pub(super) fn deploy_mirrors(&mut self, turn: &mut Turn<'_>) {
@@ -86,6 +97,9 @@ impl Engine {
         self.mirrors
             .admit(&mut self.store, &mut self.clients, (from, session), send)?;
         refusal_without_replica(&self.store, from, send).map_or(Ok(()), Err)?;
+        let Some(prepared) = self.mirrors.prepare(applied!(self), from, send, turn) else {
+            return Ok(false);
+        };
         let mut body = None;
         if let Some(upload) = send.upload {
             let dropped = || Refusal::AddressFull(send.message.address.clone());
@@ -95,11 +109,7 @@ impl Engine {
                     .ok_or_else(dropped)?,
             );
         }
-        let to = Applied {
-            router: router!(self),
-            depager: &mut self.depager,
-            deletions: &mut self.deletions,
-        };
-        self.mirrors.receive(to, from, (send, body), turn)
+        self.mirrors
+            .receive(applied!(self), from, (send, body), prepared, turn)
     }
 }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use hind_model::ha::cluster::Peers;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{OutgoingId, Report};
+use hind_model::site::SiteCommand;
+use hind_model::site::mirror::is_mirror_queue;
 use hind_model::site::{BrokerConnection, SiteSettings};
 
 use super::Engine;
@@ -14,6 +16,48 @@ use crate::scale_down::Dialer;
 use crate::turn::Turn;
 
 impl Engine {
+    /// Handles what the machine of a link between sites reports or asks.
+    pub(super) fn site_command(
+        &mut self,
+        from: ConnectionId,
+        command: SiteCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        match command {
+            SiteCommand::MaySend(session, address, ticket) if is_mirror_queue(&address) => {
+                let result = (self.mirrors).attach(
+                    &mut self.store,
+                    &mut self.clients,
+                    (from, session),
+                    &address,
+                    turn,
+                );
+                self.clients
+                    .answer(&mut self.store, from, Some(ticket), result, turn);
+            }
+            SiteCommand::MirrorTarget(node, is_hind) => {
+                if let Some(connection) = self.bridges.site_of(from) {
+                    self.mirrors.attached(
+                        &mut self.store,
+                        (&connection.name, from),
+                        (node, is_hind),
+                        turn,
+                    );
+                }
+            }
+            SiteCommand::MirrorReply(reply) => {
+                self.mirrors.replied(&mut self.store, from, &reply, turn)
+            }
+            SiteCommand::Downstream(upstream) => {
+                let (request, settings) = ((from, upstream), &self.sites.settings);
+                (self.bridges).accept_downstream(&mut router!(self), request, settings, turn);
+            }
+            command => self
+                .sites
+                .command(&mut self.store, &mut self.clients, from, command, turn),
+        }
+    }
+
     /// Reports that the attempt [`OutgoingId::Engine`] with this number has ended, or could not be made.
     pub fn outgoing_ended(&mut self, number: u64, reason: String, turn: &mut Turn<'_>) {
         match Dialer::has_made(number) {
@@ -84,7 +128,8 @@ impl Engine {
                 if let Some(node) = established
                     && let Some(connection) = self.bridges.site_of(from)
                 {
-                    self.sites.established(from, connection, node);
+                    self.sites
+                        .established(from, connection, node, turn.now.monotonic);
                 }
             }
         }

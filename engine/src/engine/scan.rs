@@ -68,7 +68,12 @@ impl Scans {
                 return false;
             }
             let id = queue.id();
-            let expired = queue.expired(turn.now.wall, portion, store.client_sessions());
+            let expired = queue.expired(
+                turn.now.wall,
+                portion,
+                store.client_sessions(),
+                store.mirrors().standby.as_deref(),
+            );
             store.spend_each(1 + 4 * expired.len());
             if let Some(queue) = store.queue_mut(id) {
                 expired.iter().for_each(|message| queue.hold(*message));

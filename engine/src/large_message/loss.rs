@@ -60,6 +60,7 @@ impl LargeMessages {
                 body,
                 why: why.to_owned(),
             });
+            store.mirrors_mut().has_lost_message = true;
             remove_message(store, queue_id, message, Fate::Damaged, &mut unit, turn);
             store.mark_dirty(queue_id);
         }

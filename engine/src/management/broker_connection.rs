@@ -13,6 +13,7 @@ use super::handler::{Handler, operation};
 use super::operation::{Arguments, Attribute, Call, Look, Outcome};
 use crate::bridge::{Bridge, BridgeId, Control};
 use crate::failure::Failure;
+use crate::routing::standby::take_over;
 
 pub(super) use state::{Site, states};
 
@@ -59,6 +60,25 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
     }),
     operation("stopBrokerConnection", |call, (), with| {
         call.enable_site(call.site_named(with)?, false)
+    }),
+    // It returns the number that the comparison will have.
+    operation("compareMirror", |call, (), with| {
+        let name = with.text(0);
+        let mut sources = call.router.store.mirrors_mut().sources.iter_mut();
+        let source = sources.find(|it| Some(&*it.name) == name).ok_or_else(|| {
+            Failure::new(format!(
+                "No broker connection {} has a mirror",
+                name.unwrap_or_default()
+            ))
+        })?;
+        source.comparisons.is_wanted = true;
+        Ok((source.comparisons.begun + 1).into())
+    }),
+    operation("takeOverMirrors", |call, (), _| {
+        Ok(take_over(&mut call.router, true, call.turn).into())
+    }),
+    operation("standByForMirrors", |call, (), _| {
+        Ok(take_over(&mut call.router, false, call.turn).into())
     }),
     operation("listBrokerConnectionLinks", |call, (), with| {
         let name = with.text(0).filter(|it| !it.is_empty());

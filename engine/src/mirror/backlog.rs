@@ -11,20 +11,23 @@ use hind_model::address::name::split_fqqn;
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
 use hind_model::site::mirror::MirrorId;
+use hind_model::site::mirror::Traits;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
 use crate::address::pages::Page;
 use crate::mirror::source::progress_record;
 use crate::paging::Depager;
+use crate::queue::Queue;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::mirror::send_event;
+use crate::routing::mirror::{To, repetition};
 use crate::store::Store;
 use crate::store::mirrors::Source;
 use crate::turn::{Turn, Unit};
 
 /// The pass pauses while this many events wait for the target.
-const WINDOW: u64 = 4_096;
+pub(super) const WINDOW: u64 = 4_096;
 
 /// The position of a pass within the pages of its address.
 #[derive(Debug, Default)]
@@ -75,9 +78,10 @@ impl Backlog {
                     let next = router.store.addresses().next_after(address);
                     sent = next.map(|it| (it.record.id, MessageId(0)));
                 }
-                Next::Message(message, queues) => {
+                Next::Message(message, mut queues) => {
                     sent = Some((address, after.max(message.id)));
-                    let event = event_of(router.store, index, &message, &queues, turn.now.wall);
+                    join_other_addresses(router.store, (index, address), &message, &mut queues);
+                    let event = event_of(router.store, index, &message, &queues, turn);
                     events.extend(
                         event.and_then(|it| Routed::moved(router.store, it, (queue, 0), turn)),
                     );
@@ -85,7 +89,11 @@ impl Backlog {
                 }
             }
         }
-        router.store.mirrors_mut().sources[index].backlog = sent;
+        let source = &mut router.store.mirrors_mut().sources[index];
+        source.backlog = sent;
+        if sent.is_none() {
+            source.sent_ahead.clear();
+        }
         if sent != before || !events.is_empty() {
             let mut unit = Unit::new();
             events.iter().for_each(|it| it.records(&mut unit));
@@ -112,16 +120,11 @@ impl Backlog {
         }
         let of = store.address(address);
         let ids = of.map(|it| it.queues.clone()).unwrap_or_default();
-        // The messages on a wildcard address have addresses of their own.
-        let is_wildcard =
-            of.is_some_and(|it| store.settings().wildcard.is_wildcard(&it.record.name));
-        if !is_wildcard
-            && !of.is_some_and(|it| {
-                store.mirrors().sources[index]
-                    .settings
-                    .selects(&it.record.name)
-            })
-        {
+        if !of.is_some_and(|it| {
+            store.mirrors().sources[index]
+                .settings
+                .selects(&it.record.name)
+        }) {
             return Next::End;
         }
         if !self.fill(store, (address, after), depager, turn) {
@@ -196,13 +199,53 @@ impl Backlog {
     }
 }
 
+/// Leaves out the queues for which a message has been sent ahead, and adds those of later addresses that have it in memory:
+/// its own address and the wildcard addresses that match that.
+fn join_other_addresses(
+    store: &mut Store,
+    (index, address): (usize, AddressId),
+    message: &Message,
+    queues: &mut Vec<QueueId>,
+) {
+    let ahead = &mut store.mirrors_mut().sources[index].sent_ahead;
+    queues.retain(|queue| !ahead.remove(&(*queue, message.id)));
+    let own = store
+        .addresses()
+        .id(split_fqqn(&message.address).0)
+        .filter(|_| !queues.is_empty());
+    let Some(reach) = own.map(|it| store.reach(it)) else {
+        return;
+    };
+    let source = &store.mirrors().sources[index];
+    let has_it = |it: &&Queue| {
+        it.address_id() > address
+            && it.entry(message.id).is_some()
+            && store.is_mirrored(it)
+            && source.settings.selects(it.address_name())
+    };
+    let later = Vec::from_iter(
+        reach
+            .iter()
+            .filter_map(|id| store.queue(*id))
+            .filter(has_it)
+            .map(Queue::id),
+    );
+    store.spend_each(reach.len() / 4);
+    let ahead = &mut store.mirrors_mut().sources[index].sent_ahead;
+    queues.extend(
+        later
+            .into_iter()
+            .filter(|queue| ahead.insert((*queue, message.id))),
+    );
+}
+
 /// The event for a message on these queues, unless the mirror does not want it.
 fn event_of(
-    store: &Store,
+    store: &mut Store,
     index: usize,
     message: &Message,
     queues: &[QueueId],
-    wall: u64,
+    turn: &mut Turn<'_>,
 ) -> Option<Message> {
     let source = &store.mirrors().sources[index];
     let is_from_there =
@@ -213,8 +256,12 @@ fn event_of(
     {
         return None;
     }
-    let names = queues
-        .iter()
-        .filter_map(|id| Some(&**store.queue(*id)?.name()));
-    Some(send_event(store, message, names.collect(), wall))
+    let extension = repetition(store, index, message, Traits::REPEATED, turn);
+    Some(send_event(
+        store,
+        &store.mirrors().sources[index],
+        (message, To::Queues(queues)),
+        extension,
+        turn.now.wall,
+    ))
 }

@@ -31,6 +31,17 @@ pub(super) enum Located {
     Nowhere,
 }
 
+/// Why a message is searched.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Purpose {
+    /// It is about to leave its queue, and so leaves the index.
+    Remove,
+    /// The same, and the result has the message.
+    Expire,
+    /// It may stay.
+    Look,
+}
+
 /// The indices of the pages that acknowledgements have read.
 ///
 /// *Invariant*: `messages` is the sum of the indices' lengths.
@@ -40,6 +51,8 @@ pub(super) struct Locator {
     messages: usize,
     /// The latest chunk whose messages were needed themselves.
     loaded: Vec<Found>,
+    /// The queue and the id of a search that waits for a read, and its page. The indices of the earlier pages may be evicted by then.
+    waiting: Option<(QueueId, u64, PageId)>,
 }
 
 /// The messages before the reader's position that were on one queue.
@@ -101,19 +114,26 @@ impl Locator {
         }
     }
 
-    /// Searches the pages of a queue. A message that is found leaves the index. With `loads`, the result has the message.
+    /// Searches the pages of a queue.
     pub fn locate(
         &mut self,
         store: &mut Store,
         depager: &mut Depager,
         (queue, wanted): (QueueId, MirrorId<'_>),
-        loads: bool,
+        purpose: Purpose,
         turn: &mut Turn<'_>,
     ) -> Located {
-        let mut from = PageId(0);
+        let waiting = self
+            .waiting
+            .take_if(|it| (it.0, it.1) == (queue, wanted.id));
+        let mut from = waiting.map_or(PageId(0), |it| it.2);
         while let Some(page) = Self::next_candidate(store, queue, wanted, from) {
             self.make_room(store, (page, queue));
-            match self.search(store, depager, (page, queue), (wanted, loads), turn) {
+            match self.search(store, depager, (page, queue), (wanted, purpose), turn) {
+                Located::Reading => {
+                    self.waiting = Some((queue, wanted.id, page));
+                    return Located::Reading;
+                }
                 Located::Nowhere => from = PageId(page.0 + 1),
                 located => return located,
             }
@@ -153,7 +173,7 @@ impl Locator {
         store: &mut Store,
         depager: &mut Depager,
         (page, queue): (PageId, QueueId),
-        (wanted, loads): (MirrorId<'_>, bool),
+        (wanted, purpose): (MirrorId<'_>, Purpose),
         turn: &mut Turn<'_>,
     ) -> Located {
         let index = self.indices.entry((page, queue)).or_insert_with(|| Index {
@@ -161,6 +181,7 @@ impl Locator {
             loader: None,
             messages: OrderedMap::new(),
         });
+        let loads = purpose == Purpose::Expire;
         let is_wanted = |page: &_, index| is_pending(page, queue, index);
         loop {
             let mut known = index.messages.range((wanted.id, 0)..=(wanted.id, u32::MAX));
@@ -199,8 +220,10 @@ impl Locator {
                     Step::End => index.loader = None,
                 }
             }
-            index.messages.remove(&key);
-            self.messages -= 1;
+            if !is_there || purpose != Purpose::Look {
+                index.messages.remove(&key);
+                self.messages -= 1;
+            }
             if is_there {
                 return Located::At(id, place, message);
             }

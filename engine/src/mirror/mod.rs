@@ -5,26 +5,30 @@
 //! unit of the journal as its cause. Nothing here depends on a connection.
 
 mod backlog;
+mod binding;
+mod compare;
+mod deletion;
 mod duplicates;
+mod link;
 mod locator;
+mod mqtt;
 mod permissions;
 mod purge;
 mod reader;
 mod removal;
+mod scan;
 mod source;
 mod target;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::command::Send;
-use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, SessionId};
-use hind_model::message::Body;
+use compare::{Parts, Verified};
+use hind_model::id::ConnectionId;
 use hind_model::ordered::OrderedMap;
-use hind_model::site::mirror::{Action, MirrorEvent};
 use hind_model::site::{Mirror, SiteSettings};
 use hind_model::time::{Instant, Now};
+use link::Link;
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::clients::Clients;
@@ -35,11 +39,9 @@ use crate::paging::Depager;
 use crate::routing::Router;
 use crate::routing::mirror::release_events;
 use crate::storage::Level;
-use crate::storage::record::{Row, RowKey};
 use crate::store::Store;
 use crate::store::mirror_spans::restore_spans;
 use crate::turn::Turn;
-use permissions::Grant;
 use purge::Purge;
 pub(crate) use reader::Read;
 use removal::Removals;
@@ -58,9 +60,8 @@ pub(crate) struct Mirrors {
     postponed: Vec<(Arc<str>, Mirror)>,
     purge: Purge,
     removals: Removals,
-    /// The connections that bring a mirror, each with the refusal that has ended its link. Events that were sent behind a
-    /// refused one must not overtake it.
-    links: OrderedMap<ConnectionId, (Grant, Option<Refusal>)>,
+    links: OrderedMap<ConnectionId, Link>,
+    verified: Verified,
     /// The connections that wait for a page.
     reading: Vec<ConnectionId>,
     /// An acknowledgement has named an unknown queue, which is logged only once.
@@ -74,6 +75,30 @@ pub(crate) struct Applied<'a> {
     pub deletions: &'a mut AddressDeletions,
 }
 
+/// Tells the mirrors of changed MQTT sessions and retained messages.
+fn announce_mqtt(store: &mut Store, turn: &mut Turn<'_>) {
+    while !store.is_exhausted()
+        && let Some((item, change)) = store.mirrors_mut().mqtt.pop_first()
+    {
+        (0..store.mirrors().sources.len())
+            .for_each(|index| mqtt::announce(store, index, &item, &change, turn));
+    }
+}
+
+/// Lets the producers go on whose messages have reached other nodes, or have waited too long.
+fn release_forwarders(store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
+    let mut in_transit = std::mem::take(&mut store.mirrors_mut().in_transit);
+    let released = in_transit.release(
+        store.state(),
+        source::transit_timeout(store),
+        turn.now.monotonic,
+    );
+    store.mirrors_mut().in_transit = in_transit;
+    released
+        .into_iter()
+        .for_each(|it| clients.end_job(store, Some(it), turn));
+}
+
 fn log(name: &Arc<str>, notice: MirrorNotice, turn: &mut Turn<'_>) {
     let event = SiteEvent::Mirror(Arc::clone(name), notice);
     turn.notices.push(Notice::Site(Box::new(event)));
@@ -83,6 +108,7 @@ impl Mirrors {
     /// After recovery.
     pub(crate) fn restore(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         restore_spans(store, turn);
+        store.refresh_standby();
         self.removals.restore(store);
     }
 
@@ -135,19 +161,39 @@ impl Mirrors {
         }
     }
 
-    /// Notes the node id of the target of a connection's mirror.
+    /// Notes the target of a connection's mirror, and whether that is a Hind with extended events.
     pub(crate) fn attached(
+        &mut self,
         store: &mut Store,
         (name, connection): (&str, ConnectionId),
-        target: Arc<str>,
+        target: (Arc<str>, bool),
+        turn: &mut Turn<'_>,
     ) {
-        if let Some(source) = store
-            .mirrors_mut()
+        if let Some(index) = store
+            .mirrors()
             .sources
-            .iter_mut()
-            .find(|it| *it.name == *name)
+            .iter()
+            .position(|it| *it.name == *name)
         {
-            (source.target, source.connection) = (Some(target), Some(connection));
+            self.jobs[index].attached(store, (index, connection), target, turn);
+        }
+    }
+
+    /// Handles the reply of a target to a step of a comparison.
+    pub(crate) fn replied(
+        &mut self,
+        store: &mut Store,
+        from: ConnectionId,
+        reply: &[u8],
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(index) = store
+            .mirrors()
+            .sources
+            .iter()
+            .position(|it| it.connection == Some(from))
+        {
+            self.jobs[index].schedule.replied(store, index, reply, turn);
         }
     }
 
@@ -155,6 +201,9 @@ impl Mirrors {
     pub(crate) fn is_in_use(&self, store: &Store, clients: &Clients) -> bool {
         let is_source = store.mirrors().is_on() || !self.postponed.is_empty();
         is_source
+            || !self.links.is_empty()
+            || store.mirrors().has_lost_message
+            || !store.mirrors().in_transit.is_empty()
             || self.removals.has_held()
             || !store.mirrors().purges.is_empty()
             || clients.oldest_mirror_wait().is_some()
@@ -169,10 +218,13 @@ impl Mirrors {
         let mut jobs = self.jobs.iter().zip(&watch.sources);
         if !watch.staged.is_empty()
             || !watch.created.is_empty()
+            || !watch.mqtt.is_empty()
+            || self.links.values().any(|it| it.is_ready(store))
             || self.purge.is_ready(store)
             || jobs.any(|(it, source)| {
                 it.announced.is_some()
                     || it.backlog.is_ready(store, source)
+                    || source.has_lost_events
                     || store.queue(source.queue).is_none()
             })
         {
@@ -182,7 +234,16 @@ impl Mirrors {
             .removals
             .has_held()
             .then(|| now.monotonic.after(HELD_POLL));
+        let jobs = self.jobs.iter().zip(&watch.sources);
         poll.into_iter()
+            .chain(
+                jobs.filter_map(|(it, source)| it.schedule.deadline(store, source, now.monotonic)),
+            )
+            .chain(
+                watch
+                    .in_transit
+                    .deadline(source::transit_timeout(store), now.monotonic),
+            )
             .chain(source::sync_deadline(store, clients))
             .min()
     }
@@ -226,11 +287,47 @@ impl Mirrors {
                 }
             }
         }
+        announce_mqtt(router.store, turn);
+        if !router.own.fan_outs.is_enqueuing() {
+            self.compare(router, depager, turn);
+        }
+        release_events(router.store, router.pages, turn);
+        release_forwarders(router.store, router.clients, turn);
         // Every unit is committed by now, so these have been removed already.
         router.store.mirrors_mut().staged.pop_front();
         router.store.mirrors_mut().unclaimed = None;
         review_sync(router.store, router.clients, turn);
         router.clients.release_mirrored(router.store, turn);
+    }
+
+    /// Continues the comparisons with targets and with sources.
+    fn compare(&mut self, router: &mut Router<'_>, depager: &mut Depager, turn: &mut Turn<'_>) {
+        source::review_losses(router.store, turn);
+        for (index, jobs) in self.jobs.iter_mut().enumerate() {
+            let source = &router.store.mirrors().sources[index];
+            if source.awaits_level
+                && turn.storage.allows(Level::FOURTH)
+                && let Some((connection, target)) = source.connection.zip(source.target.clone())
+            {
+                jobs.attached(router.store, (index, connection), (target, true), turn);
+            }
+        }
+        let to = &mut Parts {
+            store: router.store,
+            pages: router.pages,
+            depager,
+        };
+        for (connection, link) in &mut self.links {
+            link.advance(to, router.clients, *connection, turn);
+        }
+        for (index, jobs) in self
+            .jobs
+            .iter_mut()
+            .enumerate()
+            .filter(|(_, it)| it.announced.is_none())
+        {
+            jobs.schedule.advance(to, index, &self.verified, turn);
+        }
     }
 
     /// Passes on a read of a page.
@@ -241,9 +338,11 @@ impl Mirrors {
         read: Read<'_>,
         turn: &mut Turn<'_>,
     ) {
-        self.jobs
-            .iter_mut()
-            .for_each(|it| it.backlog.complete(read));
+        for jobs in &mut self.jobs {
+            jobs.backlog.complete(read);
+            jobs.schedule.complete(read);
+        }
+        self.links.values_mut().for_each(|it| it.complete(read));
         self.purge.complete(read);
         self.removals.locator.complete(read);
         for connection in self.reading.drain(..) {
@@ -251,129 +350,11 @@ impl Mirrors {
         }
     }
 
-    /// Admits the link of another broker's mirror.
-    ///
-    /// # Errors
-    /// The user may not send to its address, or the store must stay readable for an older backup.
-    pub(crate) fn attach(
-        &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
-        address: &Arc<str>,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        let grant = Grant::check(store, clients, (from, session), address)?;
-        if !turn.storage.allows(Level::THIRD) {
-            return Err(Refusal::LimitReached(
-                "format level: a mirror's target needs a backup of this release that is in sync",
-            ));
-        }
-        // The entry raises the store to the level of its marks.
-        if store.cluster_entries().row(RowKey::MirrorTarget).is_none() {
-            let record = store.row_record(Row::MirrorTarget, turn.now.wall, turn);
-            store.commit(Some(from), &[record], true, turn);
-        }
-        self.links.insert(from, (grant, None));
-        Ok(())
-    }
-
     /// Forgets a connection.
-    pub(crate) fn closed(&mut self, connection: ConnectionId) {
+    pub(crate) fn closed(&mut self, store: &mut Store, connection: ConnectionId) {
         self.links.remove(&connection);
-    }
-
-    /// Checks that a connection may send an event.
-    ///
-    /// # Errors
-    /// It has no link, has lost the permission, or an earlier event was refused.
-    pub(crate) fn admit(
-        &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
-        send: &Send,
-    ) -> Result<(), Refusal> {
-        match self.links.get_mut(&from) {
-            None => Err(Refusal::Unknown("mirror link")),
-            Some((_, Some(refusal))) => Err(refusal.clone()),
-            Some((grant, None)) => grant.authorize(store, clients, (from, session), &send.message),
+        for source in &mut store.mirrors_mut().sources {
+            source.connection.take_if(|it| *it == connection);
         }
-    }
-
-    /// Refuses the further events of a connection until it attaches again.
-    pub(crate) fn refuse(&mut self, from: ConnectionId, refusal: &Refusal) {
-        if let Some((_, refused)) = self.links.get_mut(&from) {
-            refused.get_or_insert_with(|| refusal.clone());
-        }
-    }
-
-    /// Applies an admitted event, whose large body is `upload`. Returns false if it must be repeated: its connection then waits
-    /// for a page.
-    ///
-    /// # Errors
-    /// The event is malformed, or its address or queue cannot be created.
-    pub(crate) fn receive(
-        &mut self,
-        mut to: Applied<'_>,
-        from: ConnectionId,
-        (send, upload): (&Send, Option<Body>),
-        turn: &mut Turn<'_>,
-    ) -> Result<bool, Refusal> {
-        let event = MirrorEvent::of(&send.message).ok_or(Refusal::Unknown("mirror event"))?;
-        if to.router.store.mirrors().is_on() {
-            to.router.store.mirrors_mut().via = Some(event.via.into());
-        }
-        let result = match event.action {
-            Action::Send => {
-                let mut message = MirrorEvent::unwrap(&send.message);
-                message.body = upload.unwrap_or(message.body);
-                to.store(from, (&event, message), turn).map(|()| true)
-            }
-            action if action.is_removal() => {
-                Ok(self.acknowledge(&mut to.router, to.depager, from, &event, turn))
-            }
-            _ => {
-                let body = send
-                    .message
-                    .body
-                    .inline()
-                    .and_then(|it| str::from_utf8(it).ok());
-                to.bind(from, (&event, body.unwrap_or_default()), turn)
-                    .map(|()| true)
-            }
-        };
-        to.router.store.mirrors_mut().via = None;
-        result
-    }
-
-    fn acknowledge(
-        &mut self,
-        router: &mut Router<'_>,
-        depager: &mut Depager,
-        from: ConnectionId,
-        event: &MirrorEvent<'_>,
-        turn: &mut Turn<'_>,
-    ) -> bool {
-        let name = event.queues.first().copied().unwrap_or_default();
-        let Some(queue) = router.store.queues().named(name) else {
-            if !std::mem::replace(&mut self.has_unknown_queue, true) {
-                log(
-                    &event.via.into(),
-                    MirrorNotice::UnknownQueue(name.into()),
-                    turn,
-                );
-            }
-            return true;
-        };
-        let is_done = !router.store.is_mirrored(queue)
-            || self
-                .removals
-                .apply(router, depager, (from, queue.id()), event, turn);
-        if !is_done {
-            router.clients.begin_job(Some(from));
-            self.reading.push(from);
-        }
-        is_done
     }
 }

@@ -8,12 +8,16 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::event::Refusal;
+use hind_model::id::QueueId;
 use hind_model::id::{ConnectionId, SessionId};
 use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::security::permissions::Permission;
 use hind_model::site::mirror::{Action, MirrorEvent, is_mirror_queue};
+use hind_model::site::mirror::{QueueHint, Traits};
 
+use super::binding::address_of;
+use super::mqtt::queues_of;
 use crate::clients::Clients;
 use crate::management::QueueConfiguration;
 use crate::queue::Queue;
@@ -54,6 +58,25 @@ impl Grant {
         })
     }
 
+    /// Whether a comparison may remove messages from a queue.
+    pub fn may_remove(
+        &self,
+        store: &mut Store,
+        clients: &mut Clients,
+        (from, session): (ConnectionId, SessionId),
+        queue: QueueId,
+    ) -> bool {
+        let names = store
+            .queue(queue)
+            .map(|it| (Arc::clone(it.address_name()), Arc::clone(it.name())));
+        self.covers_events
+            || names.is_some_and(|(address, name)| {
+                clients
+                    .authorize_queue(store, from, session, Permission::Consume, &address, &name)
+                    .is_ok()
+            })
+    }
+
     /// Checks one event.
     pub fn authorize(
         &mut self,
@@ -72,10 +95,9 @@ impl Grant {
             if *self.address != *event.address {
                 self.address = event.address.into();
             }
-            return match is_announced(store.settings(), split_fqqn(event.address).0) {
-                true => clients.authorize(store, from, session, Permission::Send, &self.address),
-                false => Ok(()),
-            };
+            if is_announced(store.settings(), split_fqqn(event.address).0) {
+                clients.authorize(store, from, session, Permission::Send, &self.address)?;
+            }
         }
         for (permission, address, queue) in needs(store, &event, message) {
             match queue {
@@ -99,23 +121,9 @@ fn needs(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need>
     let body = message
         .body
         .inline()
+        .filter(|_| event.action != Action::Send)
         .and_then(|it| str::from_utf8(it).ok())
         .unwrap_or_default();
-    let on = |queue: &Queue, deletes: bool| {
-        let permission = match (deletes, queue.is_durable()) {
-            (false, _) => Permission::Consume,
-            (true, true) => Permission::DeleteDurableQueue,
-            (true, false) => Permission::DeleteNonDurableQueue,
-        };
-        (
-            permission,
-            Arc::clone(queue.address_name()),
-            Some(Arc::clone(queue.name())),
-        )
-    };
-    let creation = |name: &Arc<str>| {
-        (addresses.id(name).is_none()).then(|| (Permission::CreateAddress, Arc::clone(name), None))
-    };
     let address = || {
         let json = Json::parse(body).ok()?;
         let flag = |name| json.get(name).and_then(Json::as_flag) == Some(true);
@@ -124,12 +132,24 @@ fn needs(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need>
             .map(Arc::<str>::from)
     };
     match event.action {
-        Action::Send => Vec::new(),
-        Action::Acknowledge | Action::Kill | Action::Expire | Action::DeleteQueue => {
+        Action::Send => for_missing_queues(store, event),
+        Action::Session => {
+            let names = queues_of(message.body.inline().map_or(&[], |it| it));
+            names
+                .iter()
+                .filter_map(|it| queues.named(it))
+                .map(|it| on(it, false))
+                .collect()
+        }
+        Action::Compare
+        | Action::Acknowledge
+        | Action::Kill
+        | Action::Expire
+        | Action::DeleteQueue => {
             let queue = event.queues.first().and_then(|it| queues.named(it));
             Vec::from_iter(queue.map(|it| on(it, event.action == Action::DeleteQueue)))
         }
-        Action::AddAddress => Vec::from_iter(address().as_ref().and_then(creation)),
+        Action::AddAddress => Vec::from_iter(address().as_ref().and_then(|it| creation(store, it))),
         Action::DeleteAddress => {
             let Some(found) = address().and_then(|it| addresses.named(&it)) else {
                 return Vec::new();
@@ -148,7 +168,9 @@ fn needs(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need>
         }
         Action::CreateQueue => {
             let config = QueueConfiguration::parse(body).ok();
-            let Some(config) = config.filter(|it| queues.named(&it.name).is_none()) else {
+            let Some(config) =
+                config.filter(|it| queues.named(&it.name).is_none() || event.has(Traits::CHANGED))
+            else {
                 return Vec::new();
             };
             let permission = match config.durable {
@@ -160,10 +182,61 @@ fn needs(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need>
                 config.address(),
                 Some(config.name.as_str().into()),
             );
-            creation(&config.address())
+            creation(store, &config.address())
                 .into_iter()
                 .chain([own])
                 .collect()
         }
     }
+}
+
+/// The permissions to create the queues that a message names and this broker lacks.
+fn for_missing_queues(store: &Store, event: &MirrorEvent<'_>) -> Vec<Need> {
+    let queues = store.queues();
+    let named = event
+        .queues
+        .iter()
+        .zip(event.extension.iter().flat_map(|it| &it.hints));
+    let provide = |(name, hint): (&&str, &QueueHint<'_>)| {
+        let (address, before) = (
+            Arc::<str>::from(address_of(event, hint)),
+            queues.named(name),
+        );
+        let permission = if hint.is_durable {
+            Permission::CreateDurableQueue
+        } else {
+            Permission::CreateNonDurableQueue
+        };
+        before
+            .map(|it| on(it, true))
+            .into_iter()
+            .chain(creation(store, &address))
+            .chain([(permission, address, Some((*name).into()))])
+    };
+    let is_missing = |(name, hint): &(&&str, &QueueHint<'_>)| {
+        queues
+            .named(name)
+            .is_none_or(|it| **it.address_name() != *address_of(event, hint))
+    };
+    named.filter(is_missing).flat_map(provide).collect()
+}
+
+/// The permission to consume from a queue, or to delete it.
+fn on(queue: &Queue, deletes: bool) -> Need {
+    let permission = match (deletes, queue.is_durable()) {
+        (false, _) => Permission::Consume,
+        (true, true) => Permission::DeleteDurableQueue,
+        (true, false) => Permission::DeleteNonDurableQueue,
+    };
+    (
+        permission,
+        Arc::clone(queue.address_name()),
+        Some(Arc::clone(queue.name())),
+    )
+}
+
+/// The permission to create an address, if it is missing.
+fn creation(store: &Store, name: &Arc<str>) -> Option<Need> {
+    (store.addresses().id(name).is_none())
+        .then(|| (Permission::CreateAddress, Arc::clone(name), None))
 }

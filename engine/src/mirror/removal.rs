@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
+use hind_model::site::mirror::Traits;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 
 use super::duplicates::has_seen;
+use super::locator::Purpose;
 use super::locator::{Located, Locator};
 use super::log;
 use super::reader::is_pending;
@@ -90,7 +92,11 @@ impl Removals {
                     router.store,
                     depager,
                     (queue, wanted),
-                    action == Action::Expire,
+                    if action == Action::Expire {
+                        Purpose::Expire
+                    } else {
+                        Purpose::Remove
+                    },
                     turn,
                 ) {
                     Located::Reading => return false,
@@ -104,15 +110,24 @@ impl Removals {
                 },
             };
         let (message, place) = located.unwrap_or_default();
+        // A Hind's acknowledgement never overtakes its own message.
+        let is_in_order = event.extension.is_some() && event.origin == event.via;
         if located.is_none()
-            && (**router.store.node_id() == *wanted.origin || has_seen(router.store, wanted))
+            && (is_in_order
+                || **router.store.node_id() == *wanted.origin
+                || has_seen(router.store, wanted))
         {
             // It has been here, and has left.
         } else if located.is_some() && !is_held(router.store, queue, message) {
+            let fate = if event.has(Traits::CHANGED) {
+                Fate::Replaced
+            } else {
+                fate_of(action)
+            };
             Self::remove(
                 router,
                 (queue, message, place),
-                (wanted, action),
+                (wanted, fate),
                 Unit::new(),
                 turn,
             );
@@ -149,34 +164,20 @@ impl Removals {
     /// Removes a message from memory or from its page, if it is still there, and commits `unit`.
     fn remove(
         router: &mut Router<'_>,
-        (queue, message, place): (QueueId, MessageId, Option<PagePlace>),
-        (identity, action): (MirrorId<'_>, Action),
+        at: (QueueId, MessageId, Option<PagePlace>),
+        (identity, fate): (MirrorId<'_>, Fate),
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) {
-        let fate = fate_of(action);
-        let page = place.and_then(|it| Some((it, router.store.page(it.page)?)));
-        let page = page.filter(|(place, page)| is_pending(page, queue, place.index));
-        let page = page.map(|(place, page)| (place, page.is_durable(place.index)));
-        if router
+        let is_in_memory = router
             .store
-            .queue(queue)
-            .is_some_and(|it| it.entry(message).is_some())
-        {
-            match action {
-                Action::Expire => expire_message(router, queue, message, turn),
-                _ => remove_message(router.store, queue, message, fate, &mut unit, turn),
+            .queue(at.0)
+            .is_some_and(|it| it.entry(at.1).is_some());
+        match fate {
+            Fate::Mirrored(Counter::Expired) if is_in_memory => {
+                expire_message(router, at.0, at.1, turn)
             }
-        } else if let Some((place, is_durable)) = page {
-            let identity = Some((identity, is_durable));
-            remove_paged(
-                router.store,
-                (queue, message, place),
-                identity,
-                fate,
-                &mut unit,
-                turn,
-            );
+            _ => remove_at(router.store, at, (identity, fate), &mut unit, turn),
         }
         router.store.commit(None, &unit, true, turn);
     }
@@ -211,7 +212,7 @@ impl Removals {
             Self::remove(
                 router,
                 (queue, message, pending.place),
-                (pending.identity(), pending.action),
+                (pending.identity(), fate_of(pending.action)),
                 unit,
                 turn,
             );
@@ -254,7 +255,30 @@ pub(super) fn take_early(
     early
 }
 
-fn is_held(store: &Store, queue: QueueId, message: MessageId) -> bool {
+/// Removes a message from memory or from its page, if it is still there.
+pub(super) fn remove_at(
+    store: &mut Store,
+    (queue, message, place): (QueueId, MessageId, Option<PagePlace>),
+    (identity, fate): (MirrorId<'_>, Fate),
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let page = place.and_then(|it| Some((it, store.page(it.page)?)));
+    if store
+        .queue(queue)
+        .is_some_and(|it| it.entry(message).is_some())
+    {
+        remove_message(store, queue, message, fate, unit, turn);
+    } else if let Some((place, page)) =
+        page.filter(|(place, page)| is_pending(page, queue, place.index))
+    {
+        let identity = Some((identity, page.is_durable(place.index)));
+        remove_paged(store, (queue, message, place), identity, fate, unit, turn);
+    }
+}
+
+/// Whether a consumer or a transaction holds the message.
+pub(super) fn is_held(store: &Store, queue: QueueId, message: MessageId) -> bool {
     let entry = store.queue(queue).and_then(|it| it.entry(message));
     entry.is_some_and(|it| it.place == Place::Delivering)
 }

@@ -2,26 +2,32 @@
 //! Sets up the mirrors of the configuration: their queues, the announcement of addresses and queues, and the limit of `sync`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
+use hind_model::id::ConnectionId;
 use hind_model::id::{AddressId, MessageId, QueueId};
+use hind_model::ordered::OrderedSet;
 use hind_model::site::Mirror;
 use hind_model::site::mirror::queue_name;
 use hind_model::time::Instant;
 
 use super::backlog::Backlog;
+use super::compare::Schedule;
 use super::log;
 use crate::bindings::mirror::announce_binding;
 use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
 use crate::clients::Clients;
 use crate::notice::site::MirrorNotice;
+use crate::storage::Level;
 use crate::storage::Position;
 use crate::storage::record::{MirrorProgress, Record, Row, RowKey, Table};
 use crate::store::Store;
 use crate::store::causes::MirrorWait;
 use crate::store::facts::Subject;
 use crate::store::mirrors::Source;
+use crate::store::mirrors::{Announcement, Comparisons};
 use crate::turn::Turn;
 
 /// Where a backlog begins.
@@ -36,6 +42,7 @@ pub(super) struct Jobs {
     /// and would get it back.
     is_resumed: bool,
     pub backlog: Backlog,
+    pub schedule: Schedule,
 }
 
 impl Jobs {
@@ -69,20 +76,34 @@ impl Jobs {
         if let Some(outdated) = outdated.map(|it| it.id()) {
             delete_queue(store, clients, None, outdated, turn);
         }
-        let index = store.mirrors().sources.len();
+        if stored.is_none() && !store.has_runs() && turn.storage.allows(Level::FOURTH) {
+            store.begin_runs(turn);
+        }
+        let target = store
+            .mirrors_record()
+            .and_then(|it| it.target_of(name))
+            .cloned();
+        let (index, is_extended) = (store.mirrors().sources.len(), store.has_runs());
         let lacks_lock = store.mirrors().unlocked.contains(name);
         store.mirrors_mut().sources.push(Source {
             lacks_lock,
             name: Arc::clone(name),
             settings: settings.clone(),
             queue: QueueId(0),
-            target: None,
+            target,
             connection: None,
             backlog,
             is_sync: settings.sync,
             confirmed: MessageId(0),
             confirmed_time: turn.now.wall,
             barrier: Position(0),
+            sent_ahead: OrderedSet::new(),
+            is_extended,
+            awaits_level: false,
+            has_lost_events: false,
+            is_loss_logged: false,
+            heard_at: turn.now.wall,
+            comparisons: Comparisons::default(),
         });
         // First, so that the store has its format level before it has an event.
         if stored.is_none() {
@@ -95,6 +116,7 @@ impl Jobs {
             announced: Some(Subject::Address(AddressId(0))),
             is_resumed,
             backlog: Backlog::default(),
+            schedule: Schedule::default(),
         }
     }
 
@@ -123,6 +145,43 @@ impl Jobs {
         id
     }
 
+    /// The link has been attached to this node. `is_hind`: that understands extended events.
+    pub fn attached(
+        &mut self,
+        store: &mut Store,
+        (index, connection): (usize, ConnectionId),
+        (target, is_hind): (Arc<str>, bool),
+        turn: &mut Turn<'_>,
+    ) {
+        let source = &mut store.mirrors_mut().sources[index];
+        if source
+            .target
+            .replace(Arc::clone(&target))
+            .is_some_and(|it| it != target)
+        {
+            (self.announced, self.is_resumed) = (Some(Subject::Address(AddressId(0))), false);
+        }
+        let (name, is_extended) = (
+            Arc::clone(&source.name),
+            is_hind && turn.storage.allows(Level::FOURTH),
+        );
+        (source.connection, source.heard_at) = (Some(connection), turn.now.wall);
+        (source.is_extended, source.comparisons.is_wanted) = (is_extended, true);
+        source.awaits_level = is_hind && !is_extended;
+        if is_extended && !store.has_runs() {
+            // An earlier release has kept no runs, so a restore may have lost any older message.
+            let first = store.new_id(turn);
+            store.restart_runs(first, turn);
+        }
+        if store.has_runs() {
+            store.change_mirrors_record(turn, |record| {
+                record.targets.retain(|it| it.0 != name);
+                record.targets.extend(is_extended.then_some((name, target)));
+                record.targets.sort();
+            });
+        }
+    }
+
     /// Announces the next addresses and queues.
     pub fn announce(&mut self, store: &mut Store, index: usize, turn: &mut Turn<'_>) {
         while let Some(last) = self.announced.filter(|_| !store.is_exhausted()) {
@@ -132,7 +191,16 @@ impl Jobs {
                 Some(Subject::Queue(id))
                     if self.is_resumed && !store.queue(id).is_some_and(|it| it.is_configured()) => {
                 }
-                Some(subject) => announce_binding(store, (index, None), subject, turn),
+                Some(subject) => announce_binding(
+                    store,
+                    index,
+                    &Announcement {
+                        subject,
+                        via: None,
+                        is_change: false,
+                    },
+                    turn,
+                ),
                 None if self.is_resumed || store.mirrors().sources[index].backlog.is_some() => {}
                 None => {
                     let record = progress_record(store, index, turn);
@@ -160,6 +228,31 @@ pub(super) fn sync_deadline(store: &Store, clients: &Clients) -> Option<Instant>
         .iter()
         .filter(|it| it.delays(store.state(), event));
     Some(since.after(late.filter_map(|it| it.settings.sync_timeout()).min()?))
+}
+
+/// How long a producer waits until another node has its message; `None`: without limit.
+pub(super) fn transit_timeout(store: &Store) -> Option<Duration> {
+    let waiting = store.mirrors().sources.iter().filter(|it| it.settings.sync);
+    waiting
+        .map(|it| it.settings.sync_timeout())
+        .try_fold(Duration::ZERO, |longest, it| Some(longest.max(it?)))
+}
+
+/// Reacts to events that no target will get, and to messages that this broker cannot read.
+pub(super) fn review_losses(store: &mut Store, turn: &mut Turn<'_>) {
+    let has_lost_message = std::mem::take(&mut store.mirrors_mut().has_lost_message);
+    if has_lost_message && store.has_runs() {
+        let first = store.new_id(turn);
+        store.restart_runs(first, turn);
+    }
+    for source in &mut store.mirrors_mut().sources {
+        let has_lost_events = std::mem::take(&mut source.has_lost_events);
+
+        if has_lost_events && !std::mem::replace(&mut source.is_loss_logged, true) {
+            log(&source.name, MirrorNotice::EventsLost, turn);
+        }
+        source.comparisons.is_wanted |= has_lost_events || has_lost_message;
+    }
 }
 
 /// Forgets the mirrors that are not `wanted`. They have missed events, so each is a new one if it returns. Their queues stay.

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Applies the messages of a mirror, and its commands about addresses and queues.
-//!
-//! Events about the broker's own addresses and about temporary queues are ignored.
+//! Stores the messages of a mirror on the queues that the source has chosen. Those for the broker's own addresses are ignored.
 
 use std::sync::Arc;
 
@@ -9,72 +7,187 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId};
-use hind_model::json::Json;
+use hind_model::id::{MessageId, QueueId};
 use hind_model::message::Message;
-use hind_model::selector::Selector;
-use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
+use hind_model::site::mirror::Traits;
+use hind_model::site::mirror::{MirrorEvent, MirrorId};
+use smallvec::SmallVec;
 
 use super::Applied;
+use super::locator::{Located, Locator, Purpose};
+use super::mqtt::apply_retained;
 use super::removal::take_early;
-use crate::bindings::queue_json::is_auto_delete;
-use crate::bindings::{NewQueue, check_new_binding, create_queue, delete_queue, ensure_address};
-use crate::management::QueueConfiguration;
+use super::removal::{is_held, remove_at};
+use crate::bindings::{check_new_binding, ensure_address};
+use crate::fate::Fate;
 use crate::mirror::duplicates::remember_event;
 use crate::paging::history::history_settings;
 use crate::queue::Queue;
+use crate::routed::{duplicate_record, is_duplicate};
 use crate::routing::Target;
 use crate::routing::named::Named;
 use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, is_read_as_stream};
-use crate::store::Store;
-use crate::store::facts::Subject;
+use crate::storage::record::PagePlace;
 use crate::store::mirrors::mirror_removal_of;
 use crate::store::own_address::is_announced;
 use crate::turn::Turn;
+use crate::turn::Unit;
+
+/// The queues that have a message, each with its id and its place there.
+pub(super) type Holders = SmallVec<[(QueueId, MessageId, Option<PagePlace>); 1]>;
 
 impl Applied<'_> {
-    /// Stores a message on the local queues.
+    /// The queues that an event names and that have its message already; `None` if a page must be read first.
+    pub(super) fn find_holders(
+        &mut self,
+        locator: &mut Locator,
+        event: &MirrorEvent<'_>,
+        turn: &mut Turn<'_>,
+    ) -> Option<Holders> {
+        let (wanted, mut holders) = (
+            MirrorId {
+                origin: event.origin,
+                id: event.id,
+            },
+            Holders::new(),
+        );
+        // The source knows that it is missing, and it may have another copy with that identity.
+        if event.has(Traits::REPAIRED) && !event.is_given_back() {
+            return Some(holders);
+        }
+        for queue in self.named_queues(event).into_iter().flatten() {
+            let store = &mut *self.router.store;
+            let of = store.queue(queue);
+            match of.and_then(|it| it.entry(it.find_mirrored(wanted, store.node_id())?)) {
+                Some(entry) => holders.push((queue, entry.message.id, entry.paged)),
+                None if event.has(Traits::REPEATED) || event.has(Traits::MOVED) => match locator
+                    .locate(store, self.depager, (queue, wanted), Purpose::Look, turn)
+                {
+                    Located::At(message, place, _) => holders.push((queue, message, Some(place))),
+                    Located::Reading => return None,
+                    Located::Nowhere => {}
+                },
+                None => {}
+            }
+        }
+        Some(holders)
+    }
+
+    /// Applies the event of a message. Returns whether a queue had to be created for it.
+    ///
+    /// # Errors
+    /// It cannot be stored.
     pub(super) fn store(
         &mut self,
         from: ConnectionId,
         (event, mut message): (&MirrorEvent<'_>, Message),
+        mut holders: Holders,
         turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<bool, Refusal> {
         let name = split_fqqn(event.address).0;
-        let is_wanted = **self.router.store.node_id() != *event.origin
+        let is_wanted = (**self.router.store.node_id() != *event.origin || event.is_given_back())
             && is_announced(self.router.store.settings(), name);
         let Some(mut unit) = is_wanted
             .then(|| remember_event(self.router.store, event, turn))
             .flatten()
         else {
             self.router.store.wait_for_everything(from, turn);
-            return Ok(());
+            return Ok(false);
         };
-        let Some(address) = self.address_for(name, turn)? else {
+        let known = self.router.store.addresses().named(event.address);
+        message.address =
+            known.map_or_else(|| event.address.into(), |it| Arc::clone(&it.record.name));
+        if event.has(Traits::RETAINED) {
+            return apply_retained(&mut self.router, from, message, unit, turn).map(|()| false);
+        }
+        let is_moved = event.has(Traits::MOVED);
+        let has_created = !is_moved && self.provide_queues(from, event, turn)?;
+        let address = self.address_for(name, turn)?;
+        if event.is_only_for_history() && event.extension.is_some() {
+            self.check_history(name, address)?;
+        }
+        holders.retain(|it| !(is_moved && is_held(self.router.store, it.0, it.1)));
+        let mut named = self.named_queues(event);
+        named.iter_mut().for_each(|all| {
+            all.retain(|queue| holders.iter().any(|it| it.0 == *queue) == is_moved)
+        });
+        let is_needless =
+            (is_moved || !holders.is_empty()) && named.as_ref().is_none_or(|it| it.is_empty());
+        let Some(address) = address.filter(|_| !is_needless) else {
             self.router
                 .store
                 .commit(Some(from), &unit, message.durable, turn);
-            return Ok(());
+            self.router.store.wait_for_everything(from, turn);
+            return Ok(has_created);
         };
+        for holder in holders.into_iter().filter(|_| is_moved) {
+            let identity = MirrorId {
+                origin: event.origin,
+                id: event.id,
+            };
+            remove_at(
+                self.router.store,
+                holder,
+                (identity, Fate::Reprioritised),
+                &mut unit,
+                turn,
+            );
+        }
+        self.place(from, (event, message), (address, named), unit, turn);
+        Ok(has_created)
+    }
+
+    /// Refuses a message that is only for a history, if this broker would keep nothing of its address.
+    fn check_history(&self, name: &str, address: Option<AddressId>) -> Result<(), Refusal> {
+        let store = &*self.router.store;
+        let mut queues = address
+            .and_then(|it| store.address(it))
+            .into_iter()
+            .flat_map(|it| &it.queues)
+            .filter_map(|it| store.queue(*it));
+        match history_settings(store.settings(), name).enabled
+            || queues.any(|it| store.is_mirrored(it))
+        {
+            true => Ok(()),
+            false => Err(Refusal::InvalidStream(format!(
+                "the mirror's source keeps a history of {name}, and its target does not; enable the history at the target, or exclude the address with address-filter"
+            ))),
+        }
+    }
+
+    fn place(
+        &mut self,
+        from: ConnectionId,
+        (event, mut message): (&MirrorEvent<'_>, Message),
+        (address, named): (AddressId, Option<Named>),
+        mut unit: Unit,
+        turn: &mut Turn<'_>,
+    ) {
         let identity = MirrorId {
             origin: event.origin,
             id: event.id,
         };
-        let known = self.router.store.address(address).map(|it| &it.record.name);
-        message.address = known
-            .filter(|it| ***it == *event.address)
-            .map_or_else(|| event.address.into(), Arc::clone);
         message.properties = identity.on(&message.properties.without_forwarding_headers());
-        let (named, routing) = (self.named_queues(event), self.routing_of(&message, address));
+        let routing = self.routing_of(&message, address);
         let arrival = Arrival {
             target: Target::address(address),
             routing,
             from: Some(from),
-            origin: Origin::Mirror,
+            origin: if event.has(Traits::UNRECORDED) {
+                Origin::MirrorCopy
+            } else {
+                Origin::Mirror
+            },
         };
         let mut plan = self
             .router
             .plan_onto(message.into(), arrival, named.as_deref(), turn);
+        if event.has(Traits::DUPLICATE_ID)
+            && !is_duplicate(self.router.store.state(), &plan.first.message)
+        {
+            plan.duplicate = duplicate_record(self.router.store.settings(), &plan.first.message);
+        }
         let early = take_early(
             self.router.store,
             identity,
@@ -103,7 +216,6 @@ impl Applied<'_> {
                 .pages
                 .wait_for_pages(self.router.store, self.router.clients, from, it, turn)
         });
-        Ok(())
     }
 
     /// The address of a message. A missing one is created for the queues of wildcard addresses, or for its stream.
@@ -163,152 +275,4 @@ impl Applied<'_> {
             RoutingType::Anycast
         })
     }
-
-    /// Creates or deletes an address or a queue.
-    pub(super) fn bind(
-        &mut self,
-        from: ConnectionId,
-        (event, body): (&MirrorEvent<'_>, &str),
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        // A deletion that is applied again would take the messages with it that have followed it.
-        let unit = match event.id {
-            0 => Some(Default::default()),
-            _ => remember_event(self.router.store, event, turn),
-        };
-        if let Some(unit) = unit {
-            match event.action {
-                Action::CreateQueue => self.create_queue(body, turn)?,
-                Action::DeleteQueue => {
-                    let queue = event
-                        .queues
-                        .first()
-                        .and_then(|it| self.router.store.queues().named(it));
-                    let queue = queue.filter(|it| self.router.store.is_mirrored(it));
-                    match queue.map(|it| (it.id(), is_in_use(self.router.store, it))) {
-                        Some((id, true)) => {
-                            let mirrors = self.router.store.mirrors_mut();
-                            mirrors.created.push_back((Subject::Queue(id), None));
-                        }
-                        Some((id, false)) => delete_queue(
-                            self.router.store,
-                            self.router.clients,
-                            Some(from),
-                            id,
-                            turn,
-                        ),
-                        None => {}
-                    }
-                }
-                _ => self.change_address(from, (event.action, body), turn)?,
-            }
-            self.router.store.commit(Some(from), &unit, true, turn);
-        }
-        self.router.store.wait_for_everything(from, turn);
-        Ok(())
-    }
-
-    fn change_address(
-        &mut self,
-        from: ConnectionId,
-        (action, body): (Action, &str),
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        const MALFORMED: Refusal =
-            Refusal::Unknown("address: the mirror's command is not a JSON object with a name");
-        let json = Json::parse(body).map_err(|_| MALFORMED)?;
-        let name = json.get("name").and_then(Json::as_text).ok_or(MALFORMED)?;
-        let flag = |name| json.get(name).and_then(Json::as_flag) == Some(true);
-        if flag("temporary")
-            || flag("internal")
-            || !is_announced(self.router.store.settings(), name)
-        {
-            return Ok(());
-        }
-        match (action, self.router.store.addresses().id(name)) {
-            (Action::DeleteAddress, Some(id))
-                if self.router.store.is_mirrored_address(id)
-                    && !has_queue_in_use(self.router.store, id) =>
-            {
-                self.deletions.delete_address_and_queues(
-                    self.router.store,
-                    self.router.clients,
-                    from,
-                    id,
-                    turn,
-                );
-            }
-            (Action::AddAddress, None) => {
-                check_new_binding(self.router.store, name)?;
-                let listed = json.get("routingTypes");
-                let listed = (0..2).filter_map(|at| listed?.at(at)?.as_number());
-                let routing = listed.map(|it| {
-                    if it == 1 {
-                        RoutingType::Anycast
-                    } else {
-                        RoutingType::Multicast
-                    }
-                });
-                ensure_address(
-                    self.router.store,
-                    None,
-                    &name.into(),
-                    &Vec::from_iter(routing),
-                    flag("auto-created"),
-                    turn,
-                );
-            }
-            _ => {}
-        }
-        Ok(())
-    }
-
-    /// Creates a queue, and its address whatever the settings say: the source has both. An existing queue is left alone.
-    fn create_queue(&mut self, body: &str, turn: &mut Turn<'_>) -> Result<(), Refusal> {
-        const MALFORMED: Refusal =
-            Refusal::Unknown("queue: the mirror's command is not a valid queue configuration");
-        let config = QueueConfiguration::parse(body).map_err(|_| MALFORMED)?;
-        let name = config.address();
-        let is_own = !is_announced(self.router.store.settings(), &name)
-            || !is_announced(self.router.store.settings(), &config.name);
-        if is_own || self.router.store.queues().named(&config.name).is_some() {
-            return Ok(());
-        }
-        check_new_binding(self.router.store, &config.name)?;
-        check_new_binding(self.router.store, &name)?;
-        let filter = config.filter.as_deref().unwrap_or_default();
-        Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let settings = self.router.store.settings_for(&name);
-        let routing = config
-            .routing
-            .unwrap_or(settings.default_queue_routing_type);
-        let new = NewQueue {
-            name: config.name.as_str().into(),
-            address: ensure_address(self.router.store, None, &name, &[routing], true, turn),
-            routing,
-            filter: filter.into(),
-            user: config.user.as_deref().unwrap_or_default().into(),
-            options: config.options.resolve(&settings),
-            durable: config.durable.unwrap_or(true),
-            auto_created: config.auto_created,
-        };
-        create_queue(self.router.store, None, new, turn);
-        Ok(())
-    }
-}
-
-/// Whether clients of this half of a dual mirror use a queue that the other half may have deleted as unused. It is then kept,
-/// and announced again.
-fn is_in_use(store: &Store, queue: &Queue) -> bool {
-    let oldest = queue.entries().next();
-    let has_own_message = oldest.is_some_and(|(_, it)| MirrorId::of(&it.message).is_none());
-    store.mirrors().is_on()
-        && is_auto_delete(store.state(), queue)
-        && (has_own_message || !queue.has_no_consumers())
-}
-
-fn has_queue_in_use(store: &Store, address: AddressId) -> bool {
-    let ids = store.address(address).into_iter().flat_map(|it| &it.queues);
-    ids.filter_map(|id| store.queue(*id))
-        .any(|it| is_in_use(store, it))
 }

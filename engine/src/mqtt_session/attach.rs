@@ -308,6 +308,7 @@ fn connect_session(
         return;
     };
     session.connection = Some(from);
+    session.connected_at = turn.now.wall;
     session.left = 0;
     session.expiry = expiry;
     session.will = will;

@@ -6,7 +6,7 @@ mod acknowledge;
 pub(crate) mod attach;
 pub(crate) mod ending;
 pub(crate) mod takeover;
-mod unsubscribe;
+pub(crate) mod unsubscribe;
 pub(crate) mod will;
 
 use hind_model::id::ClientSessionId;

@@ -36,7 +36,7 @@ pub(super) fn unsubscribe(
 }
 
 /// Deletes the queue of a subscription, unless others share it on some node, and then forgets the subscription.
-pub(super) fn drop_subscription(
+pub(crate) fn drop_subscription(
     router: &mut Router<'_>,
     from: Option<ConnectionId>,
     record: &SubscriptionRecord,

@@ -19,6 +19,8 @@ pub enum SiteEvent {
     MessageRefused(Arc<Link>, String),
     /// A policy wants more links than one connection may have.
     TooManyLinks(Arc<Policy>, usize),
+    /// This queue, which holds this many messages, collects them for a site that is connected and does not ask for them.
+    Orphan(Arc<str>, u64),
     /// An event of the downstream with this name, which another broker has asked for.
     Downstream(Arc<str>, DownstreamEvent),
     /// An event of a mirror. At the source the name is that of its connection, and at the target it is the source's node id.
@@ -42,6 +44,16 @@ pub enum MirrorNotice {
     TooManyEarly(usize),
     /// The target lacks the queue of an acknowledgement.
     UnknownQueue(Arc<str>),
+    /// An operator has removed events from its queue.
+    EventsLost,
+    /// A comparison has sent and removed this many messages.
+    Repaired { sent: u64, removed: u64 },
+    /// The target lacks and keeps this many messages, which a comparison must not change; the first are on this queue.
+    Differs {
+        withheld: u64,
+        unknown: u64,
+        queue: Option<Arc<str>>,
+    },
 }
 
 /// What has become of another broker's request for a downstream. `remote` is the address of its connection.

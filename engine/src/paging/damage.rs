@@ -77,6 +77,7 @@ pub(super) fn report_lost(
             page: page_id,
             index,
         };
+        store.mirrors_mut().has_lost_message = true;
         remove_paged(
             store,
             (id, MessageId(0), place),

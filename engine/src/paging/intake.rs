@@ -214,7 +214,9 @@ impl Pass {
         if reserve_again(store, id, message, turn) {
             return;
         }
-        if has_expired(store.state(), id, &record.message, turn.now.wall) {
+        if has_expired(store.state(), id, &record.message, turn.now.wall)
+            && !store.mirrors().stands_by(&record.message)
+        {
             store.mark_expired(id, message);
         } else {
             store.make_ready(id, message, turn.now);

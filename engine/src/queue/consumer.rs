@@ -2,6 +2,7 @@
 //! A consumer, its credit, and its unsettled deliveries.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use hind_model::command::{Credit, Deliveries, Settling};
 use hind_model::id::{
@@ -14,6 +15,7 @@ use smallvec::SmallVec;
 
 use super::Queue;
 use super::role_filter::RoleFilter;
+use super::standby::Standby;
 use crate::address::ledger::Ledger;
 
 use crate::capacity::release_capacity;
@@ -31,6 +33,8 @@ pub struct Consumer {
     pub selector: Option<Selector>,
     /// Skips the messages that require a role which its user lacks.
     pub(crate) roles: Option<Box<RoleFilter>>,
+    /// For a bridge or a federation at a mirror's target: the messages that it skips.
+    pub(crate) standby: Option<Arc<Standby>>,
     /// Whether messages from the consumer's own connection are skipped.
     pub no_local: bool,
     /// Consumers with a higher priority are served first.
@@ -90,6 +94,7 @@ impl Consumer {
             session,
             selector,
             roles: None,
+            standby: None,
             no_local,
             priority,
             is_exclusive: false,
@@ -125,6 +130,7 @@ impl Consumer {
     pub fn takes_all(&self) -> bool {
         self.selector.is_none()
             && self.roles.is_none()
+            && self.standby.is_none()
             && !self.no_local
             && self.declined.is_empty()
     }
@@ -154,6 +160,7 @@ impl Consumer {
     ) -> bool {
         let is_own = self.no_local && origin == connection;
         !is_own
+            && !self.standby.as_ref().is_some_and(|it| it.covers(message))
             && !self.declined.contains(&message.id)
             && self.selector.as_ref().is_none_or(|s| s.matches(message))
     }

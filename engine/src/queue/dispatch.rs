@@ -7,6 +7,7 @@ use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
 use super::Queue;
 use super::consumer::Consumer;
 use super::roster::Rank;
+use super::standby::Standby;
 use crate::client_session::ClientSessions;
 use crate::consumer_key::ConsumerKey;
 use crate::storage::record::Record;
@@ -73,6 +74,7 @@ impl Queue {
         &mut self,
         wall: u64,
         limits: RoundLimits,
+        standby: Option<&Standby>,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
     ) -> Dispatched {
@@ -81,8 +83,8 @@ impl Queue {
             self.deliver_ready(wall, limits, sessions, events, &mut dispatched);
         }
         if self.replaces_messages() && !dispatched.unfinished {
-            self.take_replaced(&mut dispatched.replaced);
-            self.take_surplus(&mut dispatched.replaced);
+            self.take_replaced(standby, &mut dispatched.replaced);
+            self.take_surplus(standby, &mut dispatched.replaced);
         }
         dispatched
     }

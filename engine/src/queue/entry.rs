@@ -1,9 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Changes to one message on a queue that leave it in its place.
+//! One message on a queue, and the changes that leave it in its place.
+
+use std::sync::Arc;
 
 use hind_model::id::{ConnectionId, MessageId};
+use hind_model::message::Message;
 
-use super::Queue;
+use super::{Place, Queue};
+use crate::storage::record::PagePlace;
+
+/// One message on one queue.
+#[derive(Clone, Debug)]
+pub struct Entry {
+    /// The message.
+    pub message: Arc<Message>,
+    /// The number of failed deliveries.
+    pub attempts: u32,
+    /// Not to be delivered before this, ms since 1970; 0 = at once.
+    pub scheduled: u64,
+    /// The delivery state.
+    pub place: Place,
+    /// The connection that sent it, for `no-local`; unknown (0) after a restart.
+    pub origin: ConnectionId,
+    /// Its place in a page, if it was depaged.
+    pub paged: Option<PagePlace>,
+    /// Whether other queues of the address hold it too. Its memory is then charged once for all of them.
+    pub shared: bool,
+}
 
 impl Queue {
     /// Records the connection that sent a message. Returns false if the message is not on the queue.

@@ -3,6 +3,7 @@
 
 use hind_model::id::MessageId;
 
+use super::standby::Standby;
 use super::{Place, Queue};
 use crate::client_session::ClientSessions;
 
@@ -14,12 +15,18 @@ impl Queue {
         wall: u64,
         limit: usize,
         sessions: &ClientSessions,
+        standby: Option<&Standby>,
     ) -> Vec<MessageId> {
+        if standby.is_some_and(|it| it.covers_all(self)) {
+            return Vec::new();
+        }
         let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));
         let idle = due.filter(|(_, id)| {
             let entry = self.entries.get(*id);
-            entry.is_some_and(|entry| entry.place != Place::Delivering)
-                && !sessions.is_away(self.id(), *id)
+            entry.is_some_and(|entry| {
+                entry.place != Place::Delivering
+                    && !standby.is_some_and(|it| it.covers(&entry.message))
+            }) && !sessions.is_away(self.id(), *id)
         });
         idle.map(|(_, id)| *id).take(limit).collect()
     }

@@ -13,6 +13,7 @@ use hind_model::message::Message;
 use hind_model::message::properties::{self, Value};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
+use super::standby::Standby;
 use super::{Place, Queue};
 
 /// The newest message for each value.
@@ -93,18 +94,27 @@ impl Queue {
         }
     }
 
-    /// Holds the replaced messages that are not being delivered, for the engine to remove.
-    pub(super) fn take_replaced(&mut self, gone: &mut Vec<MessageId>) {
-        let Some(values) = &mut self.values else {
-            return;
-        };
-        for id in std::mem::take(&mut values.replaced) {
-            match self.entries.get(id).map(|entry| entry.place) {
-                Some(Place::Delivering) => {
-                    values.delivering.insert(id);
-                }
-                Some(_) => gone.push(id),
-                None => {}
+    /// Holds the replaced messages that are not being delivered, for the engine to remove. A standby keeps those that a mirrored
+    /// message has replaced.
+    pub(super) fn take_replaced(&mut self, standby: Option<&Standby>, gone: &mut Vec<MessageId>) {
+        let replaced = self
+            .values
+            .as_mut()
+            .map(|it| std::mem::take(&mut it.replaced));
+        for id in replaced.into_iter().flatten() {
+            let Some(entry) = self.entries.get(id) else {
+                continue;
+            };
+            let is_kept = standby.is_some_and(|it| {
+                it.covers(&entry.message)
+                    && self
+                        .last_value_of(&entry.message)
+                        .is_none_or(|newest| it.covers(newest))
+            });
+            match (entry.place, &mut self.values) {
+                (Place::Delivering, Some(values)) => _ = values.delivering.insert(id),
+                (_, Some(values)) if is_kept => _ = values.replaced.insert(id),
+                _ => gone.push(id),
             }
         }
         gone.iter().for_each(|id| self.hold(*id));

@@ -16,6 +16,11 @@ impl Queue {
         self.mirrored.is_some()
     }
 
+    /// Whether a message in memory is not from a mirror.
+    pub(crate) fn has_unmirrored(&self) -> bool {
+        self.mirrored.as_ref().map_or(0, |it| it.len()) < self.len()
+    }
+
     /// The oldest message in memory with this identity. `node` is this broker's id.
     pub(crate) fn find_mirrored(&self, wanted: MirrorId<'_>, node: &str) -> Option<MessageId> {
         let mark_of = |id| Some(MirrorId::of(&self.entries.get(id)?.message));

@@ -45,6 +45,7 @@ mod scan;
 mod scanners;
 mod searches;
 pub(crate) mod slow_consumer;
+pub(crate) mod standby;
 pub(crate) mod stream;
 pub mod tally;
 pub(crate) mod update;
@@ -64,7 +65,7 @@ use crate::compat::with_released_fields;
 use crate::consumer_key::ConsumerKey;
 use crate::id_map::IdMap;
 use crate::incident::Incidents;
-use crate::storage::record::{PagePlace, QueueRecord};
+use crate::storage::record::QueueRecord;
 use browse::Browser;
 use consumer::Consumer;
 use dispatch_delay::DispatchDelay;
@@ -84,6 +85,7 @@ use tally::Tally;
 #[doc(hidden)]
 pub use crate::compat::queue::*;
 pub(crate) use deliver::WithPublisher;
+pub use entry::Entry;
 pub use tally::Counters;
 pub use update::QueueUpdate;
 
@@ -100,25 +102,6 @@ pub enum Place {
     Scheduled,
     /// With a consumer or an open transaction.
     Delivering,
-}
-
-/// One message on one queue.
-#[derive(Clone, Debug)]
-pub struct Entry {
-    /// The message.
-    pub message: Arc<Message>,
-    /// The number of failed deliveries.
-    pub attempts: u32,
-    /// Not to be delivered before this, ms since 1970; 0 = at once.
-    pub scheduled: u64,
-    /// The delivery state.
-    pub place: Place,
-    /// The connection that sent it, for `no-local`; unknown (0) after a restart.
-    pub origin: ConnectionId,
-    /// Its place in a page, if it was depaged.
-    pub paged: Option<PagePlace>,
-    /// Whether other queues of the address hold it too. Its memory is then charged once for all of them.
-    pub shared: bool,
 }
 
 with_released_fields! {

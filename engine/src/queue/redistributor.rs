@@ -16,6 +16,7 @@ use smallvec::SmallVec;
 use super::consumer::Consumer;
 use super::group::group_of;
 use super::pause::Pauses;
+use super::standby::Standby;
 use super::{Queue, WithPublisher};
 use crate::consumer_key::ConsumerKey;
 
@@ -75,6 +76,7 @@ pub(super) struct Redistributor {
     next: usize,
     /// No other node wants anything now. `demands` are the last ones, so that the scan continues if they return.
     is_idle: bool,
+    standby: Option<Arc<Standby>>,
 }
 
 impl Queue {
@@ -101,13 +103,14 @@ impl Queue {
     }
 
     /// Starts redistribution, or changes what the other nodes want. The scan restarts only if they may want more than before.
-    pub(crate) fn redistribute_for(&mut self, demands: Vec<Demand>) {
+    pub(crate) fn redistribute_for(&mut self, demands: Vec<Demand>, standby: Option<Arc<Standby>>) {
         // Messages that were read ahead and are no longer wanted must not fill the redistributor's share of the window.
         if !self.cursor.ahead.is_empty() {
             self.cursor.ahead.leave(REDISTRIBUTOR);
         }
         let is_idle = demands.is_empty();
         if let Some(running) = &mut self.redistributor
+            && running.standby == standby
             && (demands.iter()).all(|new| running.demands.iter().any(|old| old.covers(new)))
         {
             running.is_idle = is_idle;
@@ -120,6 +123,7 @@ impl Queue {
             demands,
             next: 0,
             is_idle,
+            standby,
         }));
         let scanners = self.scanners.get_or_insert_default();
         scanners.remove(REDISTRIBUTOR);
@@ -175,7 +179,12 @@ impl Queue {
         let mut demands = self.redistributor.iter().flat_map(|it| &it.demands);
         let selects =
             |_, it: &Consumer| it.announced_selector().is_none_or(|it| it.matches(message));
+        let standby = self
+            .redistributor
+            .as_ref()
+            .and_then(|it| it.standby.as_ref());
         group_of(message).is_none()
+            && !standby.is_some_and(|it| it.covers(message))
             && demands.any(|demand| demand.includes(message))
             && !self.any_consumer(message, selects)
     }

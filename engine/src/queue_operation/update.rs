@@ -8,6 +8,7 @@ use hind_model::selector::Selector;
 use crate::queue::update::QueueUpdate;
 use crate::storage::record::Record;
 use crate::store::Store;
+use crate::store::facts::Subject;
 use crate::turn::Turn;
 
 /// Unpins a message group from its consumer, or all groups if `group` is `None`.
@@ -61,6 +62,7 @@ pub(crate) fn update_queue(
         true => store.commit(None, &[Record::Queue(record)], true, turn),
         false => store.put_queue(record, false),
     }
+    store.mirrors_mut().announce(Subject::Queue(id), true);
     store.mark_dirty(id);
     Ok(())
 }

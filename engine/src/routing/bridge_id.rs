@@ -31,9 +31,8 @@ pub(crate) fn remember(
     message: &Message,
     turn: &mut Turn<'_>,
 ) -> Result<Option<Unit>, Refusal> {
-    let mut unit = Unit::new();
     let Some(Value::Bytes(id)) = message.properties.get(BRIDGE_DUPLICATE_ID) else {
-        return Ok(Some(unit));
+        return Ok(Some(Unit::new()));
     };
     let client = clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
     let session = client.sessions.get_mut(&session);
@@ -56,9 +55,20 @@ pub(crate) fn remember(
             cache
         }
     };
-    let caches = store.state().duplicates();
-    if caches.contains(&cache, id) {
-        return Ok(None);
+    // The one allocation: a slice would keep the message's properties in memory.
+    Ok(add_to_cache(store, cache, Bytes::copy_from_slice(id), turn))
+}
+
+/// The records that add an id to a cache; `None` if it is there.
+pub(super) fn add_to_cache(
+    store: &mut Store,
+    cache: Arc<str>,
+    id: Bytes,
+    turn: &mut Turn<'_>,
+) -> Option<Unit> {
+    let (caches, mut unit) = (store.state().duplicates(), Unit::new());
+    if caches.contains(&cache, &id) {
+        return None;
     }
     if caches.len(&cache) == 0 {
         let (count, oldest) = caches.least_recent(owner_prefix(&cache));
@@ -68,9 +78,8 @@ pub(crate) fn remember(
     }
     unit.push(Record::DuplicateId(DuplicateIdRecord {
         address: cache,
-        // The one allocation: a slice would keep the message's properties in memory.
-        id: Bytes::copy_from_slice(id),
+        id,
         sequence: store.new_id(turn),
     }));
-    Ok(Some(unit))
+    Some(unit)
 }

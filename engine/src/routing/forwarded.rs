@@ -11,14 +11,17 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
+use hind_model::message::properties::FEDERATED_FROM;
 use hind_model::message::properties::{
     ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, BRIDGED, MOVED, ROUTE_TO, ROUTED_ANYCAST, SCALE_DOWN_TO,
     is_forwarding_header,
 };
 use hind_model::message::{Message, PropertiesBuilder, Value};
 use hind_model::ordered::OrderedMap;
+use hind_model::site::LinkStamp;
 
 use super::cluster::relay::{relay, relayed_from};
+use super::link_id;
 use super::named::{Named, ids_in, reaches};
 use super::origin::Origin;
 use super::plan::choose::takes;
@@ -34,8 +37,10 @@ use crate::flow_control::FlowControl;
 use crate::incident::Incident;
 use crate::notice::Notice;
 use crate::paging::admission::drops;
+use crate::queue::Queue;
 use crate::session::role::Role;
 use crate::state::State;
+use crate::storage::record::Record;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
@@ -62,6 +67,9 @@ pub(crate) fn receive(
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
     check_sender(router.store, router.clients, from, session, &send)?;
+    if LinkStamp::of(&send.message).is_some() {
+        return receive_from_site(router, flow, (from, session), send, turn);
+    }
     let Some(unit) = bridge_id::remember(
         router.store,
         router.clients,
@@ -97,6 +105,10 @@ pub(crate) fn receive(
     };
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
+        Resolved::Federated => {
+            router.store.commit(Some(from), &unit, true, turn);
+            return Ok(());
+        }
         Resolved::Unwanted => {
             count_unrouted(router.store, &send.message, turn.now.wall);
             router.store.commit(Some(from), &unit, true, turn);
@@ -121,6 +133,47 @@ pub(crate) fn receive(
     )? {
         Verdict::Drop => router.store.commit(Some(from), &unit, true, turn),
         Verdict::Accept => router.accept(sender, send, Target::address(address), unit, turn)?,
+    }
+    Ok(())
+}
+
+/// As [`receive`], for a message that has a [`LinkStamp`].
+fn receive_from_site(
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
+    (from, session): (ConnectionId, SessionId),
+    mut send: Send,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let stamp = LinkStamp::of(&send.message).ok_or(Refusal::Unknown("stamp of a link"))?;
+    let Some(unit) = link_id::remember(
+        router.store,
+        router.clients,
+        (from, session),
+        (&send.message, stamp),
+        turn,
+    ) else {
+        router.store.wait_for_everything(from, turn);
+        return Ok(());
+    };
+    // Far from the end of the range, to which redelivery adds.
+    let sender = Sender {
+        attempts: stamp.attempts.min(u32::MAX / 2),
+        ..Sender::of(router.clients, from, session)
+    };
+    set_headers(&mut send.message, None, false);
+    if send.message.durable {
+        return router.send_with(flow, sender, send, unit, turn);
+    }
+    // A restart loses the message, so its id needs no journal.
+    router.send_with(flow, sender, send, Unit::new(), turn)?;
+    for record in &unit {
+        match record {
+            Record::DuplicateId(_) => router.store.apply(record, turn.storage.live()),
+            _ => router
+                .store
+                .commit(None, std::slice::from_ref(record), false, turn),
+        }
     }
     Ok(())
 }
@@ -212,6 +265,8 @@ enum Resolved {
     Queues,
     /// They were subscriptions or temporary queues, and have ended. Or they have a newer last value.
     Unwanted,
+    /// Each gets the message by a federation of this node.
+    Federated,
     /// An anycast queue is gone, and no other can take its place.
     Nowhere,
 }
@@ -234,7 +289,15 @@ fn resolve(
                 if is_outdated(router.store.state(), message, &named) {
                     return Some(Resolved::Unwanted);
                 }
-                return Some(Resolved::Queues);
+                named.retain(|id| !is_federated_here(router, message, *id));
+                if named.len() < count {
+                    set_headers(&mut send.message, Some(&named), true);
+                }
+                return Some(if named.is_empty() {
+                    Resolved::Federated
+                } else {
+                    Resolved::Queues
+                });
             }
             (named, false)
         }
@@ -254,6 +317,23 @@ fn resolve(
         (true, false) => Resolved::Unwanted,
         (true, true) => Resolved::Nowhere,
     })
+}
+
+/// Whether a subscription gets a message that another node has federated by a link of this node too. One that is shared with other
+/// nodes keeps both: this node may give its own copy to one of them.
+fn is_federated_here(router: &Router<'_>, message: &Message, id: QueueId) -> bool {
+    let header = (!router.clients.federated.is_empty())
+        .then(|| message.properties.get(FEDERATED_FROM))
+        .flatten();
+    let is_alone = |it: &Queue| {
+        router
+            .cluster
+            .bindings
+            .namesakes(it.address_name(), it.name())
+            .is_none()
+    };
+    matches!(header, Some(Value::Bytes(header)) if router.clients.federated.brings_too(header, id))
+        && router.store.queue(id).is_some_and(is_alone)
 }
 
 /// Whether a message has waited on another node while each of its queues here has got a newer last value.

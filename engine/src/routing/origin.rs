@@ -26,6 +26,8 @@ pub(crate) enum Origin {
     Broker,
     /// The source of a mirror.
     Mirror,
+    /// The same, for a message that no history is to get: the source's has not, or the target's has had it.
+    MirrorCopy,
     /// The other broker of the pair, after a split brain.
     Merge,
 }
@@ -63,7 +65,7 @@ impl Origin {
             | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
             Self::Broker => !is_fqqn,
-            Self::Mirror | Self::Merge => false,
+            Self::Mirror | Self::MirrorCopy | Self::Merge => false,
         }
     }
 
@@ -77,7 +79,12 @@ impl Origin {
             | Self::Replay
             | Self::Broker => Self::Diverted,
             Self::Retry => Self::Moved,
-            Self::Node | Self::DeadLetter | Self::Moved | Self::Mirror | Self::Merge => self,
+            Self::Node
+            | Self::DeadLetter
+            | Self::Moved
+            | Self::Mirror
+            | Self::MirrorCopy
+            | Self::Merge => self,
         }
     }
 
@@ -86,7 +93,7 @@ impl Origin {
             Self::Client | Self::Bridge | Self::Federation | Self::Diverted | Self::Replay => {
                 WhenFull::Policy
             }
-            Self::Node | Self::Mirror => WhenFull::Page,
+            Self::Node | Self::Mirror | Self::MirrorCopy => WhenFull::Page,
             Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Merge => {
                 WhenFull::Take
             }
@@ -103,7 +110,7 @@ impl Origin {
             | Self::Diverted
             | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
-            Self::Broker | Self::Mirror | Self::Merge => false,
+            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
         }
     }
 
@@ -116,7 +123,9 @@ impl Origin {
             | Self::Mirror
             | Self::Merge => Recorded::Always,
             Self::DeadLetter | Self::Moved => Recorded::IfPlaced,
-            Self::Node | Self::Replay | Self::Retry | Self::Broker => Recorded::Never,
+            Self::Node | Self::Replay | Self::Retry | Self::Broker | Self::MirrorCopy => {
+                Recorded::Never
+            }
         }
     }
 
@@ -126,14 +135,14 @@ impl Origin {
         match self {
             Self::Client | Self::Bridge | Self::Federation | Self::Node | Self::Diverted => true,
             Self::Replay | Self::DeadLetter | Self::Moved | Self::Retry => false,
-            Self::Broker | Self::Mirror | Self::Merge => false,
+            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
         }
     }
 
     /// Whether another broker has routed it already, so that it keeps its expiry and its headers.
     pub const fn is_replica(self) -> bool {
         match self {
-            Self::Mirror | Self::Merge => true,
+            Self::Mirror | Self::MirrorCopy | Self::Merge => true,
             Self::Client
             | Self::Bridge
             | Self::Federation
@@ -147,7 +156,7 @@ impl Origin {
     /// Whether its duplicate id enters the cache of its address.
     pub const fn leaves_duplicate_id(self) -> bool {
         match self {
-            Self::Diverted | Self::Mirror => false,
+            Self::Diverted | Self::Mirror | Self::MirrorCopy => false,
             Self::Client
             | Self::Bridge
             | Self::Federation
@@ -168,7 +177,12 @@ impl Origin {
             | Self::Node
             | Self::Diverted
             | Self::Replay => true,
-            Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Mirror => true,
+            Self::DeadLetter
+            | Self::Moved
+            | Self::Retry
+            | Self::Broker
+            | Self::Mirror
+            | Self::MirrorCopy => true,
         }
     }
 }

@@ -319,15 +319,7 @@ impl Router<'_> {
     }
 
     fn place_hop(&mut self, mut hop: Hop, turn: &mut Turn<'_>) -> Routed {
-        let (
-            Arrival {
-                target,
-                from,
-                origin,
-                ..
-            },
-            mut others,
-        ) = (hop.arrival, Vec::new());
+        let (Arrival { target, origin, .. }, mut others) = (hop.arrival, Vec::new());
         if origin.is_sent() && !self.store.plugins().is_empty() {
             let is_dead_letter = hop.copies.last().is_some_and(|it| it.divert.is_none());
             log_routed(
@@ -344,7 +336,7 @@ impl Router<'_> {
             let nodes = std::mem::take(&mut hop.nodes);
             route_forwards(
                 self,
-                (&hop.message, from),
+                (&hop.message, hop.arrival),
                 nodes,
                 hop.scheduled,
                 &mut others,
@@ -360,7 +352,13 @@ impl Router<'_> {
         };
         count(self.store, &hop, history.is_some(), turn);
         if self.store.mirrors().is_on() && origin.is_mirrored() {
-            mirror_message(self.store, self.pages, &hop, &mut others, turn);
+            mirror_message(
+                self.store,
+                self.pages,
+                (&hop, history.is_some()),
+                &mut others,
+                turn,
+            );
         }
         let mut chosen = hop.queues;
         chosen.is_moved = origin.when_full() == WhenFull::Page;
@@ -372,6 +370,7 @@ impl Router<'_> {
             logged: chosen.logged,
             volatile: chosen.volatile,
             scheduled: hop.scheduled,
+            attempts: 0,
             duplicate: None,
             history,
             diverted: others,

@@ -9,6 +9,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId};
 
 use super::fan_out::is_wide;
+use super::named::Named;
 use super::origin::Origin;
 use super::plan::{Arrival, Hop, Outcome};
 use super::retain::retain;
@@ -29,6 +30,8 @@ pub(crate) struct Sender {
     pub from: ConnectionId,
     pub session: SessionId,
     pub origin: Origin,
+    /// The failed deliveries of its message at another site.
+    pub attempts: u32,
 }
 
 impl Sender {
@@ -43,6 +46,7 @@ impl Sender {
             from,
             session,
             origin,
+            attempts: 0,
         }
     }
 
@@ -51,6 +55,7 @@ impl Sender {
             from,
             session,
             origin: Origin::Client,
+            attempts: 0,
         }
     }
 }
@@ -69,6 +74,7 @@ impl Router<'_> {
             from,
             session,
             origin,
+            ..
         } = sender;
         if let Some(packet) = send.packet
             && is_duplicate_packet(self.store, self.clients, from, packet, turn)?
@@ -157,6 +163,7 @@ impl Router<'_> {
             from,
             session,
             origin,
+            attempts,
         }: Sender,
         send: Send,
         target: Target,
@@ -179,11 +186,13 @@ impl Router<'_> {
             from: Some(from),
             origin,
         };
-        let plan = self.plan(message, arrival, turn);
+        let mut plan = self.plan(message, arrival, turn);
         if matches!(origin, Origin::Bridge | Origin::Federation) {
             self.check_kept(&plan.first)?;
+            self.leave_to_own_links(from, &mut plan.first, turn.now.wall);
         }
         let mut routed = self.place(plan, turn);
+        routed.attempts = attempts;
         if routed.duplicate.is_some()
             && target.queue.is_some()
             && self.clients.role_of(from, session).moves_to_queues()
@@ -216,6 +225,25 @@ impl Router<'_> {
         }
         routed.enqueue(self.store, self.pages, Some(from), turn);
         Ok(())
+    }
+
+    /// Takes the queues from a link's message for a whole address that have a link of their own.
+    fn leave_to_own_links(&self, from: ConnectionId, hop: &mut Hop, wall: u64) {
+        if hop.arrival.target.queue.is_none() && !self.clients.federated.is_empty() {
+            let all = hop
+                .queues
+                .logged
+                .iter()
+                .chain(&hop.queues.volatile)
+                .copied();
+            let mut fed = Named::from_iter(all.filter(|it| {
+                self.clients
+                    .federated
+                    .has_own_link(from, *it, &hop.message, wall)
+            }));
+            fed.sort_unstable();
+            hop.queues.remove(&fed, self.store.queues());
+        }
     }
 
     /// Refuses a link's message that no queue of an anycast destination takes, and any of a bridge that a full address would drop.

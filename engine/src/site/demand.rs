@@ -12,11 +12,28 @@ use crate::address::divert::Diverts;
 use crate::clients::Clients;
 use crate::cluster::outbound::{is_announced, selector_of};
 use crate::queue::Queue;
+use crate::queue::consumer::Consumer;
 use crate::store::Store;
 use crate::store::facts::Subject;
 
 /// The start of the names of mirrors' queues, and of federation's control addresses.
 const INTERNAL: &str = "$ACTIVEMQ_ARTEMIS_";
+
+/// The messages that a link fetches ahead of busy consumers, beside those in flight.
+const RESERVE: u64 = 1_000;
+
+/// What the consumers of a queue want of a link that brings its messages.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Appetite {
+    /// One of them could take a message, and has none.
+    Waiting,
+    /// None could, and no message waits for them.
+    Empty,
+    /// A few messages wait, or dispatch is due.
+    Unknown,
+    /// None could, and many messages wait, or another site would take further ones away again.
+    Sated,
+}
 
 /// What tells a link from the others of its connection.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -134,27 +151,74 @@ impl Demand<'_> {
         examined
     }
 
+    /// Whether a consumer that is demand is that of another federation; `None` if it is no demand.
+    fn counts(&self, client: ConnectionId, consumer: &Consumer) -> Option<bool> {
+        let session = self.clients.get(client)?.sessions.get(&consumer.session)?;
+        let is_other_site = client == self.connection
+            || self.node.is_some() && session.client_id.as_deref() == self.node;
+        let is_federated = self.policy.kind.is_federation()
+            && matches!(
+                session.role,
+                Some(PeerRole::Federation | PeerRole::CoreFederation)
+            );
+        let is_left_out = is_other_site || is_federated && !self.policy.include_federated;
+        (!is_left_out && self.clients.role(client).is_announced()).then_some(is_federated)
+    }
+
+    /// How much the consumers of a link's queue want its messages now, and the number of those that were examined.
+    pub fn appetite(&self, link: &Wanted) -> (Appetite, usize) {
+        let Some(queue) = link
+            .local
+            .queue
+            .as_ref()
+            .and_then(|it| self.store.queues().named(it))
+        else {
+            return (Appetite::Empty, 0);
+        };
+        let (mut is_contested, mut examined) = (false, 0);
+        for (&(client, _), consumer) in queue.consumers() {
+            examined += 1;
+            let is_of_link = || {
+                link.selector.is_empty()
+                    || consumer
+                        .announced_selector()
+                        .is_none_or(|it| link.selector.contains(it.text()))
+            };
+            let can_receive = consumer.can_receive()
+                && !queue.is_suspended()
+                && consumer.unsettled.len() < self.store.settings().limits.unsettled;
+            match self.counts(client, consumer) {
+                // Dispatch may be about to give it a message.
+                Some(_)
+                    if can_receive && is_of_link() && self.store.dirty().contains(queue.id()) =>
+                {
+                    return (Appetite::Unknown, examined);
+                }
+                Some(_) if can_receive && is_of_link() => return (Appetite::Waiting, examined),
+                Some(is_federated) => is_contested |= is_federated,
+                None => is_contested |= self.clients.role_of(client, consumer.session).is_link(),
+            }
+        }
+        let waiting = queue.ready_len() as u64
+            + self
+                .store
+                .message_count(queue.id())
+                .saturating_sub(queue.len() as u64);
+        let appetite = match waiting {
+            _ if is_contested => Appetite::Sated,
+            0 => Appetite::Empty,
+            1..RESERVE => Appetite::Unknown,
+            _ => Appetite::Sated,
+        };
+        (appetite, examined)
+    }
+
     fn of_consumers(&self, queue: &Queue, wanted: &mut Vec<Wanted>) -> usize {
         let policy = self.policy;
         for (&(client, _), consumer) in queue.consumers() {
-            let client_state = self.clients.get(client);
-            let Some(session) = client_state.and_then(|it| it.sessions.get(&consumer.session))
-            else {
+            let Some(is_federated) = self.counts(client, consumer) else {
                 continue;
             };
-            let is_other_site = client == self.connection
-                || self.node.is_some() && session.client_id.as_deref() == self.node;
-            let is_federated = policy.kind.is_federation()
-                && matches!(
-                    session.role,
-                    Some(PeerRole::Federation | PeerRole::CoreFederation)
-                );
-            if is_other_site
-                || is_federated && !policy.include_federated
-                || !self.clients.role(client).is_announced()
-            {
-                continue;
-            }
             let selector = match policy.tuning.ignores_consumer_filters {
                 true => "".into(),
                 false => selector_of(consumer),

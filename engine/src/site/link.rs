@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state of one link to another site.
 
+use super::demand::Appetite;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::backoff::Backoff;
+use hind_model::site::Scope;
 use hind_model::site::{Direction, Link, SiteOrder};
 use hind_model::time::Instant;
 
@@ -43,8 +45,10 @@ pub(crate) struct LinkState {
     pub(super) demand: u32,
     pub(super) due: Option<Instant>,
     failures: u32,
-    /// Set while it waits for its next batch: the pause before the next look at its queue.
+    /// Set while it waits for its next batch, or is sated: the pause before the next look at its queue.
     poll: Option<Duration>,
+    /// It is paused until its consumers can take messages, and `poll` is set.
+    is_sated: bool,
 }
 
 /// What follows a change of a [`LinkState`].
@@ -66,11 +70,12 @@ impl LinkState {
             due: None,
             failures: 0,
             poll: None,
+            is_sated: false,
         }
     }
 
     pub(super) fn attach(&mut self) -> Next {
-        (self.stage, self.due, self.poll) = (Stage::Attaching, None, None);
+        (self.stage, self.due, self.poll, self.is_sated) = (Stage::Attaching, None, None, false);
         Next::Order(SiteOrder::Attach(Arc::clone(&self.link)))
     }
 
@@ -84,6 +89,9 @@ impl LinkState {
         self.demand += 1;
         if self.stage != Stage::Idle {
             return Next::Nothing;
+        }
+        if std::mem::take(&mut self.is_sated) {
+            self.poll = None;
         }
         (self.stage, self.due) = (Stage::Attached, self.poll.map(|_| now));
         Next::Order(SiteOrder::Pause(self.link.id, false))
@@ -112,9 +120,18 @@ impl LinkState {
         Next::Nothing
     }
 
-    pub(super) fn moved(&mut self) {
+    /// Its target has stored a message. A link that follows the consumers of a queue soon looks whether they can take more.
+    pub(super) fn moved(&mut self, now: Instant) -> Next {
         self.messages += 1;
         (self.failures, self.error) = (0, None);
+        let policy = &self.link.policy;
+        if self.stage == Stage::Attached
+            && (policy.direction, policy.scope) == (Direction::From, Scope::Queue)
+            && !policy.tuning.ignores_demand
+        {
+            self.due.get_or_insert(now.after(POLL.0));
+        }
+        Next::Nothing
     }
 
     pub(super) fn closed(&mut self) -> Next {
@@ -158,16 +175,30 @@ impl LinkState {
         if self.stage == Stage::Attached {
             self.due = Some(now);
         }
-        Next::Nothing
+        match std::mem::take(&mut self.is_sated) && self.stage == Stage::Attached {
+            true => Next::Order(SiteOrder::Pause(self.link.id, false)),
+            false => Next::Nothing,
+        }
     }
 
-    /// `due` has passed. `is_empty`: the local queue has no message that waits for a consumer.
-    pub(super) fn expire(&mut self, is_empty: bool, now: Instant) -> Next {
+    /// `due` has passed.
+    pub(super) fn expire(&mut self, appetite: Appetite, now: Instant) -> Next {
         self.due = None;
         match (self.stage, self.poll) {
             (Stage::Idle, _) => self.close(),
             (Stage::Failed, _) => self.attach(),
-            (Stage::Attached, Some(_)) if is_empty => {
+            (Stage::Attached, None) if appetite == Appetite::Sated => {
+                (self.is_sated, self.poll, self.due) =
+                    (true, Some(POLL.0), Some(now.after(POLL.0)));
+                Next::Order(SiteOrder::Pause(self.link.id, true))
+            }
+            (Stage::Attached, Some(_)) if self.is_sated && appetite != Appetite::Sated => {
+                (self.is_sated, self.poll) = (false, None);
+                Next::Order(SiteOrder::Pause(self.link.id, false))
+            }
+            (Stage::Attached, Some(_))
+                if matches!(appetite, Appetite::Waiting | Appetite::Empty) =>
+            {
                 self.poll = None;
                 Next::Order(SiteOrder::Pull(self.link.id))
             }

@@ -5,12 +5,14 @@
 
 mod demand;
 mod link;
+pub(crate) mod orphans;
 mod peer;
 mod view;
 
 use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
+use hind_model::id::SessionId;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::security::permissions::Permission;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
@@ -18,6 +20,7 @@ use hind_model::time::{Instant, Now};
 
 use crate::clients::Clients;
 use crate::routing::Router;
+use crate::session::role::Role;
 use crate::store::Store;
 use crate::store::facts::{Fact, Subject};
 use crate::turn::Turn;
@@ -35,6 +38,7 @@ pub(crate) struct Sites {
     diverts: u64,
     /// What was created, changed or deleted, or has gained or lost a consumer.
     changed: OrderedSet<Subject>,
+    orphans: orphans::Orphans,
 }
 
 impl Sites {
@@ -44,7 +48,11 @@ impl Sites {
         id: ConnectionId,
         connection: &BrokerConnection,
         node: Option<Arc<str>>,
+        now: Instant,
     ) {
+        if let Some(node) = node.clone().filter(|_| !connection.federations.is_empty()) {
+            self.orphans.expect(id, node, now);
+        }
         let peer = self.peer(id);
         peer.node = node;
         for policy in &connection.policies {
@@ -52,6 +60,21 @@ impl Sites {
         }
         if let Some(mirror) = &connection.mirror {
             peer.adopt(mirror.policy(&connection.name).into());
+        }
+    }
+
+    /// A session of an accepted connection has declared its role.
+    pub(crate) fn declared(
+        &mut self,
+        clients: &Clients,
+        (from, session): (ConnectionId, SessionId),
+        now: Instant,
+    ) {
+        let node = clients
+            .get(from)
+            .and_then(|it| it.sessions.get(&session)?.client_id.clone());
+        if let Some(node) = node.filter(|_| clients.role_of(from, session) == Role::Federation) {
+            self.orphans.expect(from, node, now);
         }
     }
 
@@ -91,7 +114,7 @@ impl Sites {
 
     /// Whether any other site is connected.
     pub(crate) fn is_in_use(&self) -> bool {
-        !self.peers.is_empty()
+        !self.peers.is_empty() || self.orphans.deadline().is_some()
     }
 
     /// When [`Sites::review`] has work.
@@ -100,7 +123,12 @@ impl Sites {
             return None;
         }
         match self.changed.is_empty() {
-            true => self.peers.values().filter_map(|it| it.deadline(now)).min(),
+            true => self
+                .peers
+                .values()
+                .filter_map(|it| it.deadline(now))
+                .chain(self.orphans.deadline())
+                .min(),
             false => Some(now.monotonic),
         }
     }
@@ -119,8 +147,9 @@ impl Sites {
             }
         }
         for peer in self.peers.values_mut() {
-            peer.expire(router.store, router.clients, turn);
+            peer.expire(router.store, router.clients, diverts, turn);
             peer.scan(router.store, router.clients, diverts, turn);
         }
+        self.orphans.review(router.store, router.clients, turn);
     }
 }

@@ -4,13 +4,17 @@
 use std::sync::Arc;
 
 use hind_model::event::Event;
+use hind_model::id::QueueId;
 use hind_model::id::{AddressId, ConnectionId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::outgoing::Order;
+use hind_model::site::{Direction, PolicyKind, Scope};
 use hind_model::site::{Link, LinkId, Policy, Resource, SiteCommand, SiteOrder};
 use hind_model::time::{Instant, Now};
 
+use super::demand::Appetite;
 use super::demand::{Demand, Wanted};
+use super::link::Stage;
 use super::link::{LinkState, Next};
 use crate::address::divert::Diverts;
 use crate::clients::Clients;
@@ -111,17 +115,10 @@ impl Peer {
     ) {
         self.announce(store, clients, subject, turn);
         let (mut wanted, mut examined) = (Vec::new(), 1);
-        for (index, policy) in self.policies.iter().enumerate() {
-            let demand = Demand {
-                store,
-                clients,
-                diverts,
-                connection: self.connection,
-                node: self.node.as_deref(),
-                index,
-                policy,
-            };
-            examined += demand.collect(subject, &mut wanted);
+        for index in 0..self.policies.len() {
+            examined += self
+                .demand(store, clients, diverts, index)
+                .collect(subject, &mut wanted);
         }
         store.spend(examined as u64);
         let wanted = OrderedSet::from_iter(wanted);
@@ -129,6 +126,9 @@ impl Peer {
         let mut ids = Vec::new();
         for wanted in wanted.iter() {
             ids.extend(self.link_for(store, clients, wanted, turn));
+        }
+        if let Subject::Queue(queue) = subject {
+            self.note_subscription(store, clients, queue, &ids);
         }
         for id in &ids {
             self.change(store, clients, *id, |it| it.demanded(now), turn);
@@ -140,6 +140,52 @@ impl Peer {
         for id in before.into_iter().flatten() {
             let exists = (self.links.get(&id)).is_some_and(|(it, _)| exists(store, &it.local));
             self.change(store, clients, id, |it| it.released(exists, now), turn);
+        }
+    }
+
+    fn demand<'a>(
+        &'a self,
+        store: &'a Store,
+        clients: &'a Clients,
+        diverts: &'a Diverts,
+        index: usize,
+    ) -> Demand<'a> {
+        Demand {
+            store,
+            clients,
+            diverts,
+            connection: self.connection,
+            node: self.node.as_deref(),
+            index,
+            policy: &self.policies[index],
+        }
+    }
+
+    /// Tells routing which of these links brings the messages of a subscription's address. A Core federation needs no such care:
+    /// the nodes of a cluster share its links, and the copies of a message have one id.
+    fn note_subscription(
+        &self,
+        store: &Store,
+        clients: &mut Clients,
+        queue: QueueId,
+        ids: &[LinkId],
+    ) {
+        let address = store.queue(queue).map(|it| it.address_name());
+        let mut links = ids
+            .iter()
+            .filter_map(|id| Some(&self.links.get(id)?.1.link));
+        let link = links.find(|it| {
+            let policy = &it.policy;
+            (policy.direction, policy.scope) == (Direction::From, Scope::Address)
+                && Some(&it.local.address) == address
+                && policy.kind == PolicyKind::Federation
+        });
+        if let Some(node) = &self.node {
+            clients.federated.set_link(
+                (self.connection, node),
+                queue,
+                link.map(|it| (it.id, it.local.queue.is_some())),
+            );
         }
     }
 
@@ -174,6 +220,12 @@ impl Peer {
             routing: wanted.routing,
             selector: Arc::clone(&wanted.selector),
             priority: wanted.priority,
+            is_transient: wanted
+                .local
+                .queue
+                .as_ref()
+                .and_then(|it| store.queues().named(it))
+                .is_some_and(|it| !it.is_durable()),
         };
         self.ids.insert(wanted.clone(), id);
         self.links
@@ -208,15 +260,25 @@ impl Peer {
         }
     }
 
-    pub(super) fn expire(&mut self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
+    pub(super) fn expire(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        diverts: &Diverts,
+        turn: &mut Turn<'_>,
+    ) {
         let now = turn.now.monotonic;
         while let Some(&(at, id)) = self.timers.first()
             && at <= now
             && !store.is_exhausted()
         {
-            store.spend(BINDING);
-            let is_empty = (self.links.get(&id)).is_none_or(|(it, _)| is_empty(store, &it.local));
-            self.change(store, clients, id, |it| it.expire(is_empty, now), turn);
+            let appetite = |(link, _): &(Wanted, _)| {
+                self.demand(store, clients, diverts, link.policy)
+                    .appetite(link)
+            };
+            let (appetite, examined) = self.links.get(&id).map_or((Appetite::Empty, 0), appetite);
+            store.spend(BINDING + examined as u64);
+            self.change(store, clients, id, |it| it.expire(appetite, now), turn);
         }
     }
 
@@ -237,10 +299,10 @@ impl Peer {
             }
             SiteCommand::Closed(id) => self.change(store, clients, id, LinkState::closed, turn),
             SiteCommand::Moved(id) => {
-                if let Some((wanted, state)) = self.links.get_mut(&id) {
+                if let Some((wanted, _)) = self.links.get(&id) {
                     self.moved[wanted.policy] += 1;
-                    state.moved();
                 }
+                self.change(store, clients, id, |it| it.moved(now), turn);
             }
             SiteCommand::Refused(id, reason) => {
                 self.log(id, &reason, SiteEvent::MessageRefused, turn);
@@ -255,7 +317,7 @@ impl Peer {
                 self.adopt(policy);
             }
             // The engine takes it for its mirrors.
-            SiteCommand::MirrorTarget(_) => {}
+            SiteCommand::MirrorTarget(..) | SiteCommand::MirrorReply(_) => {}
             SiteCommand::Missing(resource) if exists(store, &resource) => {
                 self.order(store, clients, SiteOrder::Added(*resource), turn);
             }
@@ -320,6 +382,12 @@ impl Peer {
             self.timers.remove(&(at, id));
         }
         let next = change(state);
+        clients.federated.set_attached(
+            self.connection,
+            id,
+            matches!(state.stage, Stage::Attached | Stage::Idle) && !matches!(next, Next::Forget),
+            turn.now.wall,
+        );
         if let Next::Forget = next {
             self.ids.remove(wanted);
             self.links.remove(&id);
@@ -352,11 +420,4 @@ fn exists(store: &Store, resource: &Resource) -> bool {
         }
         None => store.addresses().named(&resource.address).is_some(),
     }
-}
-
-/// Whether no message of the resource's queue waits for a consumer.
-fn is_empty(store: &Store, resource: &Resource) -> bool {
-    let queue = resource.queue.as_ref();
-    let queue = queue.and_then(|name| store.queues().named(name));
-    queue.is_none_or(|it| it.ready_len() == 0 && store.message_count(it.id()) <= it.len() as u64)
 }

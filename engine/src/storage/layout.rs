@@ -138,6 +138,15 @@ impl<'a> Reader<'a> {
         self.text().map(Arc::from)
     }
 
+    /// A count and that many items, each of at least `each` bytes.
+    pub(crate) fn list<T>(
+        &mut self,
+        each: usize,
+        mut item: impl FnMut(&mut Self) -> Option<T>,
+    ) -> Option<Vec<T>> {
+        (0..self.count(each)?).map(|_| item(self)).collect()
+    }
+
     /// Succeeds only if the payload has been read completely.
     pub fn end(self) -> Option<()> {
         self.0.is_empty().then_some(())

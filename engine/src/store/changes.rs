@@ -407,6 +407,7 @@ impl Store {
         Some(queue.dispatch(
             turn.now.wall,
             limits,
+            self.mirrors.standby.as_deref(),
             &mut self.state.client_sessions,
             turn.events,
         ))

@@ -15,9 +15,14 @@ const ID_BLOCK: u64 = 1 << 20;
 const IDS_PER_MS: u64 = 1 << 11;
 
 impl Store {
-    /// After replay: new ids start above all that the journal may have used.
-    pub(crate) fn resume_ids(&mut self) {
+    /// After replay: new ids start above all that the journal may have used. The data may have been restored from a backup, so a
+    /// new run begins.
+    pub(crate) fn resume_ids(&mut self, turn: &mut Turn<'_>) {
         self.next_id = self.state.next_free_id();
+        if self.has_runs() {
+            self.separate_ids(turn.now.wall);
+        }
+        self.break_run(self.state.highest_id(), turn);
     }
 
     /// Continues with ids that no other run under this node id has used, because other brokers are about to see them.
@@ -26,15 +31,21 @@ impl Store {
     /// one counter. The target of a bridge would then drop a new message as a duplicate, and a member would name the wrong
     /// queue. So the ids start from the time of the first call.
     pub(crate) fn separate_ids(&mut self, wall: u64) {
-        if !std::mem::replace(&mut self.has_separate_ids, true) {
+        if self.id_gap.is_none() {
             self.next_id = self.next_id.max(wall.saturating_mul(IDS_PER_MS));
+            self.id_gap = Some((self.state.highest_id(), self.next_id));
         }
     }
 
     /// After a split brain: skips the ids that the other broker has used, if they are [separated](Self::separate_ids).
-    pub(crate) fn skip_ids_of_peer(&mut self, wall: u64) {
-        if std::mem::take(&mut self.has_separate_ids) {
-            self.separate_ids(wall);
+    pub(crate) fn skip_ids_of_peer(&mut self, turn: &mut Turn<'_>) {
+        let last = self.last_id();
+        if self.id_gap.take().is_some() {
+            self.separate_ids(turn.now.wall);
+        }
+        // A merge calls this for each item. Short skips get no run of their own, or they would displace all others.
+        if self.last_id().0 - last.0 > 1_000 * IDS_PER_MS {
+            self.break_run(last.0, turn);
         }
     }
 

@@ -21,6 +21,11 @@ const AHEAD: u64 = 1_024;
 pub(crate) struct Spans(OrderedMap<PageId, Vec<Span>>);
 
 impl Spans {
+    /// Whether the page may hold a mirrored message.
+    pub fn has(&self, page: PageId) -> bool {
+        self.0.contains_key(&page)
+    }
+
     /// Whether the page may hold a message with this mark.
     pub fn covers(&self, page: PageId, message: MirrorId<'_>) -> bool {
         let mut spans = self.0.get(&page).into_iter().flatten();

@@ -7,16 +7,20 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::Mirror;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
+use hind_model::site::mirror::{Extension, Traits};
 
 use super::Store;
 use super::facts::Subject;
+use super::mirror_mqtt::{MqttChange, MqttItem};
 use super::mirror_spans::Spans;
+use super::mirror_transit::InTransit;
 use super::own_address::is_announced;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
+use crate::queue::standby::Standby;
 use crate::storage::Position;
 use crate::storage::record::{MessageRecord, Record, Route};
 use crate::store::state::State;
@@ -32,8 +36,17 @@ pub(crate) struct MirrorWatch {
     pub via: Option<Arc<str>>,
     /// The address of the expired message whose copy is being routed.
     pub expiring: Option<Arc<str>>,
+    /// The traits of the event that is being applied.
+    pub arriving: Traits,
     /// New addresses and queues. They are announced later in the turn, when it is known whether they are temporary.
-    pub created: VecDeque<(Subject, Option<Arc<str>>)>,
+    pub created: VecDeque<Announcement>,
+    pub mqtt: OrderedMap<MqttItem, MqttChange>,
+    pub in_transit: InTransit,
+    /// Set while the source of a mirror decides the fate of its messages here.
+    pub standby: Option<Arc<Standby>>,
+
+    /// A message could not be read. The targets may have the only copy.
+    pub has_lost_message: bool,
     /// Events that were written with their cause, and are held on the mirror's queue until they are released or paged.
     pub staged: VecDeque<(QueueId, MessageId)>,
     /// The mirrored queues whose pages are being purged, each with the last message that is to be removed.
@@ -41,6 +54,70 @@ pub(crate) struct MirrorWatch {
     pub spans: Spans,
     /// The latest event for a synchronous mirror, until the commit of its cause names the client.
     pub unclaimed: Option<MessageId>,
+}
+
+/// An address or a queue that the mirrors are to be told of.
+#[derive(Debug)]
+pub(crate) struct Announcement {
+    pub subject: Subject,
+    pub via: Option<Arc<str>>,
+    /// A target that has the queue is to change it.
+    pub is_change: bool,
+}
+
+/// What the comparisons of a mirror have found.
+#[derive(Debug, Default)]
+pub(crate) struct Comparisons {
+    /// The next one is to begin at once, in place of one that is under way.
+    pub is_wanted: bool,
+    /// How many have begun, and the number of the last one that has ended.
+    pub begun: u64,
+    pub ended: u64,
+    pub last: Findings,
+    /// The messages that all of them have sent to the target or removed there.
+    pub repaired: u64,
+}
+
+/// The differences that one comparison has found.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Findings {
+    /// Messages that the target lacked, and was sent.
+    pub sent: u64,
+    /// Messages that the target had in excess, and has removed.
+    pub removed: u64,
+    /// Messages that the target lacks, and was not sent because its own clients use the queue.
+    pub withheld: u64,
+    /// Messages that the target has and keeps, because this broker may have lost them.
+    pub unknown: u64,
+    /// The target has taken over, or its store may not have format level 4.
+    pub is_declined: bool,
+    /// The first queues that differ.
+    pub queues: Vec<Arc<str>>,
+}
+
+impl Findings {
+    const QUEUES_MAX: usize = 20;
+
+    pub fn repaired(&self) -> u64 {
+        self.sent + self.removed
+    }
+
+    pub fn unrepaired(&self) -> u64 {
+        self.withheld + self.unknown
+    }
+
+    /// Adds the target's counts, which may be anything.
+    pub fn add_surplus(&mut self, removed: u64, unknown: u64) {
+        let add = |sum: u64, count: u64| sum.saturating_add(count).min(1 << 48);
+        (self.removed, self.unknown) = (add(self.removed, removed), add(self.unknown, unknown));
+    }
+
+    /// Notes a queue that differs.
+    pub fn name(&mut self, queue: &Arc<str>) {
+        if self.queues.len() < Self::QUEUES_MAX && !self.queues.contains(queue) {
+            self.queues.push(Arc::clone(queue));
+        }
+    }
 }
 
 /// One mirror.
@@ -67,6 +144,19 @@ pub(crate) struct Source {
     pub confirmed_time: u64,
     /// The position of the latest command. No message may overtake it.
     pub barrier: Position,
+    /// The backlog has sent these ahead of their address, with another queue's copy. Artemis drops a second event for a message.
+    pub sent_ahead: OrderedSet<(QueueId, MessageId)>,
+    /// Its events have an [`Extension`]: the store has format level 4, and the target is not known to be another broker.
+    pub is_extended: bool,
+    /// Its target understands extended events, and the store may not have format level 4 yet.
+    pub awaits_level: bool,
+    /// An event has left its queue without reaching the target.
+    pub has_lost_events: bool,
+    /// That has been logged since the target last confirmed an event.
+    pub is_loss_logged: bool,
+    /// When the target last confirmed an event or was attached, ms since 1970.
+    pub heard_at: u64,
+    pub comparisons: Comparisons,
 }
 
 impl Source {
@@ -82,14 +172,31 @@ impl Source {
             && state.queues.get(self.queue).is_some()
     }
 
-    /// Whether the backlog has passed this message of an address.
-    pub fn has_passed(&self, address: AddressId, message: MessageId) -> bool {
-        self.backlog.is_none_or(|sent| (address, message) <= sent)
+    /// Whether the backlog has passed this message of a queue.
+    pub fn has_passed(&self, queue: &Queue, message: MessageId) -> bool {
+        self.backlog.is_none_or(|sent| {
+            (queue.address_id(), message) <= sent
+                || self.sent_ahead.contains(&(queue.id(), message))
+        })
+    }
+
+    /// The extension of an event with these traits.
+    pub fn extension<'a>(&self, traits: Traits) -> Option<Extension<'a>> {
+        let traits = traits.with(Traits::ACKNOWLEDGED, self.settings.acknowledgements);
+        self.is_extended.then(|| Extension {
+            traits,
+            ..Extension::default()
+        })
     }
 
     /// Whether a client that has caused this event, of this mirror or another, must wait for this mirror.
     pub fn delays(&self, state: &State, event: MessageId) -> bool {
-        let Some(queue) = state.queues.get(self.queue).filter(|_| self.is_sync) else {
+        self.is_sync && self.has_unconfirmed(state, event)
+    }
+
+    /// Whether the target has yet to confirm an event up to this id.
+    pub fn has_unconfirmed(&self, state: &State, event: MessageId) -> bool {
+        let Some(queue) = state.queues.get(self.queue) else {
             return false;
         };
         let has_older = queue.entries().next().is_some_and(|(id, _)| id <= event);
@@ -131,11 +238,28 @@ impl MirrorWatch {
         self.unlocked = connections;
     }
 
-    /// Notes a new address or queue.
-    pub fn note_created(&mut self, subject: Subject) {
+    /// Notes a new address or queue, or a changed queue.
+    pub fn announce(&mut self, subject: Subject, is_change: bool) {
         if self.is_on() {
-            self.created.push_back((subject, self.via.clone()));
+            self.created.push_back(Announcement {
+                subject,
+                via: self.via.clone(),
+                is_change,
+            });
         }
+    }
+
+    /// Whether this broker leaves the message to the source of a mirror.
+    #[inline]
+    pub fn stands_by(&self, message: &Message) -> bool {
+        self.standby.as_ref().is_some_and(|it| it.covers(message))
+    }
+
+    /// The mirror that takes this broker's acknowledgements back to a node.
+    pub fn back_to(&self, node: &str) -> Option<&Source> {
+        self.sources
+            .iter()
+            .find(|it| it.target.as_deref() == Some(node) && it.settings.acknowledgements)
     }
 
     /// Makes the client of the current command wait for this event of a mirror, if that is synchronous. The mirror of another
@@ -178,6 +302,24 @@ impl Store {
     }
 }
 
+/// The start of the names of the caches in which a target remembers events. No user's name is written like this.
+pub(crate) const CACHE_PREFIX: &str = "::mirror/";
+
+/// The name of the cache for the events of an origin.
+pub(crate) fn cache_of(origin: &str) -> String {
+    [CACHE_PREFIX, origin, "/"].concat()
+}
+
+/// The highest id of a node that has arrived by a mirror.
+pub(crate) fn highest_received(state: &State, origin: &str) -> Option<u64> {
+    state
+        .duplicates()
+        .highest(&cache_of(origin))?
+        .first_chunk()
+        .copied()
+        .map(u64::from_be_bytes)
+}
+
 /// Adds to `unit` the events for a message that is about to leave a queue, where it is in memory.
 #[inline]
 pub(crate) fn mirror_removal(
@@ -217,8 +359,13 @@ pub(crate) fn mirror_removal_of(
         source.confirmed = source.confirmed.max(message.id);
         let time = MirrorEvent::of(message).map(|it| it.time);
         source.confirmed_time = time.unwrap_or(turn.now.wall);
+        match fate {
+            Fate::Acknowledged => (source.heard_at, source.is_loss_logged) = (turn.now.wall, false),
+            _ => source.has_lost_events = true,
+        }
         return;
     }
+    store.mirrors.in_transit.depart((queue, message.id));
     let (origin, id) = (MirrorId::of(message), message.id);
     let identity = origin.unwrap_or(MirrorId {
         origin: "",
@@ -252,20 +399,25 @@ pub(crate) fn mirror_departure(
         return;
     };
     let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
-    let (address_id, is_durable) = (of.address_id(), is_durable && of.is_durable());
+    let is_durable = is_durable && of.is_durable();
     let via = store.mirrors.via.clone();
     for index in 0..store.mirrors.sources.len() {
         let source = &store.mirrors.sources[index];
         let action = match fate.counter() {
+            // The target keeps its copy, which may be the only one.
+            _ if fate == Fate::Damaged && source.is_extended => continue,
             Counter::Acknowledged => Action::Acknowledge,
             // Otherwise the backlog of the expiry address could bring a second copy.
             Counter::Expired if source.backlog.is_none() => Action::Expire,
             Counter::Expired | Counter::Killed => Action::Kill,
-            // The target's queue replaces its own messages.
-            Counter::Replaced => return,
+            Counter::Replaced if fate == Fate::Replaced && source.is_extended => Action::Kill,
+            // Any other target replaces its own messages.
+            Counter::Replaced => continue,
         };
         if source.settings.acknowledgements
-            && source.has_passed(address_id, message)
+            && store
+                .queue(queue)
+                .is_some_and(|it| source.has_passed(it, message))
             && source.takes(&store.state, &address, via.as_deref())
         {
             let event = MirrorEvent {
@@ -273,6 +425,8 @@ pub(crate) fn mirror_departure(
                 id: identity.id,
                 via: via.as_deref().unwrap_or_default(),
                 queues: [&*name].into(),
+                extension: source
+                    .extension(Traits::default().with(Traits::CHANGED, fate == Fate::Replaced)),
                 ..MirrorEvent::new(action, turn.now.wall)
             };
             let mut command = event.command(&address, Bytes::new());

@@ -7,7 +7,10 @@ mod changes;
 pub(crate) mod facts;
 mod ids;
 mod memory;
+pub(crate) mod mirror_mqtt;
+mod mirror_record;
 pub(crate) mod mirror_spans;
+pub(crate) mod mirror_transit;
 pub(crate) mod mirrors;
 pub(crate) mod own_address;
 mod pending;
@@ -70,8 +73,8 @@ pub(crate) struct Store {
     next_id: u64,
     /// How many ids before the end of a block the next one is reserved; see [`Store::reserve_ids_ahead`].
     id_margin: u64,
-    /// Whether [`Store::separate_ids`] has been called.
-    has_separate_ids: bool,
+    /// Set by [`Store::separate_ids`]: the highest stored id before it, and the first after it.
+    id_gap: Option<(u64, u64)>,
 }
 
 /// The sums of the addresses' counts of dropped messages, including those of deleted addresses.
@@ -102,7 +105,7 @@ impl Store {
             alarms: OrderedSet::new(),
             next_id: 1,
             id_margin: 0,
-            has_separate_ids: false,
+            id_gap: None,
         }
     }
 
@@ -120,6 +123,9 @@ impl Store {
             turn.storage.append(record, more, sync);
         }
         for record in unit {
+            if self.mirrors.is_on() {
+                self.note_mqtt_change(record, turn.now.wall);
+            }
             self.state.apply(record, turn.storage.live());
         }
         if let Some(client) = from {
@@ -144,10 +150,10 @@ impl Store {
                 record,
                 before: None,
                 ..
-            } => self.mirrors.note_created(Subject::Address(record.id)),
-            Fact::QueueCreated { queue, .. } => {
-                self.mirrors.note_created(Subject::Queue(queue.record.id))
-            }
+            } => self.mirrors.announce(Subject::Address(record.id), false),
+            Fact::QueueCreated { queue, .. } => self
+                .mirrors
+                .announce(Subject::Queue(queue.record.id), false),
             _ => {}
         }
         self.facts.push(fact);

@@ -44,6 +44,7 @@ use crate::settings::runtime::RuntimeSettings;
 use crate::settings::store_and_forward::{is_store_and_forward, make_lossless, of_mirror};
 use crate::settings::{ClusteredSettings, Settings};
 use crate::storage::Liveness;
+use crate::storage::record::MirrorsRecord;
 use crate::storage::record::{
     AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord, PagePlace,
     PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
@@ -108,7 +109,8 @@ with_released_fields! {
         remote_bindings: StoredBindings,
         /// What the node stores about other brokers.
         cluster_entries: ClusterEntries,
-        /// The memory of all messages, once `counting` is set.
+pub(super) mirrors: Option<MirrorsRecord>,
+/// The memory of all messages, once `counting` is set.
         memory: Ledger,
         /// The part of it that depaged messages take.
         from_pages: Ledger,
@@ -154,6 +156,7 @@ impl State {
             prepared: PreparedBranches::default(),
             remote_bindings: StoredBindings::default(),
             cluster_entries: ClusterEntries::default(),
+            mirrors: None,
             merged: None,
             memory: Ledger::default(),
             from_pages: Ledger::default(),
@@ -276,6 +279,7 @@ impl State {
                 self.apply_setting(record);
             }
             Record::ClusterEntry(_)
+            | Record::Mirrors(_)
             | Record::RemoteBinding(_)
             | Record::RemoteBindingRemoved(_) => self.apply_to_cluster(record, live),
             Record::SettingRemoved(id) => self.apply_setting_removed(*id, live),
@@ -335,6 +339,10 @@ impl State {
                 self.highest_id = self.highest_id.max(entry.id.0);
                 self.cluster_entries.put(entry.clone(), live);
                 self.apply_stamps(entry);
+            }
+            Record::Mirrors(record) => {
+                self.highest_id = self.highest_id.max(record.id.0);
+                self.mirrors = Some(MirrorsRecord::clone(record));
             }
             Record::RemoteBinding(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);
@@ -564,6 +572,12 @@ impl State {
             }
             Key::Prepared(id) => self.prepared.record(*id)?,
             Key::PreparedSend(id) => Record::PreparedSend(self.prepared_send_record(*id)?),
+            Key::Setting(id)
+                if let Some(it) = &self.mirrors
+                    && it.id == *id =>
+            {
+                Record::Mirrors(Box::new(it.clone()))
+            }
             Key::Setting(id) => match self.made.record(*id) {
                 Some(record) => Record::Setting(record),
                 None => Record::ClusterEntry(self.cluster_entries.get(*id)?.clone()),

@@ -29,6 +29,18 @@ pub(super) fn line(name: &str, notice: MirrorNotice) -> Line {
             "The mirror from node {name} has acknowledged more than {limit} messages that have not arrived. The oldest \
              acknowledgements are forgotten; if their messages still arrive, they stay."
         )),
+        MirrorNotice::EventsLost => mirrors::EVENTS_LOST.line(format!(
+            "Events were removed from the queue of mirror {name}, so its target differs. The next comparison repairs a Hind target; \
+             for any other, run `hind check mirror`."
+        )),
+        MirrorNotice::Repaired { sent, removed } => mirrors::REPAIRED.line(format!(
+            "Mirror {name} has repaired its target: it has sent {sent} messages, and removed {removed}"
+        )),
+        MirrorNotice::Differs { withheld, unknown, queue } => mirrors::DIFFERS.line(format!(
+            "The target of mirror {name} differs{}. It lacks {withheld} messages that its own consumers may have had, and keeps \
+             {unknown} that this broker may have lost. Run `hind why`.",
+            queue.map_or_else(String::new, |it| format!(", first on queue {it}"))
+        )),
         MirrorNotice::UnknownQueue(queue) => mirrors::UNKNOWN_QUEUE.line(format!(
             "The mirror from node {name} has acknowledged a message on queue {queue}, which does not exist here. Such \
              acknowledgements are ignored; create the queue, or set queue-creation."

@@ -22,6 +22,10 @@ pub(super) fn line(event: SiteEvent) -> Line {
             "The target of the {} has refused a message: {reason}. The message stays at its source, and is tried again.",
             named(&link)
         )),
+        SiteEvent::Orphan(queue, messages) => sites::ORPHAN.line(format!(
+            "Queue {queue} collects messages for another site, which is connected and does not ask for them. It holds {messages}, \
+             and grows; delete it if that site has no subscriber for it."
+        )),
         SiteEvent::TooManyLinks(policy, limit) => sites::TOO_MANY_LINKS.line(format!(
             "Policy {} of {} needs another link, but its connection has the limit of {limit}. Further addresses and queues \
              are not linked; narrow the policies, or spread them over several connections.",

@@ -58,6 +58,12 @@ pub const MOVED: &str = "_AMQ_ROUTE_TO_MOVED";
 /// The message comes from a bridge without duplicate detection. Only Hind sends it.
 #[doc(hidden)]
 pub const BRIDGED: &str = "_AMQ_ROUTE_TO_BRIDGED";
+/// Hind's header on a message from another site; see [`LinkStamp`](crate::site::LinkStamp).
+#[doc(hidden)]
+pub const LINK_STAMP: &str = "_AMQ_ROUTE_TO_LINK";
+/// Hind's header for another node, with the node id of the site from whose federated address this node has the message.
+#[doc(hidden)]
+pub const FEDERATED_FROM: &str = "_AMQ_ROUTE_TO_SITE";
 /// The user the broker validated.
 pub const VALIDATED_USER: &str = "_AMQ_VALIDATED_USER";
 /// When the broker took the message, ms since 1970.

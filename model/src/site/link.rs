@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::{BrokerConnection, Policy};
 use crate::address::name::{QUALIFIER, WildcardSyntax, split_fqqn};
 use crate::address::routing_type::RoutingType;
@@ -13,6 +15,9 @@ pub const FEDERATION_NAME: &str = "federation-name";
 
 /// The key of the session metadata that marks any session of another site's broker connection.
 pub const BROKER_CONNECTION: &str = "broker-connection";
+
+/// In the name of a queue that collects messages for a [transient](Link::is_transient) one, this precedes the name of that.
+pub const TRANSIENT: &str = ".filterId.transient.";
 
 /// Identifies a link for as long as the engine wants it, also across its retries.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -41,6 +46,8 @@ pub struct Link {
     pub selector: Arc<str>,
     /// The consumer's priority, if the link states one.
     pub priority: Option<i32>,
+    /// The local queue does not outlast this broker's run, so the other site need not keep one for it.
+    pub is_transient: bool,
 }
 
 impl Link {
@@ -70,6 +77,8 @@ pub enum SiteOrder {
     Close(LinkId),
     /// The resource of a [`SiteCommand::Missing`] exists now: tell the other site.
     Added(Resource),
+    /// Passes the reply to a step of a comparison to the source of the connection's mirror.
+    MirrorReply(Bytes),
 }
 
 /// What the machine reports to the engine.
@@ -91,8 +100,10 @@ pub enum SiteCommand {
     Starved(LinkId),
     /// The other site, whose node id this is, asks this broker to carry out a policy on their connection.
     Adopt(Arc<Policy>, Arc<str>),
-    /// The target of the connection's mirror has this node id.
-    MirrorTarget(Arc<str>),
+    /// The target of the connection's mirror has this node id. `true`: it understands extended events.
+    MirrorTarget(Arc<str>, bool),
+    /// The target's reply to a step of a comparison.
+    MirrorReply(Bytes),
     /// The other site has asked for a link to a resource that does not exist here.
     Missing(Box<Resource>),
     /// A resource exists now at the other site: its failed links are attached again at once.

@@ -4,6 +4,8 @@
 //! An event is a message. At the source it waits on the mirror's queue, and the machine of the link consumes it. At the target
 //! the machine sends it to the link's address. The engine's FORMAT.md has the bytes, under "Mirrors".
 
+mod extension;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +17,8 @@ use crate::message::{Kind, Message, Properties};
 use crate::protocol::options::truth;
 use crate::value::core::{Cursor, put_block};
 
+pub use extension::{Extension, QueueHint, Traits};
+
 /// The start of the name of a mirror's queue, which is also the address of its link.
 pub const QUEUE_PREFIX: &str = "$ACTIVEMQ_ARTEMIS_MIRROR";
 /// The longest node id, in bytes.
@@ -22,11 +26,16 @@ pub const NODE_MAX: usize = 256;
 /// The property of a `<mirror>` that bounds the wait of `sync`, in milliseconds.
 const SYNC_TIMEOUT: &str = "sync-timeout";
 const TUNNEL: &str = "tunnel-core-messages";
+/// The property that sets the time between two comparisons, in milliseconds.
+const COMPARE_PERIOD: &str = "compare-period";
+const COMPARE_PERIOD_DEFAULT: Duration = Duration::from_secs(600);
 
 /// The first byte of the mark of a [`MirrorId`]. That of an event is the number of its [`Action`].
 const IDENTITY: u8 = 0;
 /// The priority of all events, so that none overtakes another.
 const PRIORITY: u8 = 4;
+/// The bit beside the priority in the mark of an event that has an [`Extension`].
+const EXTENDED: u8 = 0x80;
 
 /// Whether this is the name of a mirror's queue or link.
 pub fn is_mirror_queue(name: &str) -> bool {
@@ -68,8 +77,10 @@ impl Mirror {
     /// What its value should be.
     pub fn check_property(key: &str, value: &str) -> Result<bool, &'static str> {
         match key {
-            SYNC_TIMEOUT if value.trim().parse::<u32>().is_ok_and(|it| it > 0) => Ok(true),
-            SYNC_TIMEOUT => Err("a number of milliseconds above 0"),
+            SYNC_TIMEOUT | COMPARE_PERIOD if value.trim().parse::<u32>().is_ok_and(|it| it > 0) => {
+                Ok(true)
+            }
+            SYNC_TIMEOUT | COMPARE_PERIOD => Err("a number of milliseconds above 0"),
             TUNNEL => truth(value.trim()).map(|_| true),
             _ => Ok(false),
         }
@@ -77,7 +88,17 @@ impl Mirror {
 
     /// How long a client waits for the target if `sync` is set; `None`: without limit.
     pub fn sync_timeout(&self) -> Option<Duration> {
-        let (_, millis) = self.properties.iter().rfind(|it| it.0 == SYNC_TIMEOUT)?;
+        self.duration(SYNC_TIMEOUT)
+    }
+
+    /// The time between two comparisons with the target.
+    pub fn compare_period(&self) -> Duration {
+        self.duration(COMPARE_PERIOD)
+            .unwrap_or(COMPARE_PERIOD_DEFAULT)
+    }
+
+    fn duration(&self, property: &str) -> Option<Duration> {
+        let (_, millis) = self.properties.iter().rfind(|it| it.0 == property)?;
         millis.trim().parse().ok().map(Duration::from_millis)
     }
 
@@ -147,12 +168,16 @@ pub enum Action {
     Kill = 7,
     /// The message has expired. The target moves its copy to its own expiry address.
     Expire = 8,
+    /// The body is a step of a comparison. Only between Hinds.
+    Compare = 9,
+    /// The body is the state of an MQTT session. Only between Hinds.
+    Session = 10,
 }
 
 impl Action {
     /// The action with this number.
     pub fn from_number(number: u8) -> Option<Self> {
-        const ALL: [Action; 8] = [
+        const ALL: [Action; 10] = [
             Action::Send,
             Action::AddAddress,
             Action::DeleteAddress,
@@ -161,6 +186,8 @@ impl Action {
             Action::Acknowledge,
             Action::Kill,
             Action::Expire,
+            Action::Compare,
+            Action::Session,
         ];
         ALL.into_iter().find(|it| *it as u8 == number)
     }
@@ -187,6 +214,8 @@ pub struct MirrorEvent<'a> {
     pub address: &'a str,
     /// The queue of a command. For a message: its only queues, or none if its address decides.
     pub queues: SmallVec<[&'a str; 1]>,
+    /// `None` from Artemis, and from a store below format level 4.
+    pub extension: Option<Extension<'a>>,
 }
 
 impl<'a> MirrorEvent<'a> {
@@ -200,14 +229,45 @@ impl<'a> MirrorEvent<'a> {
             via: "",
             address: "",
             queues: SmallVec::new(),
+            extension: None,
         }
+    }
+
+    /// Whether it is a message that no queue gets. It names one without a name then.
+    pub fn is_only_for_history(&self) -> bool {
+        self.queues[..] == [""]
+    }
+
+    /// Whether it has an extension with this trait.
+    pub fn has(&self, wanted: Traits) -> bool {
+        self.extension
+            .as_ref()
+            .is_some_and(|it| it.traits.has(wanted))
+    }
+
+    /// Whether it returns a message to its origin, which has lost it.
+    pub fn is_given_back(&self) -> bool {
+        self.has(Traits::REPAIRED) && self.has(Traits::REPEATED)
+    }
+
+    /// Whether only a Hind of format level 4 can apply it. Any other target does without it.
+    pub fn needs_extension(&self) -> bool {
+        matches!(self.action, Action::Compare | Action::Session)
+            || [
+                Traits::REPAIRED,
+                Traits::MOVED,
+                Traits::RETAINED,
+                Traits::CHANGED,
+            ]
+            .into_iter()
+            .any(|it| self.has(it))
     }
 
     /// The event that a message is.
     pub fn of(message: &'a Message) -> Option<Self> {
         let mut from = Cursor::new(message.properties.mark()?);
         let action = Action::from_number(from.u8().ok()?)?;
-        from.take(9).ok()?;
+        let is_extended = from.take(9).ok()?[0] & EXTENDED != 0;
         let mut event = Self {
             action,
             time: number(&mut from)?,
@@ -216,7 +276,11 @@ impl<'a> MirrorEvent<'a> {
             via: text(&mut from)?,
             address: text(&mut from)?,
             queues: SmallVec::new(),
+            extension: None,
         };
+        if is_extended {
+            event.extension = Some(Extension::read(from.block().ok()?)?);
+        }
         while !from.is_empty() {
             event.queues.push(text(&mut from)?);
         }
@@ -226,14 +290,31 @@ impl<'a> MirrorEvent<'a> {
     /// The event as a copy of its message, which neither expires nor has a priority of its own.
     pub fn wrap(&self, message: &Message) -> Message {
         let texts = [self.origin, self.via, self.address];
-        let texts = || texts.iter().chain(&self.queues);
-        let length = 26 + texts().map(|it| 4 + it.len()).sum::<usize>();
+        let length = 26
+            + texts
+                .iter()
+                .chain(&self.queues)
+                .map(|it| 4 + it.len())
+                .sum::<usize>();
+        let length = length + self.extension.as_ref().map_or(0, |it| 4 + it.length());
         let write = |out: &mut BytesMut| {
-            out.put_slice(&[self.action as u8, message.priority]);
+            let extended = if self.extension.is_some() {
+                EXTENDED
+            } else {
+                0
+            };
+            out.put_slice(&[self.action as u8, message.priority | extended]);
             for number in [message.expiration, self.time, self.id] {
                 out.put_u64(number);
             }
-            texts().for_each(|it| put_block(it.as_bytes(), out));
+            texts.iter().for_each(|it| put_block(it.as_bytes(), out));
+            if let Some(extension) = &self.extension {
+                out.put_u32(extension.length() as u32);
+                extension.write(out);
+            }
+            self.queues
+                .iter()
+                .for_each(|it| put_block(it.as_bytes(), out));
         };
         Message {
             priority: PRIORITY,
@@ -256,7 +337,7 @@ impl<'a> MirrorEvent<'a> {
             .mark()
             .and_then(<[u8]>::first_chunk::<10>);
         if let Some([1..=u8::MAX, priority, expiration @ ..]) = mark.copied() {
-            message.priority = priority.min(9);
+            message.priority = (priority & !EXTENDED).min(9);
             message.expiration = u64::from_be_bytes(expiration);
         }
         message

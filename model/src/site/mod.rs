@@ -9,13 +9,15 @@ mod connection;
 mod link;
 pub mod mirror;
 mod policy;
+mod stamp;
 mod stream;
 mod tuning;
 
 pub use connection::{BrokerConnection, Federation, Mirror, SiteSettings, SiteTask, Wire};
 pub use link::{
-    BROKER_CONNECTION, FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder,
+    BROKER_CONNECTION, FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder, TRANSIENT,
 };
 pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
+pub use stamp::LinkStamp;
 pub use stream::{CoreStream, Downstream, referenced_policies};
 pub use tuning::Tuning;

@@ -412,9 +412,8 @@ impl Channels {
                 self.retry_early(now, out);
             }
             Event::Outgoing(order) => {
-                let has_site =
-                    |it: &Option<Channel>| matches!(it, Some(Channel::Open(it)) if it.has_site());
-                if let Some(channel) = self.all.iter().position(has_site) {
+                let takes = |it: &Option<Channel>| matches!(it, Some(Channel::Open(it)) if it.takes(&order));
+                if let Some(channel) = self.all.iter().position(takes) {
                     self.with_session(channel as u16, now, out, |it, cx| it.order(*order, cx));
                 }
             }

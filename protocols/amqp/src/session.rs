@@ -36,6 +36,7 @@ use crate::session::site::{Opening, Site};
 use crate::session::transactional::TransactionState;
 use crate::session::unsettled::Unsettled;
 use crate::site::control::Control;
+use crate::site::outbound::{self, Own};
 use crate::ticket::Request;
 
 /// The highest handle that a client may use.
@@ -231,6 +232,13 @@ impl Session {
         let (channel, session) = (self.channel, self.id);
         let state = match self.link(handle) {
             Some(Link::Sender(sender)) => {
+                if let Some(outbound::Outbound::Own(Own {
+                    mirror: Some(mirror),
+                    ..
+                })) = sender.site.as_deref_mut()
+                {
+                    mirror.read_reply(flow, cx);
+                }
                 sender.acquire(acquisition(flow, handle, cx)?, cx);
                 let echo = match RequestedCredit::of(flow) {
                     Some(requested) => sender.flow(requested, channel, handle, cx),

@@ -4,20 +4,24 @@
 //! [`session::site`](crate::session) has the links' life cycle.
 
 pub(crate) mod control;
+pub(crate) mod identity;
 pub(crate) mod inbound;
 pub(crate) mod mirror;
 pub(crate) mod names;
 pub(crate) mod outbound;
 pub(crate) mod policy;
 pub(crate) mod served;
-mod stamp;
+pub(crate) mod stamp;
 
 use bytes::BytesMut;
 
 use crate::codec::{Encoder, ErrorCondition, Items, Map, Value};
 
-/// The capabilities of a federation's links.
+/// The capabilities of the links between sites.
 pub(crate) mod capability {
+    /// Both ends of the link are Hinds of format level 4 or later: a mirror has extended events, and any other link names its
+    /// messages.
+    pub const HIND: &str = "HIND_SITE_LINK";
     pub const CONTROL: &str = "AMQ_FEDERATION_CONTROL_LINK";
     pub const EVENTS: &str = "AMQ_FEDERATION_EVENT_LINK";
     pub const QUEUE: &str = "AMQ_FEDERATION_QUEUE_RECEIVER";

@@ -24,8 +24,8 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Delivery;
 use hind_model::id::DownloadId;
 use hind_model::message::properties::{
-    BRIDGE_DUPLICATE_ID, BRIDGED, MOVED, ROUTE_TO, ROUTED_ANYCAST, ROUTING_TYPE, SCALE_DOWN_TO,
-    is_forwarding_header,
+    BRIDGE_DUPLICATE_ID, BRIDGED, FEDERATED_FROM, MOVED, ROUTE_TO, ROUTED_ANYCAST, ROUTING_TYPE,
+    SCALE_DOWN_TO, is_forwarding_header,
 };
 use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
 use hind_model::outgoing::Forward;
@@ -226,8 +226,10 @@ impl Encoder {
             properties.push(name, Value::Bytes(ids));
         }
         if self.is_hind && !route.is_empty() {
-            if let Some(is_anycast) = message.properties.get(ROUTED_ANYCAST) {
-                properties.push(ROUTED_ANYCAST, is_anycast);
+            for name in [ROUTED_ANYCAST, FEDERATED_FROM] {
+                if let Some(value) = message.properties.get(name) {
+                    properties.push(name, value);
+                }
             }
             // Only a scale-down names queues without being a cluster bridge.
             if self.forward.cluster.is_none() || message.properties.get(MOVED).is_some() {

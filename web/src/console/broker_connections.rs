@@ -102,6 +102,7 @@ fn reason(of: &SiteState) -> String {
         (Some("site-disconnected"), "") => "Not connected yet.".to_owned(),
         (Some("site-disconnected"), error) => format!("{}.", text::line(error, 400)),
         (Some("mirror-lagging"), _) => "Its mirror is more than a minute behind.".to_owned(),
+        (Some("mirror-differs"), _) => "The target of its mirror has other messages.".to_owned(),
         _ => format!(
             "{} failed or refused.",
             text::counted(of.faulty_links(), "link")

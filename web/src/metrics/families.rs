@@ -151,6 +151,8 @@ pub(super) const MIRROR: &[Column] = &[
     column("artemis_mirror_lag_seconds", "lagMillis", "The age of the oldest event that the target of the mirror has not confirmed"),
     column("artemis_mirror_backlog", "backlog", "1 while a new mirror has not queued all the messages that were there before it"),
     column("artemis_mirror_sync", "sync", "1 if clients wait for the target of the mirror"),
+    column("artemis_mirror_differences", "differences", "Messages that only one side had in the last comparison with the target of the mirror"),
+    column("artemis_mirror_repaired_messages_total", "repaired", "Messages that comparisons have sent to the target of the mirror, or removed there"),
 ];
 
 const fn links(stage: &'static str) -> Column {

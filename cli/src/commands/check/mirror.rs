@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `check mirror`: compares the queues of a mirror's source with those of its target. Either may be Artemis.
 
+mod identities;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -13,6 +15,8 @@ use crate::client::connect::{self, Broker};
 use crate::client::{Login, Management, Mode, Session};
 use crate::failure::{Failure, Outcome};
 use crate::{json, print_line};
+
+use identities::Identities;
 
 /// The queues in one request.
 const PAGE: usize = 200;
@@ -105,8 +109,15 @@ pub fn mirror(arguments: &Arguments) -> Outcome {
     loop {
         let here = Side::of(&mut source, &arguments.address_filter)?;
         let there = Side::of(&mut target, &arguments.address_filter)?;
-        if here.queues == there.queues || start.elapsed() >= Duration::from_millis(arguments.wait) {
-            return report(&here, &there, arguments.json);
+        // Different counts say enough, and a comparison would repair them before they are reported.
+        let identities = match here.queues == there.queues {
+            true => identities::compare(&mut source, &mut target)?,
+            false => None,
+        };
+        let is_equal =
+            here.queues == there.queues && identities.as_ref().is_none_or(Identities::are_equal);
+        if is_equal || start.elapsed() >= Duration::from_millis(arguments.wait) {
+            return report(&here, &there, identities.as_ref(), arguments.json);
         }
         std::thread::sleep(PAUSE);
     }
@@ -160,7 +171,7 @@ impl Side {
     }
 }
 
-fn report(source: &Side, target: &Side, as_json: bool) -> Outcome {
+fn report(source: &Side, target: &Side, identities: Option<&Identities>, as_json: bool) -> Outcome {
     let only_there = target
         .queues
         .keys()
@@ -175,7 +186,7 @@ fn report(source: &Side, target: &Side, as_json: bool) -> Outcome {
             .iter()
             .map(|(name, here, there)| json!({"queue": name, "source": here, "target": there}));
         json::print(
-            &json!({"queues": names.len(), "waitingEvents": source.events, "differences": Vec::from_iter(listed)}),
+            &json!({"queues": names.len(), "waitingEvents": source.events, "differences": Vec::from_iter(listed), "identities": identities}),
         );
     } else {
         for (name, here, there) in &different {
@@ -190,8 +201,14 @@ fn report(source: &Side, target: &Side, as_json: bool) -> Outcome {
             different.len(),
             source.events
         );
+        if let Some(identities) = identities {
+            print_line!("{}", escape::line(&identities.to_string()));
+        }
     }
     match different.len() {
+        0 if identities.is_some_and(|it| !it.are_equal()) => Err(Failure::new(
+            "MirrorCheck failed. Reason: the queues have other messages",
+        )),
         0 => Ok(()),
         count => Err(Failure::new(format!(
             "MirrorCheck failed. Reason: {count} of {} queues differ",

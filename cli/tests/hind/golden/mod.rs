@@ -185,6 +185,20 @@ fn a_killed_broker_of_every_level_has_all_its_messages_and_state() {
 }
 
 #[test]
+fn a_mirror_of_level_4_applies_the_events_that_were_waiting() {
+    let (level, [source_port, target_port]) = (golden().join("level-4"), free_ports());
+    let target = instance(&level.join("standby"), "", target_port);
+    let _target = Running::start(&target, &[]);
+    check(&level.join("standby.json"), &target, target_port);
+    let mirror =
+        read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &target_port.to_string());
+    let source = instance(&level.join("source"), &mirror, source_port);
+    let _source = Running::start(&source, &[]);
+    check(&level.join("source.json"), &source, source_port);
+    check(&level.join("caught-up.json"), &target, target_port);
+}
+
+#[test]
 fn the_primary_of_every_level_stopped_last_and_serves_without_its_backup() {
     for level in levels() {
         let [(place, port), _] = pair(&level);

@@ -19,6 +19,7 @@ mod faults;
 pub mod growth;
 mod hosts;
 mod layout;
+mod mishaps;
 mod model;
 mod places;
 mod planted;

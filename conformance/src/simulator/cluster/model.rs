@@ -84,6 +84,8 @@ pub(super) struct Model {
     groups: BTreeMap<usize, usize>,
     /// A message can move on after a delivery.
     moves_messages: bool,
+    /// Sites share the queues that all of them have. A message whose move is in doubt may then go to a second consumer.
+    is_federated: bool,
 }
 
 /// The body of a message.
@@ -99,11 +101,8 @@ impl Model {
             places,
             messages: Vec::new(),
             processes_ended: 0,
-            // Federation and AMQP bridges deliver at least once.
-            repeatable: match layout.sites {
-                Some(Sites::Federated { .. }) => usize::MAX,
-                _ => 0,
-            },
+            repeatable: 0,
+            is_federated: matches!(layout.sites, Some(Sites::Federated { .. })),
             receipts: BTreeMap::new(),
             sequences: BTreeMap::new(),
             groups: BTreeMap::new(),
@@ -202,7 +201,8 @@ impl Model {
     fn twice(&self, arrival: Arrival, what: &str) -> Result<(), Violation> {
         let sent = &self.messages[arrival.uid];
         let is_remembered = sent.is_durable || sent.processes_ended == self.processes_ended;
-        match is_remembered && arrival.uid >= self.repeatable {
+        let is_shared = self.is_federated && self.places[arrival.place].node.is_none();
+        match is_remembered && arrival.uid >= self.repeatable && !is_shared {
             true => Err(self.violation("duplicates", arrival.uid, arrival.place, what)),
             false => Ok(()),
         }

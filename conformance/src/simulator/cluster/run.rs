@@ -4,17 +4,17 @@
 
 use std::collections::BTreeSet;
 
-use hind_model::site::mirror::is_mirror_queue;
-
 use super::consumer::{Consumer, Duty};
 use super::devices::Devices;
 use super::faults::Faults;
 use super::hosts::Hosts;
 use super::layout::Layout;
+use super::mishaps::Mishaps;
 use super::model::Model;
 use super::places::{self, ORDERS, Stage};
 use super::producer::Producer;
-use super::{sites, view};
+use super::sites::{self, COMPARE_PERIOD, Content, Sites};
+use super::view;
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -49,6 +49,7 @@ struct Run {
     timers: BTreeSet<(u64, Timer)>,
     /// `None` once the faults have stopped.
     faults: Option<Faults>,
+    mishaps: Mishaps,
     steps: u64,
 }
 
@@ -79,6 +80,7 @@ impl Run {
         let layout = Layout::of_seed(options.seed, &mut random);
         let model = Model::new(&layout, places::drawn(&layout, &mut random));
         let faults = Faults::drawn(MESSAGES, &layout, &mut random);
+        let mishaps = Mishaps::drawn(MESSAGES, &layout, &mut random);
         let mut trace = match options.quiet {
             true => Trace::quiet(),
             false => Trace::new(options.print, options.keep),
@@ -103,6 +105,7 @@ impl Run {
             model,
             timers: BTreeSet::new(),
             faults: Some(faults),
+            mishaps,
             steps: 0,
         }
     }
@@ -110,6 +113,16 @@ impl Run {
     fn phases(&mut self) -> Result<(), Violation> {
         self.work()?;
         self.compare_mirrors()?;
+        if matches!(
+            self.hosts.layout.sites,
+            Some(Sites::Mirrored {
+                has_mishaps: true,
+                ..
+            })
+        ) && self.hosts.random.chance(35)
+        {
+            return self.lose_source();
+        }
         self.drain()?;
         let promises = self.model.check_arrivals()?;
         self.model.check_order()?;
@@ -118,6 +131,7 @@ impl Run {
         self.assign(|_| Duty::Leave);
         self.await_rest("all consumers have left")?;
         self.restart_empty()?;
+        sites::needless_repair(&self.hosts).map_or(Ok(()), Err)?;
         let counters = &mut self.hosts.counters;
         counters.add("check.promises_kept", promises);
         counters.add("check.roaming_promises_kept", readings);
@@ -169,25 +183,14 @@ impl Run {
         Ok(())
     }
 
-    /// Without producers and consumers, each mirror must come to hold as many messages as its source.
+    /// Without producers and consumers, each mirror must come to hold the messages of its source.
     fn compare_mirrors(&mut self) -> Result<(), Violation> {
         if self.hosts.layout.mirror_drain().is_none() {
             return Ok(());
         }
         self.assign(|_| Duty::Leave);
         self.await_quiet("the mirrors equal their source", |run| {
-            let (hosts, mut queues) = (
-                &run.hosts,
-                view::brokers(&run.hosts).map(|(_, it)| it.engine().state()),
-            );
-            let lags = queues.any(|state| {
-                let mut all = state.queues.iter();
-                all.any(|it| is_mirror_queue(it.name()) && state.message_count(it.id()) > 0)
-            });
-            let lag = lags.then(|| Violation::new("stuck", "a mirror has events left".to_owned()));
-            view::down(hosts)
-                .or(lag)
-                .or_else(|| sites::unequal_mirror(hosts, &run.model.places))
+            sites::lag(&run.hosts).or_else(|| sites::unequal_mirror(&run.hosts, &run.model.places))
         })?;
         self.hosts.counters.hit("check.mirrors_equal");
         // A queue whose creation was not confirmed must be drained too.
@@ -197,6 +200,42 @@ impl Run {
                 place.stage = Stage::Created;
             }
         }
+        Ok(())
+    }
+
+    /// The source loses its data or is restored. Its target must keep every message, and in a dual mirror give them back.
+    fn lose_source(&mut self) -> Result<(), Violation> {
+        let contents = |run: &Self| {
+            Vec::from_iter(
+                run.model
+                    .places
+                    .iter()
+                    .map(|it| Content::of(&run.hosts, 1, &it.queue).unwrap_or_default()),
+            )
+        };
+        let before = contents(self);
+        self.mishaps.lose(0, &mut self.hosts);
+        self.await_quiet("the source is back", |run| sites::lag(&run.hosts))?;
+        let until = self.hosts.now + 4 * COMPARE_PERIOD * MILLISECOND;
+        self.run_until(|run| {
+            (run.hosts.now < until)
+                .then(|| Violation::new("liveness", "time stands still".to_owned()))
+        })?;
+        for ((place, before), after) in self.model.places.iter().zip(before).zip(contents(self)) {
+            if !after.includes(&before) {
+                let what = format!(
+                    "the target had {before:?} on {}, and has {after:?}",
+                    place.queue
+                );
+                return Err(Violation::new("no_loss", what));
+            }
+        }
+        if self.hosts.layout.mirror_drain() == Some(1) {
+            self.await_quiet("the source is refilled", |run| {
+                sites::unequal_mirror(&run.hosts, &run.model.places)
+            })?;
+        }
+        self.hosts.counters.hit("run.seeds");
         Ok(())
     }
 
@@ -337,6 +376,8 @@ impl Run {
         }
         if let Some(faults) = &mut self.faults {
             faults.inject(&mut self.model, &mut self.hosts);
+            self.mishaps
+                .inject(self.model.messages.len(), &mut self.hosts);
         }
         self.pass_events()
     }

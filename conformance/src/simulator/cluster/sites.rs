@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_ha::Node;
+use hind_model::site::mirror::is_mirror_queue;
 use hind_model::site::{
     BrokerConnection, CoreStream, Direction, Federation, Match, Mirror, Policy, PolicyKind, Scope,
     SiteSettings, Wire,
@@ -19,6 +20,8 @@ use crate::simulator::check::Violation;
 use crate::simulator::random::Random;
 
 pub(super) const NODES: usize = 3;
+/// The `compare-period` of the mirrors, in ms.
+pub(super) const COMPARE_PERIOD: u64 = 700;
 
 /// How the sites are joined.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,6 +41,10 @@ pub(super) enum Sites {
         /// The second mirrors to the third.
         is_chained: bool,
         sync: bool,
+        /// See [`Mishaps`](super::mishaps::Mishaps). Without them, a comparison must find nothing.
+        has_mishaps: bool,
+        /// The first site's `address-filter`.
+        filter: &'static str,
     },
 }
 
@@ -55,6 +62,8 @@ impl Sites {
             is_dual: random.chance(50),
             is_chained: random.chance(40),
             sync: random.chance(25),
+            has_mishaps: random.chance(65),
+            filter: "",
         }
     }
 
@@ -88,6 +97,8 @@ pub(super) fn settings(layout: &Layout, node: usize) -> SiteSettings {
             is_dual,
             is_chained,
             sync,
+            filter,
+            ..
         }) => {
             let is_target = |to: &usize| match (node, *to) {
                 (0, 1) => true,
@@ -97,7 +108,10 @@ pub(super) fn settings(layout: &Layout, node: usize) -> SiteSettings {
             };
             others
                 .filter(is_target)
-                .map(|to| mirror(layout, to, sync && node == 0))
+                .map(|to| match node {
+                    0 => mirror(layout, to, sync, filter),
+                    _ => mirror(layout, to, false, ""),
+                })
                 .collect()
         }
     };
@@ -216,15 +230,15 @@ fn bridge(layout: &Layout, node: usize, pulls: bool) -> Option<BrokerConnection>
     })
 }
 
-fn mirror(layout: &Layout, to: usize, sync: bool) -> BrokerConnection {
+fn mirror(layout: &Layout, to: usize, sync: bool, filter: &str) -> BrokerConnection {
     let mirror = Mirror {
         acknowledgements: true,
         queue_creation: true,
         queue_removal: true,
         durable: true,
         sync,
-        address_filter: String::new(),
-        properties: Vec::new(),
+        address_filter: filter.to_owned(),
+        properties: vec![("compare-period".to_owned(), COMPARE_PERIOD.to_string())],
     };
     BrokerConnection {
         mirror: Some(mirror),
@@ -266,27 +280,91 @@ pub(super) fn is_federated_everywhere(hosts: &Hosts, place: &Place) -> bool {
         .all(|node| hosts.node(node).is_some_and(collects))
 }
 
-/// A queue that has more or fewer messages on a mirror than on its source.
+/// What a site has on a queue: the number of its messages, and the sorted uids of those in memory.
+#[derive(PartialEq, Eq, Debug, Default)]
+pub(super) struct Content(u64, Vec<i64>);
+
+impl Content {
+    /// `None` if the site is down.
+    pub fn of(hosts: &Hosts, node: usize, queue: &str) -> Option<Self> {
+        let state = hosts.node(node)?.engine().state();
+        let Some(queue) = state.queues.named(queue) else {
+            return Some(Self::default());
+        };
+        let mut uids = Vec::from_iter(
+            queue
+                .entries()
+                .filter_map(|(_, it)| it.message.carries("uid")?.as_integer()),
+        );
+        uids.sort_unstable();
+        Some(Self(state.message_count(queue.id()), uids))
+    }
+
+    /// Whether it may have all messages of another. Only the drain of the queue shows which ones are in its pages.
+    pub fn includes(&self, other: &Self) -> bool {
+        let lacking = other
+            .1
+            .iter()
+            .filter(|it| self.1.binary_search(it).is_err());
+        self.0 >= other.0 && lacking.count() as u64 <= self.0 - self.1.len() as u64
+    }
+}
+
+/// A mirror that has events left, or a broker that is down.
+pub(super) fn lag(hosts: &Hosts) -> Option<Violation> {
+    let lags = view::brokers(hosts)
+        .map(|(_, it)| it.engine().state())
+        .any(|state| {
+            let mut all = state.queues.iter();
+            all.any(|it| is_mirror_queue(it.name()) && state.message_count(it.id()) > 0)
+        });
+    view::down(hosts)
+        .or_else(|| lags.then(|| Violation::new("stuck", "a mirror has events left".to_owned())))
+}
+
+/// A queue that has other messages on a mirror than on its source.
 pub(super) fn unequal_mirror(hosts: &Hosts, places: &[Place]) -> Option<Violation> {
     let Some(Sites::Mirrored { is_chained, .. }) = hosts.layout.sites else {
         return None;
-    };
-    let count = |node: usize, name: &str| {
-        let state = hosts.node(node)?.engine().state();
-        Some(
-            state
-                .queues
-                .named(name)
-                .map_or(0, |it| state.message_count(it.id())),
-        )
     };
     let mut pairs = places
         .iter()
         .flat_map(|it| (1..2 + usize::from(is_chained)).map(move |node| (&it.queue, node)));
     pairs.find_map(|(name, node)| {
-        let (source, mirror) = (count(0, name), count(node, name));
-        let what =
-            format!("{name} has {source:?} messages at the source, and {mirror:?} on node {node}");
-        (source.is_none() || source != mirror).then(|| Violation::new("mirror", what))
+        let [source, mirror] = [0, node].map(|it| Content::of(hosts, it, name));
+        let is_equal = source
+            .as_ref()
+            .zip(mirror.as_ref())
+            .is_some_and(|(one, other)| one.includes(other) && other.includes(one));
+        (!is_equal).then(|| {
+            Violation::new(
+                "mirror",
+                format!("{name} has {source:?} at the source, and {mirror:?} on node {node}"),
+            )
+        })
+    })
+}
+
+/// A comparison that has found a difference although nothing has gone wrong.
+pub(super) fn needless_repair(hosts: &Hosts) -> Option<Violation> {
+    let found = [
+        "mirror.sent_by_repair",
+        "mirror.removed_by_repair",
+        "mirror.differs",
+    ]
+    .map(|it| hosts.counters.get(it));
+    let is_needless = found != [0; 3]
+        && matches!(
+            hosts.layout.sites,
+            Some(Sites::Mirrored {
+                has_mishaps: false,
+                ..
+            })
+        );
+    is_needless.then(|| {
+        Violation::new(
+            "mirror",
+            format!("comparisons have sent, removed and reported {found:?}"),
+        )
     })
 }

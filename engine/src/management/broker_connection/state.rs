@@ -130,12 +130,27 @@ fn mirror(of: Look<'_, ()>, connection: &str) -> Option<Json> {
         .sources
         .iter()
         .find(|it| *it.name == *connection)?;
+    let (all, last) = (&source.comparisons, &source.comparisons.last);
     let (messages, millis) = source.lag(of.store.state(), of.now.wall);
     Some(Json::object([
         ("lagMessages", messages.into()),
         ("lagMillis", millis.into()),
         ("backlog", u64::from(source.backlog.is_some()).into()),
         ("sync", u64::from(source.is_sync).into()),
+        ("target", source.target.as_ref().into()),
+        (
+            "compares",
+            (source.is_extended && source.connection.is_some()).into(),
+        ),
+        ("comparison", all.ended.into()),
+        ("declined", last.is_declined.into()),
+        ("differences", (last.repaired() + last.unrepaired()).into()),
+        ("unrepaired", last.unrepaired().into()),
+        (
+            "differentQueues",
+            Json::List(last.queues.iter().map(Json::from).collect()),
+        ),
+        ("repaired", all.repaired.into()),
     ]))
 }
 

@@ -4,6 +4,7 @@
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::ConnectionId;
 
+use super::mirrors;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject, forwarding, holders, sites};
@@ -30,7 +31,11 @@ enum Obstacle<'a> {
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     paused(of, report);
-    if forwarding::check_bridges(of, report) || sites::check_outgoing(of, report) {
+    if mirrors::check_other_site(of, report)
+        || forwarding::check_bridges(of, report)
+        || sites::check_outgoing(of, report)
+        || mirrors::check_stalled(of, report)
+    {
         return;
     }
     if of.queue.consumers().is_empty() && !forwarding::check_remote_consumers(of, report) {
@@ -110,6 +115,7 @@ fn may_have_consumer(of: Subject<'_>, report: &Report) -> bool {
     causes.iter().any(|it| report.has(it))
         || !of.queue.has_no_consumers()
         || !of.router.cluster.members.is_empty()
+        || mirrors::reaches_other_site(of)
         || of.siblings().any(is_consumed_anycast)
 }
 

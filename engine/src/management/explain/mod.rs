@@ -10,6 +10,7 @@ mod forwarding;
 mod history;
 mod holders;
 mod inquiry;
+mod mirrors;
 pub(super) mod missing;
 pub(super) mod permissions;
 mod producers;
@@ -161,6 +162,7 @@ impl<'a> Scene<'a> {
             of.check(&mut report);
             self.check_address(of.address, &mut report);
             producers::check_disk(self, Some(of.address), &mut report);
+            mirrors::check_differences(self, Some(of.queue.name()), &mut report);
             permissions::check(of, user, &mut report);
             throttling::check_address(self, &of.address.record.name, &mut report);
             forwarding::check_credentials(self, &mut report);
@@ -189,6 +191,7 @@ impl<'a> Scene<'a> {
     /// What keeps messages from all queues of an address.
     fn check_address(self, address: &'a Address, report: &mut Report) {
         producers::check_address(self, address, report);
+        mirrors::check_sync(self, address, report);
         history::check_address(self, address, report);
     }
 

@@ -108,6 +108,12 @@ fn outage(of: Scene<'_>, bridge: &Bridge) -> Option<(&'static str, String, Strin
     })
 }
 
+/// Whether a policy of any connection concerns the queue.
+pub(super) fn is_linked(of: Subject<'_>) -> bool {
+    let mut bridges = of.bridges.sites().take(of.examined_max());
+    bridges.any(|(_, it, _)| uses(of, it, Direction::To) || uses(of, it, Direction::From))
+}
+
 /// Whether the connection would have a link of the queue in this direction.
 fn uses(of: Subject<'_>, bridge: &Bridge, direction: Direction) -> bool {
     let (queue, settings) = (of.queue, of.store.settings());

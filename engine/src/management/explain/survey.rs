@@ -5,6 +5,7 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use super::cause::Class;
+use super::mirrors;
 use super::report::{Finding, Report, Severity};
 use super::wording::excerpt;
 use super::{
@@ -66,6 +67,7 @@ impl Survey {
                 throttling::check_broker(of, &mut report);
                 forwarding::check_credentials(of, &mut report);
                 sites::check_connections(of, &mut report);
+                mirrors::check_differences(of, None, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);
                 return (units, Some(report));
             }

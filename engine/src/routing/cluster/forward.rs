@@ -2,7 +2,8 @@
 //! Puts copies of a message on store-and-forward queues: one for each member, with the ids of its queues there.
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{ConnectionId, QueueId};
+use hind_model::id::QueueId;
+use hind_model::message::properties::FEDERATED_FROM;
 use hind_model::message::properties::{MOVED, ROUTED_ANYCAST, SCHEDULED_DELIVERY};
 use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
@@ -14,6 +15,9 @@ use crate::cluster::member::MemberId;
 use crate::cluster::registry::RoutingKey;
 use crate::routed::Routed;
 use crate::routing::Router;
+use crate::routing::mirror::await_forwarded;
+use crate::routing::origin::Origin;
+use crate::routing::plan::Arrival;
 use crate::turn::Turn;
 
 /// The remote queues that were selected for a message.
@@ -33,6 +37,8 @@ struct RemoteIds {
     has_anycast: Option<bool>,
     /// The message gets the header [`MOVED`].
     is_moved: bool,
+    /// The value of [`FEDERATED_FROM`].
+    site: Option<Vec<u8>>,
 }
 
 impl RemoteIds {
@@ -87,13 +93,17 @@ impl Cluster {
 /// Appends the copies for the members to `copies`. As in Artemis, a scheduled message waits on this node.
 pub(crate) fn route_forwards(
     router: &mut Router<'_>,
-    (message, from): (&Message, Option<ConnectionId>),
+    (message, Arrival { from, origin, .. }): (&Message, Arrival),
     forwards: Forwards,
     scheduled: u64,
     copies: &mut Vec<Routed>,
     turn: &mut Turn<'_>,
 ) {
-    for (member, ids) in forwards.members {
+    let site = from
+        .filter(|_| origin == Origin::Federation)
+        .and_then(|it| router.clients.federated.header(it, message, turn.now.wall));
+    for (member, mut ids) in forwards.members {
+        ids.site.clone_from(&site);
         let Some(copy) = route_copy(router, message, member, &ids, scheduled, turn) else {
             continue;
         };
@@ -101,6 +111,9 @@ pub(crate) fn route_forwards(
             router
                 .pages
                 .wait_for_pages(router.store, router.clients, from, paged.address, turn);
+        }
+        if let Some(from) = from.filter(|_| router.store.mirrors().is_on()) {
+            await_forwarded(router.store, router.clients, from, &copy, turn);
         }
         copies.push(copy);
     }
@@ -154,6 +167,9 @@ fn route_copy(
     }
     if remote.is_moved {
         properties.push(MOVED, Value::Boolean(true));
+    }
+    if let Some(site) = remote.site.as_ref().filter(|_| member.is_hind) {
+        properties.push(FEDERATED_FROM, Value::Bytes(site));
     }
     let mut queue = member.queue;
     if router.store.queue(queue).is_none() {

@@ -155,6 +155,7 @@ impl Cluster {
         };
         let cost: usize = demands.iter().map(Demand::cost).sum();
         store.spend_each(2 + cost);
+        let standby = store.mirrors().standby.clone();
         let redistribution = &mut self.redistribution;
         let Some(queue) = store.queue_mut(id) else {
             return redistribution.cancel_delay(id);
@@ -168,7 +169,7 @@ impl Cluster {
                 {
                     return;
                 }
-                queue.redistribute_for(demands);
+                queue.redistribute_for(demands, standby);
                 store.mark_dirty(id);
             }
             None => queue.stop_redistribution(),

@@ -36,7 +36,7 @@ pub enum Key {
     Prepared(PreparedId),
     /// A message of a prepared branch.
     PreparedSend(MessageId),
-    /// A setting that an operator has created, or a cluster entry.
+    /// A setting that an operator has created, a cluster entry, or the record of mirrors.
     Setting(SettingId),
     /// The progress of the last merge.
     Merged,
@@ -67,6 +67,7 @@ impl Record {
             Self::Setting(record) => Some(Key::Setting(record.id)),
             Self::Merged(_) => Some(Key::Merged),
             Self::ClusterEntry(entry) => Some(Key::Setting(entry.id)),
+            Self::Mirrors(record) => Some(Key::Setting(record.id)),
             Self::RemoteBinding(record) => Some(Key::RemoteBinding(record.id)),
             Self::CommitPart(record) => Some(Key::Prepared(record.id)),
             Self::History(record) => record.key(),

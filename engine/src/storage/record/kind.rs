@@ -49,8 +49,9 @@ pub const HISTORY_PAGE: u8 = 43;
 pub const STORED_OFFSET: u8 = 44;
 pub const HISTORY_REMOVED: u8 = 45;
 pub const HISTORY_REWRITTEN: u8 = 46;
+pub const MIRRORS: u8 = 47;
 /// The highest kind of this build.
-pub const LAST: u8 = HISTORY_REWRITTEN;
+pub const LAST: u8 = MIRRORS;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

@@ -24,6 +24,7 @@ pub(crate) mod kind;
 pub(crate) mod level_2;
 pub(crate) mod merged;
 mod message;
+mod mirrors;
 mod note;
 mod packet;
 mod page;
@@ -50,6 +51,9 @@ pub use key::Key;
 pub use merged::MergedRecord;
 pub(crate) use message::Neighbours;
 pub use message::{LastAddress, MessageRecord, Route};
+#[doc(hidden)]
+pub use mirrors::MirrorsRecord;
+pub(crate) use mirrors::{Runs, Standing, decode_runs, encode_runs};
 pub use note::Note;
 pub use page::{Mark, PagePlace, PageRecord, PagedRecord, Share};
 pub use prepared::{Heuristic, PreparedRecord, PreparedSendRecord};
@@ -226,6 +230,9 @@ pub enum Record {
     /// A record about a history.
     #[doc(hidden)]
     History(HistoryRecord),
+    /// Replaces what is known of the other ends of mirrors.
+    #[doc(hidden)]
+    Mirrors(Box<MirrorsRecord>),
 }
 
 impl Record {
@@ -273,6 +280,7 @@ impl Record {
             Self::RemoteBindingRemoved(_) => kind::REMOTE_BINDING_REMOVED,
             Self::CommitPart(_) => kind::COMMIT_PART,
             Self::History(record) => record.kind(),
+            Self::Mirrors(_) => kind::MIRRORS,
         }
     }
 
@@ -358,6 +366,7 @@ impl Record {
             Self::RemoteBindingRemoved(id) => out.u64(id.0),
             Self::CommitPart(record) => record.encode(out),
             Self::History(record) => record.encode_envelope(out),
+            Self::Mirrors(record) => record.encode(out),
             Self::ClientSessionLeft {
                 session,
                 at,
@@ -409,6 +418,7 @@ impl Record {
             kind::HISTORY..=kind::HISTORY_REWRITTEN => {
                 Self::History(HistoryRecord::decode(kind, from, near)?)
             }
+            kind::MIRRORS => Self::Mirrors(Box::new(MirrorsRecord::decode(from)?)),
             kind::DUPLICATE_IDS_CLEARED => {
                 let address = from.shared_text()?;
                 from.end()?;

@@ -373,6 +373,13 @@ fn all() -> Vec<Record> {
     records.extend(bindings());
     records.extend(of_level_3());
     records.extend(histories().into_iter().map(Record::History));
+    let standings = [Standing::Standby, Standing::Copy, Standing::TakenOver];
+    records.push(Record::Mirrors(Box::new(MirrorsRecord {
+        id: SettingId(63),
+        runs: vec![(0, 64), (65, 66)],
+        sources: standings.map(|it| ("source".into(), it)).into(),
+        targets: vec![("dr".into(), "target".into())],
+    })));
     records
 }
 

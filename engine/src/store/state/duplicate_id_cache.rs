@@ -43,6 +43,21 @@ impl DuplicateIdCaches {
         cache.map_or(0, |cache| cache.by_id.len())
     }
 
+    /// Whether an id that begins like this was seen on the address.
+    pub(crate) fn contains_prefix(&self, address: &str, prefix: &[u8]) -> bool {
+        let from = (Bound::Included(prefix), Bound::Unbounded);
+        let next = self
+            .by_address
+            .get(address)
+            .and_then(|it| it.by_id.range::<[u8], _>(from).next());
+        next.is_some_and(|(id, _)| id.starts_with(prefix))
+    }
+
+    /// The last id of the address in the order of their bytes.
+    pub(crate) fn highest(&self, address: &str) -> Option<&Bytes> {
+        self.by_address.get(address)?.by_id.keys().next_back()
+    }
+
     /// The number of caches whose names begin with `prefix`, and the name of the one whose newest id is the oldest.
     pub(crate) fn least_recent(&self, prefix: &str) -> (usize, Option<&Arc<str>>) {
         let from = (Bound::Included(prefix), Bound::Unbounded);

@@ -19,6 +19,15 @@ struct Hint {
 }
 
 impl State {
+    /// After a [`Salvage`](crate::storage::Salvage): the record by which no mirror's target removes a message with an id below
+    /// `first` for being missing here.
+    #[doc(hidden)]
+    pub fn forget_runs(&self, first: u64) -> Option<Record> {
+        let mut record = self.mirrors.clone().filter(|it| !it.runs.is_empty())?;
+        record.runs = vec![(first, first)];
+        Some(Record::Mirrors(Box::new(record)))
+    }
+
     /// After a [`Salvage`](crate::storage::Salvage): applies and returns records for the queues and addresses that
     /// messages refer to and that have none. `removed` are the queues whose removal was read; `address_of` gives the
     /// address name in a page's header.

@@ -112,7 +112,11 @@ impl<'a> Rebuild<'a> {
             }
             self.storage.append(&record, false, true);
         }
-        self.append(&Record::IdCounter(self.state.next_free_id() + ID_MARGIN));
+        let next_id = self.state.next_free_id() + ID_MARGIN;
+        self.append(&Record::IdCounter(next_id));
+        if let Some(record) = self.state.forget_runs(next_id) {
+            self.append(&record);
+        }
         self.flush()?;
         self.journal.write_identity(&self.identity, &self.storage)?;
         Ok(self.state)

@@ -16,11 +16,19 @@ subject! {
         meaning: "The target of a synchronous mirror has caught up, and clients wait for it again.";
     REMOVED = HIND5755, Warn,
         meaning: "A mirror has left the configuration. Its queue stays, and its target misses all further changes.",
-        action: "Delete the mirror's queue. Before you add the mirror again, give the target an empty data directory.";
+        action: "Delete the mirror's queue. Before you add the mirror again, give a target that is no Hind an empty data directory.";
     TOO_MANY_EARLY = HIND5756, Warn,
         meaning: "The target of a mirror stores the most acknowledgements whose messages have not arrived, and forgets the oldest.",
         action: "None if those messages are older than the mirror. Otherwise run `hind check mirror`.";
     UNKNOWN_QUEUE = HIND5757, Warn,
         meaning: "A mirror has acknowledged a message on a queue that the target lacks. This is logged once.",
         action: "Create the queue at the target, or set `queue-creation`.";
+    EVENTS_LOST = HIND5758, Warn,
+        meaning: "An operator has purged a mirror's queue or removed events from it, so the target has missed changes.",
+        action: "None if the target is a Hind: the next comparison repairs it. Otherwise run `hind check mirror`.";
+    REPAIRED = HIND5759, Info,
+        meaning: "A comparison has sent the messages that the target lacked, and removed those that the source had finished with.";
+    DIFFERS = HIND5760, Warn,
+        meaning: "A comparison has found a difference that it must not repair: the target has consumers, or messages that the source may have lost in a restore.",
+        action: "Run `hind why` at the source.";
 }

@@ -36,6 +36,9 @@ subject! {
     CORE_GIVEN_UP = HIND5706, Warn,
         meaning: "A Core federation has used up its attempts to connect.",
         action: "Remove the cause, and call `startBrokerConnection`.";
+    ORPHAN = HIND5707, Warn,
+        meaning: "A queue collects messages for the federation of a site that is connected and no longer asks for them.",
+        action: "If that site has no subscriber for them, delete the queue.";
     TOO_MANY_DOWNSTREAMS = HIND5730, Warn,
         meaning: "Another broker has asked for a downstream beyond the limit. The connection is closed.",
         action: "Configure that federation here as an `<upstream>`.";

@@ -19,6 +19,7 @@ use crate::fault::{Fault, Scope, condition};
 use crate::link::attach::Endpoint;
 use crate::options::Options;
 use crate::partial::Partial;
+use crate::site::identity::Arriving;
 use crate::site::inbound::Inbound;
 use crate::site::mirror::Incoming;
 use crate::ticket::Request;
@@ -52,6 +53,8 @@ pub(crate) struct Receiver {
     pub format: u32,
     /// Set if this broker has attached the link, to receive from another site.
     pub site: Option<Box<Inbound>>,
+    /// Set if its messages come from another site, except by a mirror.
+    pub arriving: Option<Box<Arriving>>,
     /// Set if it is the link of another broker's mirror.
     pub mirror: Option<Box<Incoming>>,
     /// The link's `delivery-count`.
@@ -97,6 +100,7 @@ impl Receiver {
             tunnel: None,
             format: 0,
             site: None,
+            arriving: None,
             mirror: None,
             count,
             credit: 0,
@@ -186,6 +190,10 @@ impl Receiver {
             if is_settled {
                 self.report_stored(cx);
             }
+        }
+        if let Some(arriving) = &self.arriving {
+            let is_counted = self.site.as_ref().is_some_and(|it| it.counts_hops());
+            arriving.stamp(&mut send.message, is_counted, cx);
         }
         let is_awaited = !is_settled || self.reports_presettled(send.transaction);
         send.ticket = is_awaited.then(|| Request::Transfer(endpoint.channel, number).ticket());

@@ -39,6 +39,8 @@ pub(crate) struct Sender {
     pub tunnel: Tunnel,
     /// Set if the link leads to another site.
     pub site: Option<Box<Outbound>>,
+    /// The other end is a Hind site, which wants each message named.
+    pub names_messages: bool,
     /// The consumer gets no messages, whatever its credit is.
     is_held: bool,
     /// The link's `delivery-count`: messages sent plus credit drained.
@@ -96,6 +98,7 @@ impl Sender {
             retained: None,
             tunnel: None,
             site: None,
+            names_messages: false,
             is_held: false,
             count: 0,
             left: 0,

@@ -60,6 +60,9 @@ impl Session {
         if !transfer.resume {
             receiver.begin(transfer, handle)?;
         }
+        if let Some(arriving) = &mut receiver.arriving {
+            arriving.begin(&payload);
+        }
         let (relayed, is_tunnelled) = (receiver.relayed, receiver.tunnelled().is_some());
         let number = transfer.delivery_id.unwrap_or(0);
         if !self.incoming.may_follow(number) {

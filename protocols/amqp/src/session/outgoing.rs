@@ -13,7 +13,7 @@ use crate::disposition::{Settlement, decide};
 use crate::fault::{Fault, Scope, condition};
 use crate::link::sender::Sender;
 use crate::outbox::{Queued, Sent, TransferFields};
-use crate::site::outbound;
+use crate::site::{identity, outbound, stamp};
 use crate::ticket::Request;
 use crate::{body, delivery, transaction};
 
@@ -40,6 +40,12 @@ impl Session {
             && !site.admit(&mut delivery, sender.is_settled, &mut annotations, cx)
         {
             return;
+        }
+        if sender.site.is_some() || cx.remote_open.broker_connection.is_some() {
+            stamp::fix_delivery_time(&mut delivery.message);
+        }
+        if sender.names_messages {
+            identity::write(&delivery, &mut annotations);
         }
         // The length of a converted message is checked when it has been measured.
         let tunnel = sender

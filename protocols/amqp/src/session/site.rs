@@ -16,8 +16,10 @@ use hind_model::site::{Link as SiteLink, LinkId, SiteCommand, SiteOrder, SiteTas
 use hind_model::time::Instant;
 
 use super::{Link, Session};
+use crate::codec::Flow;
 use crate::context::{Context, Ending};
 use crate::fault::{Fault, Scope, condition};
+use crate::site::mirror;
 use crate::site::outbound::{self, Outbound};
 use crate::site::policy;
 use crate::site::served::Served;
@@ -54,6 +56,26 @@ impl Session {
         self.site.is_some()
     }
 
+    /// Whether this session carries out an order.
+    pub fn takes(&self, order: &Order) -> bool {
+        match order {
+            Order::Site(SiteOrder::MirrorReply(_)) => self.mirror_state().is_some(),
+            _ => self.has_site(),
+        }
+    }
+
+    /// The flow state of the link on which another broker's mirror sends.
+    fn mirror_state(&self) -> Option<Flow<'static>> {
+        (0..)
+            .zip(&self.links)
+            .find_map(|(handle, link)| match link {
+                Some(Link::Receiver(receiver)) if receiver.mirror.is_some() => {
+                    Some(receiver.state(handle))
+                }
+                _ => None,
+            })
+    }
+
     /// Tells the engine what the session is for.
     pub fn mark(&self, role: PeerRole, key: &str, value: &Arc<str>, out: &mut protocol::Outbound) {
         let metadata = Metadata {
@@ -75,6 +97,19 @@ impl Session {
 
     /// Carries out an order of the engine.
     pub fn order(&mut self, order: Order, cx: &mut Context<'_>) {
+        if let Order::Site(SiteOrder::MirrorReply(reply)) = &order
+            && let Some(state) = self.mirror_state()
+        {
+            for part in mirror::reply::parts(reply, cx.remote_open.frame_size_max) {
+                self.send_flow(
+                    &Flow {
+                        properties: Some(part.map()),
+                        ..state.clone()
+                    },
+                    cx,
+                );
+            }
+        }
         let Some(site) = self.site.as_mut().filter(|it| !it.is_finishing) else {
             return;
         };
@@ -105,6 +140,7 @@ impl Session {
             SiteOrder::Added(resource) => self.send_event(policy::write_added(&resource), cx),
             // The link has failed, and that report is on its way.
             SiteOrder::Pause(..) | SiteOrder::Pull(_) | SiteOrder::Close(_) => {}
+            SiteOrder::MirrorReply(_) => {}
         }
     }
 

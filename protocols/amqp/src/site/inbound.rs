@@ -52,6 +52,11 @@ impl Inbound {
         (credits, low.min(credits - 1))
     }
 
+    /// Whether [`Inbound::stamp`] counts a hop.
+    pub fn counts_hops(&self) -> bool {
+        (self.link.policy.scope, self.link.policy.kind) == (Scope::Address, PolicyKind::Federation)
+    }
+
     /// The batch is used up.
     pub fn starve(&mut self, cx: &mut Context<'_>) {
         if !std::mem::replace(&mut self.is_starved, true) {
@@ -73,7 +78,7 @@ impl Inbound {
         if policy.scope == Scope::Address {
             let message = Arc::make_mut(message);
             stamp::set_publisher(message, &cx.remote_open.container_id);
-            if policy.kind == PolicyKind::Federation {
+            if self.counts_hops() {
                 stamp::count_hop(message);
             }
         }

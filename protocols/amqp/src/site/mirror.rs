@@ -6,11 +6,13 @@
 #[cfg(test)]
 mod tests;
 
+pub(crate) mod reply;
+
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use hind_model::message::{Kind, Message, Original};
-use hind_model::site::mirror::{Action, MirrorEvent, NODE_MAX};
+use hind_model::site::mirror::{Action, Extension, MirrorEvent, NODE_MAX};
 use hind_model::value::amqp::descriptor::{AMQP_VALUE, DELIVERY_ANNOTATIONS, MESSAGE_ANNOTATIONS};
 
 use crate::codec::{Attach, Body, BodyHead, Descriptor, Encoder, Malformed, Map, Sections, Value};
@@ -28,9 +30,11 @@ const REASON: &str = "x-opt-amq-mr-ack-reason";
 const ID: &str = "x-opt-amq-mr-id";
 const DESTINATION: &str = "x-opt-amq-mr-dst";
 const QUEUES: &str = "x-opt-amq-mr-trg-q";
+/// The bytes of an event's [`Extension`].
+const EXTENSION: &str = "x-opt-hind-mr-ext";
 
 /// The type of each command, with the number of its reason.
-const COMMANDS: [(Action, &str, i8); 7] = [
+const COMMANDS: [(Action, &str, i8); 9] = [
     (Action::Acknowledge, "postAck", 0),
     (Action::Kill, "postAck", 1),
     (Action::Expire, "postAck", 2),
@@ -38,6 +42,8 @@ const COMMANDS: [(Action, &str, i8); 7] = [
     (Action::DeleteAddress, "deleteAddress", 0),
     (Action::CreateQueue, "createQueue", 0),
     (Action::DeleteQueue, "deleteQueue", 0),
+    (Action::Compare, "hindCompare", 0),
+    (Action::Session, "hindSession", 0),
 ];
 
 /// The node id of the other end of a mirror's link.
@@ -60,17 +66,47 @@ fn is_node(text: &str) -> bool {
     (1..=NODE_MAX).contains(&text.len()) && !text.chars().any(char::is_control)
 }
 
+/// The source's end of a mirror's link.
+#[derive(Debug)]
+pub(crate) struct Outgoing {
+    /// The target's node id.
+    node: Arc<str>,
+    /// The target understands extended events.
+    is_hind: bool,
+    /// The parts of its reply that have arrived.
+    reply: BytesMut,
+}
+
+impl Outgoing {
+    pub fn new(node: Arc<str>, is_hind: bool) -> Self {
+        Self {
+            node,
+            is_hind,
+            reply: BytesMut::new(),
+        }
+    }
+}
+
 /// The message for an entry of the mirror's queue. Its delivery annotations are appended to `annotations`. `None`: it has come
-/// from `target`, and does not return there.
+/// from `target` and does not return there, or `target` cannot apply it.
 pub(crate) fn write(
     entry: &Message,
-    target: &str,
+    target: &Outgoing,
     annotations: &mut BytesMut,
 ) -> Option<Arc<Message>> {
     let event = MirrorEvent::of(entry)?;
-    if event.via == target || event.action == Action::Send && event.origin == target {
+    let is_from_there = event.via == &*target.node
+        || event.action == Action::Send && event.origin == &*target.node && !event.is_given_back();
+    if is_from_there || event.needs_extension() && !target.is_hind {
         return None;
     }
+    let mut extension = BytesMut::new();
+    event
+        .extension
+        .iter()
+        .filter(|_| target.is_hind)
+        .for_each(|it| it.write(&mut extension));
+    let extension = (!extension.is_empty()).then(|| (EXTENSION, Value::Binary(&extension)));
     let origin = (!event.origin.is_empty()).then_some((NODE, Value::String(event.origin)));
     let (id, address) = (
         Value::Long(event.id.cast_signed()),
@@ -82,8 +118,16 @@ pub(crate) fn write(
             .queues
             .iter()
             .for_each(|it| queues.push(Value::String(it)));
-        let queues = (!event.queues.is_empty()).then(|| (QUEUES, Value::List(queues.items())));
-        let entries = [Some((ID, id)), origin, Some((DESTINATION, address)), queues];
+        // Any other broker would not know that a message without a queue is for a history.
+        let is_named = !event.queues.is_empty() && (target.is_hind || !event.is_only_for_history());
+        let queues = is_named.then(|| (QUEUES, Value::List(queues.items())));
+        let entries = [
+            Some((ID, id)),
+            origin,
+            Some((DESTINATION, address)),
+            queues,
+            extension,
+        ];
         write_map(DELIVERY_ANNOTATIONS, &entries, annotations);
         let mut message = MirrorEvent::unwrap(entry);
         // An Artemis target would take the producer's message for a command.
@@ -97,16 +141,17 @@ pub(crate) fn write(
         origin,
         (reason != 0).then_some((REASON, Value::Byte(reason))),
         (!action.is_removal()).then_some((ID, id)),
+        extension,
     ];
     let mut encoded = BytesMut::with_capacity(256);
     write_map(MESSAGE_ANNOTATIONS, &entries, &mut encoded);
     let (start, mut out) = (encoded.len(), Encoder::new(&mut encoded));
-    let text = entry.body.inline().and_then(|it| str::from_utf8(it).ok());
+    let body = entry.body.inline().map_or(&[][..], |it| it);
     out.descriptor(Descriptor::Code(AMQP_VALUE));
-    out.value(&if action.is_removal() {
-        id
-    } else {
-        Value::String(text.unwrap_or_default())
+    out.value(&match action {
+        Action::Compare | Action::Session => Value::Binary(body),
+        _ if action.is_removal() => id,
+        _ => Value::String(str::from_utf8(body).unwrap_or_default()),
     });
     Some(Arc::new(Message {
         id: entry.id,
@@ -115,7 +160,7 @@ pub(crate) fn write(
     }))
 }
 
-fn write_map(section: u64, entries: &[Option<(&str, Value<'_>)>], out: &mut BytesMut) {
+pub(super) fn write_map(section: u64, entries: &[Option<(&str, Value<'_>)>], out: &mut BytesMut) {
     let mut out = Encoder::new(out);
     out.descriptor(Descriptor::Code(section));
     out.map(2 * entries.iter().flatten().count(), |out| {
@@ -147,6 +192,7 @@ struct Annotations<'a> {
     id: Option<Value<'a>>,
     destination: Option<Value<'a>>,
     queues: Option<Value<'a>>,
+    extension: Option<Value<'a>>,
 }
 
 impl<'a> Annotations<'a> {
@@ -161,6 +207,7 @@ impl<'a> Annotations<'a> {
                 ID => &mut all.id,
                 DESTINATION => &mut all.destination,
                 QUEUES => &mut all.queues,
+                EXTENSION => &mut all.extension,
                 _ => continue,
             };
             *slot = Some(value).filter(|it| *it != Value::Null);
@@ -238,8 +285,16 @@ impl Incoming {
                 ));
             }
         };
+        let extension = of.extension.map(|it| {
+            match it {
+                Value::Binary(bytes) => Extension::read(bytes),
+                _ => None,
+            }
+            .ok_or(malformed("x-opt-hind-mr-ext is malformed"))
+        });
         Ok(MirrorEvent {
             origin,
+            extension: extension.transpose()?,
             via: &self.source,
             ..MirrorEvent::new(action, 0)
         })
@@ -313,19 +368,20 @@ impl Incoming {
             }
             _ => {}
         }
+        let number = of.id.as_ref().and_then(integer).unwrap_or(0);
         let (id, body) = match (event.action.is_removal(), sections.body) {
-            (true, Body::Value(Value::Long(id))) => (id, ""),
+            (true, Body::Value(Value::Long(id))) => (id, &[][..]),
             (true, _) => return Err(malformed("the body of a mirror's postAck is not a long")),
-            (false, Body::Value(Value::String(text))) => {
-                (of.id.as_ref().and_then(integer).unwrap_or(0), text)
+            (false, Body::Value(Value::String(text))) => (number, text.as_bytes()),
+            (false, Body::Value(Value::Binary(bytes))) if event.needs_extension() => {
+                (number, bytes)
             }
             (false, _) => return Err(malformed("the body of a mirror's command is not a string")),
         };
         event.id = id.cast_unsigned();
-        Ok(Some(event.command(
-            &self.address,
-            Bytes::copy_from_slice(body.as_bytes()),
-        )))
+        Ok(Some(
+            event.command(&self.address, Bytes::copy_from_slice(body)),
+        ))
     }
 }
 

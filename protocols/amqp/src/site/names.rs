@@ -3,10 +3,12 @@
 //! which replaces an Artemis finds that one's subscriptions.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use hind_model::address::name::QUALIFIER;
 use hind_model::address::routing_type::RoutingType;
+use hind_model::site::{AutoDelete, TRANSIENT};
 use hind_model::site::{Direction, Link, PolicyKind, Resource, Scope};
 
 use super::stamp::{HOPS_ANNOTATION, HOPS_PROPERTY};
@@ -89,7 +91,10 @@ impl Names<'_> {
                 let own = local
                     .queue
                     .as_ref()
-                    .map(|queue| format!(".filterId.{queue}"));
+                    .map(|queue| match self.link.is_transient {
+                        true => format!("{TRANSIENT}{queue}"),
+                        false => format!(".filterId.{queue}"),
+                    });
                 format!(
                     "{address}{QUALIFIER}federation.{group}.policy.{name}.address.{address}{}.node.{}",
                     own.unwrap_or_default(),
@@ -198,7 +203,17 @@ impl Names<'_> {
             properties.symbol("federationPolicyName", Value::String(&policy.name));
             if policy.scope == Scope::Address {
                 let mut queue = Entries::default();
-                policy::write_auto_delete(policy.auto_delete, &mut queue);
+                // A Hind deletes it sooner, when this broker has returned without it.
+                let abandoned = AutoDelete {
+                    delay: Duration::from_secs(3_600),
+                    message_count: None,
+                };
+                policy::write_auto_delete(
+                    policy
+                        .auto_delete
+                        .or(self.link.is_transient.then_some(abandoned)),
+                    &mut queue,
+                );
                 properties.symbol(SOURCE_PROPERTIES, Value::Map(queue.map()));
             }
         }
@@ -239,6 +254,7 @@ impl Names<'_> {
             false => (Symbols::default(), tunnel),
         };
         desired.0.splice(..0, required_capability(self.link));
+        desired.0.push(capability::HIND);
         let attach = Attach {
             snd_settle_mode: Some(u8::from(
                 policy.tuning.presettle && !policy.kind.is_federation(),

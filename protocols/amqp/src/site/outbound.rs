@@ -47,12 +47,12 @@ pub(crate) struct Own {
     pub is_closing: bool,
     /// When it continues after a refusal.
     pub resumes: Option<Instant>,
-    /// The node id of the target, if this is a mirror.
-    mirror: Option<Arc<str>>,
+    /// Set if it is the link of a mirror.
+    pub mirror: Option<mirror::Outgoing>,
 }
 
 impl Outbound {
-    pub fn own(link: Arc<Link>, mirror: Option<Arc<str>>) -> Self {
+    pub fn own(link: Arc<Link>, mirror: Option<mirror::Outgoing>) -> Self {
         Self::Own(Own {
             link,
             unsettled: 0,

@@ -4,11 +4,13 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use hind_model::message::properties::SCHEDULED_DELIVERY;
 use hind_model::message::properties::{ANNOTATION, CONNECTION_CLIENT_ID};
 use hind_model::message::{self, Message, Original, PropertiesBuilder};
 use hind_model::value::amqp::descriptor::{APPLICATION_PROPERTIES, MESSAGE_ANNOTATIONS};
 
 use crate::codec::Value;
+use crate::convert::annotation::{DELIVERY_DELAY, DELIVERY_TIME};
 use crate::embedding::{Leading, write_map};
 
 /// How often a message of a federated address has been federated, for a message that arrived over AMQP.
@@ -36,10 +38,15 @@ fn rebuilt(original: &Original, annotations: &[u8], head: &[u8]) -> Original {
     }
 }
 
+/// How often a message has been federated.
+pub(super) fn hops(message: &Message) -> i64 {
+    let counts = [HOPS_COPY, HOPS_PROPERTY].map(|name| message.carries(name)?.as_integer());
+    counts.into_iter().flatten().max().unwrap_or(0)
+}
+
 /// Increments the hop count.
 pub(super) fn count_hop(message: &mut Message) {
-    let counts = [HOPS_COPY, HOPS_PROPERTY].map(|name| message.carries(name)?.as_integer());
-    let before = counts.into_iter().flatten().max().unwrap_or(0);
+    let before = hops(message);
     let hops = i32::try_from(before.max(0).saturating_add(1)).unwrap_or(i32::MAX);
     let Some(original) = &mut message.original else {
         return set(message, HOPS_PROPERTY, message::Value::Int(hops));
@@ -55,6 +62,41 @@ pub(super) fn count_hop(message: &mut Message) {
     *original =
         rebuilt(original, &annotations, original.head()).with_properties_in_place(is_in_place);
     set(message, HOPS_COPY, message::Value::Int(hops));
+}
+
+/// Replaces a delivery delay by the time at which it ends here. The next broker would begin the delay again.
+pub(crate) fn fix_delivery_time(message: &mut Arc<Message>) {
+    let has_delay = |it: &Original| {
+        it.annotations()
+            .windows(DELIVERY_DELAY.len())
+            .any(|it| it == DELIVERY_DELAY.as_bytes())
+    };
+    let Some(at) = message
+        .original
+        .as_ref()
+        .filter(|it| has_delay(it))
+        .and_then(|_| message.properties.get(SCHEDULED_DELIVERY)?.as_integer())
+    else {
+        return;
+    };
+    if let Some(original) = &mut Arc::make_mut(message).original {
+        let (mut annotations, changed) = (
+            BytesMut::new(),
+            [
+                (DELIVERY_DELAY, None),
+                (DELIVERY_TIME, Some(Value::Long(at))),
+            ],
+        );
+        write_map(
+            MESSAGE_ANNOTATIONS,
+            original.annotations(),
+            &changed,
+            &mut annotations,
+        );
+        let is_in_place = original.has_properties_in_place();
+        *original =
+            rebuilt(original, &annotations, original.head()).with_properties_in_place(is_in_place);
+    }
 }
 
 /// Removes annotations that a client has set, whether by AMQP or as properties of another protocol.

@@ -262,6 +262,7 @@ fn link(direction: Direction) -> SiteOrder {
         Scope::Queue,
     );
     SiteOrder::Attach(Arc::new(Link {
+        is_transient: false,
         id: LINK,
         policy: Arc::new(policy),
         local: Resource {

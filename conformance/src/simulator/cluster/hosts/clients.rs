@@ -5,6 +5,7 @@ use hind_ha::input::Input;
 use hind_ha::query::QueryRequest;
 use hind_model::command::Command;
 use hind_model::id::{ConnectionId, Ticket};
+use hind_model::json::Json;
 use hind_model::management::{Caller, Query, Resource};
 use hind_model::security::user::Identity;
 
@@ -75,10 +76,20 @@ impl Hosts {
             .machines
             .iter()
             .find(|it| Some(it.broker.node) == self.layout.forgotten);
-        let Some((machine, id)) = self
-            .active(node)
-            .zip(lost.and_then(|it| it.node_id.clone()))
-        else {
+        if let Some(id) = lost.and_then(|it| it.node_id.clone()) {
+            self.invoke(node, Resource::broker(), "forgetNode", vec![id.into()]);
+        }
+    }
+
+    /// Calls a management operation on a node, if that is active.
+    pub fn invoke(
+        &mut self,
+        node: usize,
+        resource: Resource,
+        operation: &str,
+        parameters: Vec<Json>,
+    ) {
+        let Some(machine) = self.active(node) else {
             return;
         };
         let request = QueryRequest {
@@ -88,7 +99,7 @@ impl Hosts {
                 remote: ([127, 0, 0, 1], 1).into(),
                 needs_permission: false,
             },
-            query: Query::Invoke(Resource::broker(), "forgetNode".to_owned(), vec![id.into()]),
+            query: Query::Invoke(resource, operation.to_owned(), parameters),
         };
         self.note(machine, format_args!("{:?}", request.query));
         self.input(self.incarnation(machine), Input::Query(Box::new(request)));

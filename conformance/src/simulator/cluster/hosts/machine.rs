@@ -3,6 +3,7 @@
 
 use hind_engine::notice::Notice;
 use hind_engine::notice::scale_down::ScaleDownEvent;
+use hind_engine::notice::site::{MirrorNotice, SiteEvent};
 use hind_engine::storage::request::Completion;
 use hind_engine::work::BUDGET;
 use hind_ha::Seed;
@@ -18,6 +19,7 @@ use crate::simulator::cluster::layout::Broker;
 use crate::simulator::cluster::process::{Action, Process};
 use crate::simulator::cluster::{settings, sites, view};
 use crate::simulator::disk::{Crash, Disk};
+use crate::simulator::settings::SEGMENT;
 
 /// The time before the next turn of a job that has work left, in nanoseconds. Other inputs can come between the two.
 const TURN: u64 = 2_000;
@@ -105,6 +107,39 @@ impl Hosts {
             };
             self.count_fault(at, counter);
             self.end_process(at, crash);
+        }
+    }
+
+    fn machines_of(&self, node: usize) -> Vec<usize> {
+        Vec::from_iter((0..self.machines.len()).filter(|it| self.machines[*it].broker.node == node))
+    }
+
+    /// Kills the brokers of a node.
+    pub fn kill_node(&mut self, node: usize) {
+        self.machines_of(node)
+            .into_iter()
+            .for_each(|it| self.crash(it, Crash::Kill));
+    }
+
+    /// A snapshot of the disks of a node.
+    pub fn copy_disks(&self, node: usize) -> Vec<Disk> {
+        let mut disks = Vec::from_iter(
+            self.machines_of(node)
+                .into_iter()
+                .map(|it| self.machines[it].disk.clone()),
+        );
+        disks.iter_mut().for_each(|it| it.crash(Crash::Kill));
+        disks
+    }
+
+    /// Kills the brokers of a node, and gives them these disks, or else empty ones.
+    pub fn replace_disks(&mut self, node: usize, disks: Vec<Disk>) {
+        self.kill_node(node);
+        let mut disks = disks.into_iter();
+        for at in self.machines_of(node) {
+            self.machines[at].disk = disks
+                .next()
+                .unwrap_or_else(|| Disk::new(SEGMENT, self.random.fork()));
         }
     }
 
@@ -291,6 +326,16 @@ impl Hosts {
                 self.counters
                     .add("cluster.rerouted_after_forgetting", *moved);
             }
+            Notice::Site(event) => match &**event {
+                SiteEvent::Mirror(_, MirrorNotice::Repaired { sent, removed }) => {
+                    self.counters.add("mirror.sent_by_repair", *sent);
+                    self.counters.add("mirror.removed_by_repair", *removed);
+                }
+                SiteEvent::Mirror(_, MirrorNotice::Differs { .. }) => {
+                    self.counters.hit("mirror.differs")
+                }
+                _ => {}
+            },
             Notice::AddressBlocked { .. } => self.counters.hit("cluster.address_blocked"),
             _ => {}
         }

@@ -29,10 +29,11 @@ use crate::scenarios::broker::*;
 use crate::scenarios::client::{attach, published};
 use crate::scenarios::cluster::nodes::{Nodes, clustered, connection_of, connector};
 use crate::scenarios::min_in_sync;
+use crate::scenarios::mirrors::causes as mirrors;
 use crate::scenarios::pairs::{self, Pair};
 use crate::scenarios::required_roles::{ROLE, add_plugin};
 use crate::scenarios::xa::{IN, WORK, xid};
-use Stage::{Across, Alone, On};
+use Stage::{Across, Alone, Named, On};
 
 type Configure = fn(&mut AddressSettingsOverrides, &mut Settings);
 
@@ -44,6 +45,8 @@ enum Stage {
     Across(Configure, fn(&mut Nodes, usize, usize)),
     /// On a broker of its own kind.
     Alone(fn() -> Broker),
+    /// The same, for a queue of another name.
+    Named(fn() -> (Broker, String)),
 }
 
 const PLAIN: Option<&str> = Some("");
@@ -118,6 +121,11 @@ const STAGES: &[(&str, Stage)] = &[
     ("site-stopped", Alone(|| { let mut it = with(far(Direction::From)); it.call(Resource::broker(), "stopBrokerConnection", r#"["far"]"#); it })),
     ("link-failed", Alone(|| linked([SiteCommand::Failed(LinkId(1), "no such queue".into())]))),
     ("link-refused", Alone(|| linked([SiteCommand::Attached(LinkId(1)), SiteCommand::Refused(LinkId(1), "full".into())]))),
+    ("mirror-sync", Named(mirrors::sync)),
+    ("mirror-stalled", Named(mirrors::stalled)),
+    ("mirror-differs", Named(mirrors::differs)),
+    ("mirror-standby", Named(mirrors::standby)),
+    ("federation-orphan", Named(mirrors::orphan)),
     ("redistribution-off", Across(DEFAULTS, strand)),
     ("redistribution-delay", Across(|it, _| it.redistribution_delay = Some(Some(Duration::from_secs(3_600))), strand)),
     ("load-balancing", Across(|_, it| connection_of(it).message_load_balancing = MessageLoadBalancing::Off, strand)),
@@ -304,6 +312,10 @@ fn start(count: usize, configure: Configure) -> Nodes {
 fn reports(cause: &str, stage: Stage, is_of_link: bool, dice: &mut crate::Dice) -> Vec<Json> {
     let (count, configure) = match stage {
         Alone(stage) => return vec![stage().explanation(r#"["q"]"#)],
+        Named(stage) => {
+            let (mut broker, queue) = stage();
+            return vec![broker.explanation(&format!(r#"["{queue}"]"#))];
+        }
         On(_, configure, _) => (1 + dice.below(2), configure),
         Across(configure, _) => (2, configure),
     };
@@ -340,7 +352,7 @@ fn reports(cause: &str, stage: Stage, is_of_link: bool, dice: &mut crate::Dice) 
             nodes.exchange();
             stage(&mut nodes, first, 1 - first);
         }
-        Alone(_) => unreachable!("returned above"),
+        Alone(_) | Named(_) => unreachable!("returned above"),
     }
     nodes.exchange();
     // A bridge counts as blocked later than a consumer counts as stuck.

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Mirrors between nodes. The test takes the place of the two ends of each link.
 
+pub(crate) mod causes;
 mod events;
+mod repair;
+mod standby;
 mod storage;
 
 use std::fs;
@@ -24,17 +27,20 @@ use hind_model::event::{Delivery, Event};
 use hind_model::ha::cluster::Peers;
 use hind_model::id::*;
 use hind_model::message::Message;
-use hind_model::outgoing::{Retry, Timeouts};
+use hind_model::outgoing::{Order, Report, Retry, Timeouts};
 use hind_model::site::mirror::{Action, MirrorEvent, queue_name};
-use hind_model::site::{BrokerConnection, Mirror, SiteCommand, SiteSettings, Wire};
+use hind_model::site::{BrokerConnection, Mirror, SiteCommand, SiteOrder, SiteSettings, Wire};
 
 use crate::scenarios::broker::*;
+use crate::scenarios::cluster::nodes::connector;
 use crate::scenarios::paging::small;
 use crate::scenarios::pairs::{self, Pair};
 
 /// The connections of a link: at its source, and at its target.
 const OUT: u64 = 80;
 const IN: u64 = 90;
+/// The connection that the source has made.
+const LINK: u64 = 81;
 /// The client that reads queues; client 1 sends, and asks management.
 const READER: u64 = 2;
 
@@ -57,7 +63,7 @@ fn sites(mirror: Mirror) -> Arc<SiteSettings> {
         uri: "tcp://dr:5672".into(),
         wire: Wire::Amqp,
         peers: Peers::Static {
-            connectors: Vec::new(),
+            connectors: vec![connector(9)],
             allow_direct_connections_only: true,
         },
         credentials: Default::default(),
@@ -236,12 +242,24 @@ impl Broker {
 
     /// Applies events over a new link, and returns the number of those that it has confirmed.
     fn apply_events(&mut self, events: &[Message]) -> usize {
+        self.accept_link();
+        self.send_events(events);
+        let confirmed = self.told(IN).iter().filter(|it| *it == "done 2").count();
+        self.lose(IN);
+        self.rest();
+        confirmed
+    }
+
+    fn accept_link(&mut self) {
         self.connect(IN, "mirror");
         self.ask(
             IN,
             Command::Site(SiteCommand::MaySend(SESSION, queue_name("dr"), Ticket(1))),
         );
         assert_eq!(self.told(IN), ["done 1"]);
+    }
+
+    fn send_events(&mut self, events: &[Message]) {
         let send = |it: &Message| {
             let (message, ticket) = (Arc::new(it.clone()), Some(Ticket(2)));
             Command::Send(
@@ -259,10 +277,49 @@ impl Broker {
         };
         self.ask_all(IN, events.iter().map(send).collect());
         self.rest();
-        let confirmed = self.told(IN).iter().filter(|it| *it == "done 2").count();
-        self.lose(IN);
-        self.rest();
-        confirmed
+    }
+
+    /// Makes the mirror's connection, and attaches its link to a Hind.
+    fn attach_mirror(&mut self, target: &str) {
+        self.result("broker", "startBrokerConnection", r#"["dr"]"#);
+        let dial = self.bridge_dial(0);
+        self.open_bridge(LINK, &dial);
+        let (node_id, is_hind) = (Some(target.into()), true);
+        self.report_to_bridge(LINK, &dial, Report::Established { node_id, is_hind });
+        self.ask(
+            LINK,
+            Command::Site(SiteCommand::MirrorTarget(target.into(), true)),
+        );
+    }
+
+    /// Attaches the link, and carries events and replies until there are none.
+    fn link_to(&mut self, target: &mut Self) {
+        self.attach_mirror(&target.node_id());
+        target.accept_link();
+        self.exchange_with(target);
+    }
+
+    fn exchange_with(&mut self, target: &mut Self) {
+        while let events @ [_, ..] = &self.mirror_events()[..] {
+            target.send_events(events);
+            for (_, event) in Vec::from_iter(target.events.extract_if(.., |(to, _)| to.0 == IN)) {
+                match &event {
+                    Event::Outgoing(order)
+                        if let Order::Site(SiteOrder::MirrorReply(reply)) = &**order =>
+                    {
+                        self.ask(LINK, Command::Site(SiteCommand::MirrorReply(reply.clone())))
+                    }
+                    Event::Refused(_, refusal) => panic!("{refusal}"),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Runs a comparison over the attached link.
+    fn compare_with(&mut self, target: &mut Self) {
+        self.result("broker", "compareMirror", r#"["dr"]"#);
+        self.exchange_with(target);
     }
 
     /// Empties the mirror's queue into `target`, and returns the number of events that were not its own.
@@ -303,8 +360,17 @@ fn is_even(message: &Message) -> bool {
     body(message)[1..].parse::<u32>().expect("a number") % 2 == 0
 }
 
+/// The other events, and the acknowledgements as a third site of a mesh passes them on. Only those can overtake their messages.
 fn split(events: Vec<Message>) -> (Vec<Message>, Vec<Message>) {
-    events
+    let (others, removals): (Vec<_>, Vec<_>) = events
         .into_iter()
-        .partition(|it| !MirrorEvent::of(it).expect("an event").action.is_removal())
+        .partition(|it| !MirrorEvent::of(it).expect("an event").action.is_removal());
+    let passed_on = |it: &Message| {
+        MirrorEvent {
+            via: "third",
+            ..MirrorEvent::of(it).expect("an event")
+        }
+        .wrap(&MirrorEvent::unwrap(it))
+    };
+    (others, removals.iter().map(passed_on).collect())
 }

@@ -25,6 +25,7 @@ use crate::site::Entries;
 use crate::site::mirror::{self, Incoming};
 use crate::site::outbound::Outbound;
 use crate::site::served::Served;
+use crate::site::{capability, identity};
 use crate::ticket::OutcomeKind;
 use crate::tunnel;
 
@@ -95,6 +96,10 @@ impl Attaching {
         if attach.desired_capabilities.0.contains(&delayed) {
             offered.0.insert(0, delayed);
         }
+        if identity::is_desired(&attach) {
+            offered.0.push(capability::HIND);
+            receiver.arriving = mirror.is_none().then(|| identity::Arriving::new(&attach));
+        }
         let mut properties = Entries::default();
         if let Some(mirror) = mirror {
             offered.0.insert(0, mirror::CAPABILITY);
@@ -134,6 +139,7 @@ impl Attaching {
         sender.tunnel =
             tunnel::agreed(&attach.offered_capabilities, cx).filter(|_| !self.is_stream);
         sender.message_size_max = message_size_max(&attach);
+        sender.names_messages = identity::is_desired(&attach) && !self.is_stream;
         let served = self.served.as_ref();
         sender.site = served.map(|it| Box::new(Outbound::Served(it.resource())));
         sender.ends_with_link = match &open.subscription {

@@ -23,6 +23,7 @@ use crate::site::inbound::Inbound;
 use crate::site::mirror;
 use crate::site::names::{Names, local_target, qualified, required_capability};
 use crate::site::outbound::Outbound;
+use crate::site::{capability, identity};
 use crate::tunnel;
 
 /// A link that is not attached at both ends yet.
@@ -215,8 +216,9 @@ impl Session {
         let target = is_mirror.then(|| mirror::node_of(attach, cx.node_id));
         let failure = failure.or_else(|| target.clone()?.err().map(str::to_owned));
         let target = target.and_then(Result::ok);
+        let is_hind = attach.offered_capabilities.0.contains(&capability::HIND);
         if let Some(node) = target.clone() {
-            cx.submit(Command::Site(SiteCommand::MirrorTarget(node)));
+            cx.submit(Command::Site(SiteCommand::MirrorTarget(node, is_hind)));
         }
         let agreed =
             |theirs| tunnel::agreed(theirs, cx).filter(|_| link.policy.tuning.tunnels_core);
@@ -226,6 +228,8 @@ impl Session {
                 sender.is_settled = link.policy.tuning.presettle;
                 sender.tunnel = agreed(&attach.offered_capabilities);
                 sender.message_size_max = message_size_max(attach);
+                sender.names_messages = is_hind && !is_mirror;
+                let target = target.map(|node| mirror::Outgoing::new(node, is_hind));
                 sender.site = Some(Box::new(Outbound::own(link, target)));
                 Link::Sender(Box::new(sender))
             }
@@ -242,6 +246,7 @@ impl Session {
                 let count = attach.initial_delivery_count.unwrap_or(0);
                 let mut receiver = Receiver::new(target, count);
                 receiver.tunnel = agreed(&attach.desired_capabilities);
+                receiver.arriving = Some(identity::Arriving::new(attach));
                 receiver.site = Some(Box::new(Inbound::new(link)));
                 Link::Receiver(Box::new(receiver))
             }

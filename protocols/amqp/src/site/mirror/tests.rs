@@ -44,7 +44,11 @@ fn events() -> Vec<Arc<Message>> {
 /// What the source sends for an entry of its queue.
 fn sent(entry: &Message, target: &str) -> Option<BytesMut> {
     let (mut annotations, mut out) = (BytesMut::new(), BytesMut::new());
-    let message = write(entry, target, &mut annotations)?;
+    let message = write(
+        entry,
+        &Outgoing::new(target.into(), false),
+        &mut annotations,
+    )?;
     let delivery = Delivery {
         consumer: ConsumerId(0),
         delivery: DeliveryId(1),

@@ -9,6 +9,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{Ticket, UploadId};
 use hind_model::message::Message;
 use hind_model::protocol::{TunnelReader, UploadWindow};
+use hind_model::site::LinkStamp;
 use hind_model::site::{Link, Scope, SiteCommand};
 
 use super::stamp::{Destination, stamp};
@@ -29,6 +30,11 @@ const CAPACITY: u64 = 0;
 /// Tickets and upload ids have their consumer's number in the upper half.
 pub(super) fn number_of(id: u64) -> u32 {
     (id >> 32) as u32
+}
+
+/// The failed deliveries of a message, whose count includes the present one.
+fn attempts(delivery_count: i32) -> u32 {
+    u32::try_from(delivery_count).unwrap_or(0).saturating_sub(1)
 }
 
 /// The link has ended; if it has failed, for this reason.
@@ -67,6 +73,8 @@ pub(super) struct Consumer {
     last_ticket: u32,
     /// The id up to which all messages are stored, until it is acknowledged.
     stored: Option<i64>,
+    /// The failed deliveries of the arriving message at the other broker.
+    attempts: u32,
     /// A message has arrived that will not be stored.
     has_gap: bool,
     large: Option<Box<Large>>,
@@ -108,6 +116,7 @@ impl Consumer {
             in_flight: BTreeMap::new(),
             last_ticket: 0,
             stored: None,
+            attempts: 0,
             has_gap: false,
             large: None,
             end: None,
@@ -211,6 +220,7 @@ impl Consumer {
                 let head = &receive.message.head;
                 let address = self.destination.address(head);
                 let (message, _) = from_broker(&receive.message, address, &mut cx.out.scratch);
+                self.attempts = attempts(receive.delivery_count);
                 self.send(message, None, (head.id, cost), upstream, cx);
             }
             (Packet::ReceiveLarge(receive), false) => self.begin_large(&receive, cx),
@@ -236,6 +246,19 @@ impl Consumer {
         cx: &mut Context<'_>,
     ) {
         stamp(&mut message, &self.link, upstream.node.as_deref());
+        let bytes = id.to_be_bytes();
+        // Without a source, a message that several wildcard links bring to one address is recognised too.
+        let link_stamp = LinkStamp {
+            node: upstream.node.as_deref().unwrap_or_default(),
+            source: "",
+            id: if upstream.node.is_some() && id > 0 {
+                &bytes
+            } else {
+                &[]
+            },
+            attempts: self.attempts,
+        };
+        link_stamp.put(&mut message, cx.out.scratch.bytes());
         let ticket = self.ticket();
         self.in_flight.insert(ticket.0, (id, cost));
         let send = Send {
@@ -251,6 +274,7 @@ impl Consumer {
     }
 
     fn begin_large(&mut self, receive: &ReceiveLarge, cx: &mut Context<'_>) {
+        self.attempts = attempts(receive.delivery_count);
         let address = self.destination.address(&receive.head);
         let mut reader = LargeFromBroker::new(&receive.head, address, &mut cx.out.scratch);
         let ticket = self.ticket();

@@ -68,6 +68,7 @@ fn link(address: &str, queue: Option<&str>, max_hops: u32) -> Arc<Link> {
     let mut policy = Policy::of_core(("f".into(), "p".into()), scope, Default::default());
     policy.max_hops = Some(max_hops);
     Arc::new(Link {
+        is_transient: false,
         id: LINK,
         policy: Arc::new(policy),
         local: Resource {

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What mirrors do to a queue: at their source, and at a standby.
+
+use std::time::Duration;
+
+use hind_model::site::mirror::is_mirror_queue;
+
+use super::report::Report;
+use super::wording::{counted, duration, excerpt};
+use super::{Scene, Subject};
+use crate::address::registry::Address;
+use crate::clients::replies::Reason;
+use crate::site::orphans::is_for_federation;
+use crate::store::mirrors::Source;
+
+/// A target that is connected counts as stalled after this many ms without a confirmation.
+const STALLED_AFTER: u64 = 10_000;
+
+/// Reports a synchronous mirror that holds up the producers of an address.
+pub(super) fn check_sync(of: Scene<'_>, address: &Address, report: &mut Report) {
+    let watch = of.store.mirrors();
+    let is_late = |since| of.now.monotonic.since(since) >= Duration::from_secs(1);
+    let is_mirrored = of.store.is_mirrored_address(address.record.id);
+    let Some(source) = watch
+        .sources
+        .iter()
+        .find(|it| is_mirrored && it.is_sync && it.settings.selects(&address.record.name))
+    else {
+        return;
+    };
+    let name = excerpt(&source.name);
+    let wait = of
+        .clients
+        .oldest_mirror_wait()
+        .filter(|it| is_late(it.since) && source.delays(of.store.state(), it.event));
+    let (text, remedy) = if source.connection.is_none() {
+        (
+            format!(
+                "The mirror {name} is synchronous, and its target is not connected. Sends and acknowledgements wait for it."
+            ),
+            "Start the target, or correct the connection.",
+        )
+    } else if wait.is_some() {
+        (
+            format!(
+                "The mirror {name} is synchronous, and its target does not confirm. Sends and acknowledgements wait for it."
+            ),
+            "Run `hind why` at the target: it may be frozen, or its disk full.",
+        )
+    } else if watch.in_transit.since().is_some_and(is_late) {
+        (
+            format!(
+                "The mirror {name} is synchronous, so a send waits until the cluster node of its queue has it. One does not confirm."
+            ),
+            "Start that node, and the target of its mirror.",
+        )
+    } else {
+        return;
+    };
+    // A quick look at all addresses would list one cause for each.
+    if !of.is_quick || wait.is_some() && is_awaited(of, address) {
+        report.add(
+            "mirror-sync",
+            text,
+            format!("{remedy} To go on without it after a time, set the mirror's sync-timeout."),
+        );
+    }
+}
+
+/// Whether a producer of the address waits for a mirror.
+fn is_awaited(of: Scene<'_>, address: &Address) -> bool {
+    let mut late = of
+        .clients
+        .late_replies(of.now.monotonic, Duration::from_secs(1))
+        .take(of.examined_max());
+    late.any(|(client, reason, _)| {
+        let last = of
+            .clients
+            .get(client)
+            .and_then(|it| it.last_address.as_ref());
+        matches!(reason, Reason::Mirror(_)) && last.is_some_and(|it| it.1 == address.record.id)
+    })
+}
+
+/// Reports the queue of a mirror whose target is connected and confirms nothing. Returns whether it is such a one.
+pub(super) fn check_stalled(of: Subject<'_>, report: &mut Report) -> bool {
+    let mut sources = of
+        .store
+        .mirrors()
+        .sources
+        .iter()
+        .filter(|_| is_mirror_queue(of.queue.name()));
+    let Some(source) = sources.find(|it| it.queue == of.queue.id() && it.connection.is_some())
+    else {
+        return false;
+    };
+    let silence = of
+        .age(source.heard_at)
+        .min(source.lag(of.store.state(), of.wall).1);
+    if silence >= STALLED_AFTER {
+        let text = format!(
+            "The target of the mirror {} is connected, and has confirmed none of {} for {}.",
+            excerpt(&source.name),
+            counted(of.messages, "event"),
+            duration(silence)
+        );
+        report.add("mirror-stalled", text, "Run `hind why` at the target: it may be frozen, or its disk full, or it waits for its backup.");
+    }
+    // The link is no consumer that an operator should close.
+    true
+}
+
+/// Reports what the last comparisons have found and must not repair, for one queue or for all.
+pub(super) fn check_differences(of: Scene<'_>, queue: Option<&str>, report: &mut Report) {
+    for Source {
+        name, comparisons, ..
+    } in &of.store.mirrors().sources
+    {
+        let last = &comparisons.last;
+        if last.unrepaired() == 0
+            || queue.is_some_and(|queue| last.queues.iter().all(|it| **it != *queue))
+        {
+            continue;
+        }
+        let (text, remedy) = match last.withheld {
+            0 => (
+                format!(
+                    "has {} that this broker may have lost in a restore",
+                    counted(last.unknown, "message")
+                ),
+                "Consume them at the target, or remove them there.",
+            ),
+            count => (
+                format!(
+                    "lacks {}, and its own consumers may have had them",
+                    counted(count, "message")
+                ),
+                "Stop the consumers at the target, so that the next comparison sends the messages. If the clients have moved there for good, take over there.",
+            ),
+        };
+        let first = last.queues.first().map_or_else(String::new, |it| {
+            format!(" The first queue that differs is {}.", excerpt(it))
+        });
+        report.add(
+            "mirror-differs",
+            format!("The target of the mirror {} {text}.{first}", excerpt(name)),
+            remedy,
+        );
+    }
+}
+
+/// Reports a queue whose messages are another site's business. Returns whether that explains why it has no consumer.
+pub(super) fn check_other_site(of: Subject<'_>, report: &mut Report) -> bool {
+    if of.messages == 0 {
+        return false;
+    }
+    if is_for_federation(of.queue) && of.queue.has_no_consumers() {
+        let text = format!(
+            "The queue collects messages for the federation of another site, and holds {}. That site does not consume them.",
+            counted(of.messages, "message")
+        );
+        let delete = of.shell.named("queue delete", of.queue.name());
+        report.add("federation-orphan", text, format!("Start that site. If it is connected, it has no subscriber for this queue any more; then delete it with `{delete}`."));
+        return true;
+    }
+    let oldest = of.queue.entries().next().map(|(_, it)| &it.message);
+    let is_standby = oldest.map_or(
+        of.store.mirrors().standby.is_some() && of.store.is_mirrored(of.queue),
+        |it| of.store.mirrors().stands_by(it),
+    );
+    if !is_standby
+        || of
+            .consumers()
+            .any(|(key, it)| !of.clients.role_of(key.0, it.session).is_link())
+    {
+        return false;
+    }
+    let text = format!(
+        "This broker is the standby of a mirror, and the queue's consumers are at the other site. It holds {}, which this broker neither expires, bridges nor redistributes.",
+        counted(of.messages, "message")
+    );
+    let command = of.shell.manage("broker", "takeOverMirrors", &[]);
+    report.add(
+        "mirror-standby",
+        text,
+        format!("None while the other site works. If that is lost, take over with `{command}`."),
+    );
+    true
+}
+
+/// Whether a purge or a deletion here would reach another site, or remove what that relies on.
+pub(super) fn reaches_other_site(of: Subject<'_>) -> bool {
+    let (store, queue) = (of.store, of.queue);
+    let is_source = store.is_mirrored(queue)
+        && store
+            .mirrors()
+            .sources
+            .iter()
+            .any(|it| it.settings.selects(queue.address_name()));
+    is_source
+        || is_mirror_queue(queue.name())
+        || queue.has_had_mirrored()
+        || super::sites::is_linked(of)
+}

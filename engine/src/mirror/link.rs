@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The links on which other brokers mirror to this one, and the dispatch of their events.
+
+use std::sync::Arc;
+
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::message::Body;
+use hind_model::site::mirror::{Action, MirrorEvent, Traits};
+
+use super::compare::{Parts, Responder, ask_for_comparison};
+use super::deletion::Deletion;
+use super::duplicates::remember_event;
+use super::permissions::Grant;
+use super::reader::Read;
+use super::target::Holders;
+use super::{Applied, Mirrors, log, mqtt};
+use crate::clients::Clients;
+use crate::notice::site::MirrorNotice;
+use crate::paging::Depager;
+use crate::routing::{Router, standby};
+use crate::storage::Level;
+use crate::storage::record::{Row, RowKey};
+use crate::store::Store;
+use crate::turn::{Turn, Unit};
+
+/// One such link.
+#[derive(Debug)]
+pub(super) struct Link {
+    session: SessionId,
+    grant: Grant,
+    /// What has ended it. Events that were sent behind a refused one must not overtake it.
+    refusal: Option<Refusal>,
+    /// The store knows its source.
+    is_noted: bool,
+    comparison: Option<Responder>,
+    deletion: Option<Deletion>,
+}
+
+impl Link {
+    pub fn complete(&mut self, read: Read<'_>) {
+        self.comparison.iter_mut().for_each(|it| it.complete(read));
+        self.deletion.iter_mut().for_each(|it| it.complete(read));
+    }
+
+    /// Whether [`Link::advance`] would make progress.
+    pub fn is_ready(&self, store: &Store) -> bool {
+        self.comparison
+            .as_ref()
+            .is_some_and(|it| it.is_ready(store))
+    }
+
+    pub fn advance(
+        &mut self,
+        to: &mut Parts<'_>,
+        clients: &mut Clients,
+        from: ConnectionId,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(comparison) = &mut self.comparison {
+            comparison.advance(
+                to,
+                clients,
+                |store, clients, queue| {
+                    self.grant
+                        .may_remove(store, clients, (from, self.session), queue)
+                },
+                turn,
+            );
+        }
+    }
+}
+
+impl Mirrors {
+    /// Admits the link of another broker's mirror.
+    ///
+    /// # Errors
+    /// The user may not send to its address, or the store must stay readable for an older backup.
+    pub(crate) fn attach(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        (from, session): (ConnectionId, SessionId),
+        address: &Arc<str>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let grant = Grant::check(store, clients, (from, session), address)?;
+        if !turn.storage.allows(Level::THIRD) {
+            return Err(Refusal::LimitReached(
+                "format level: a mirror's target needs a backup of this release that is in sync",
+            ));
+        }
+        // The entry raises the store to the level of its marks.
+        if store.cluster_entries().row(RowKey::MirrorTarget).is_none() {
+            let record = store.row_record(Row::MirrorTarget, turn.now.wall, turn);
+            store.commit(Some(from), &[record], true, turn);
+        }
+        self.links.insert(
+            from,
+            Link {
+                session,
+                grant,
+                refusal: None,
+                is_noted: false,
+                comparison: None,
+                deletion: None,
+            },
+        );
+        Ok(())
+    }
+
+    /// Checks that a connection may send an event.
+    ///
+    /// # Errors
+    /// It has no link, has lost the permission, or an earlier event was refused.
+    pub(crate) fn admit(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        (from, session): (ConnectionId, SessionId),
+        send: &Send,
+    ) -> Result<(), Refusal> {
+        match self.links.get_mut(&from) {
+            None => Err(Refusal::Unknown("mirror link")),
+            Some(Link {
+                refusal: Some(refusal),
+                ..
+            }) => Err(refusal.clone()),
+            Some(link) => link
+                .grant
+                .authorize(store, clients, (from, session), &send.message),
+        }
+    }
+
+    /// Refuses the further events of a connection until it attaches again.
+    pub(crate) fn refuse(&mut self, from: ConnectionId, refusal: &Refusal) {
+        if let Some(link) = self.links.get_mut(&from) {
+            link.refusal.get_or_insert_with(|| refusal.clone());
+        }
+    }
+
+    /// The first step of an admitted event, which may be repeated. `None`: its connection waits for a page.
+    pub(crate) fn prepare(
+        &mut self,
+        mut to: Applied<'_>,
+        from: ConnectionId,
+        send: &Send,
+        turn: &mut Turn<'_>,
+    ) -> Option<Prepared> {
+        let event = MirrorEvent::of(&send.message).filter(|it| it.action == Action::Send);
+        let holders = event.map_or(Some(Holders::new()), |it| {
+            to.find_holders(&mut self.removals.locator, &it, turn)
+        });
+        if holders.is_none() {
+            self.await_page(to.router.clients, from);
+        }
+        holders.map(Prepared)
+    }
+
+    /// Applies a prepared event, whose large body is `upload`. Returns false if it must be repeated.
+    ///
+    /// # Errors
+    /// The event is malformed, or what it brings cannot be stored.
+    pub(crate) fn receive(
+        &mut self,
+        mut to: Applied<'_>,
+        from: ConnectionId,
+        (send, upload): (&Send, Option<Body>),
+        prepared: Prepared,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let event = MirrorEvent::of(&send.message).ok_or(Refusal::Unknown("mirror event"))?;
+        let link = self
+            .links
+            .get_mut(&from)
+            .ok_or(Refusal::Unknown("mirror link"))?;
+        if !link.is_noted && event.extension.is_some() && turn.storage.allows(Level::FOURTH) {
+            link.is_noted = true;
+            standby::note_source(
+                &mut to.router,
+                event.via,
+                event.has(Traits::ACKNOWLEDGED),
+                turn,
+            );
+        }
+        let watch = to.router.store.mirrors_mut();
+        if watch.is_on() {
+            (watch.via, watch.arriving) = (
+                Some(event.via.into()),
+                event
+                    .extension
+                    .as_ref()
+                    .map(|it| it.traits)
+                    .unwrap_or_default(),
+            );
+        }
+        let body = send.message.body.inline().map_or(&[][..], |it| it);
+        let result = match event.action {
+            Action::Send => {
+                let mut message = MirrorEvent::unwrap(&send.message);
+                message.body = upload.unwrap_or(message.body);
+                let has_created = to.store(from, (&event, message), prepared.0, turn);
+                if has_created == Ok(true) {
+                    ask_for_comparison(to.router.store, to.router.clients, from, turn);
+                }
+                has_created.map(|_| true)
+            }
+            Action::Acknowledge | Action::Kill | Action::Expire => {
+                Ok(self.acknowledge(&mut to.router, to.depager, from, &event, turn))
+            }
+            Action::Compare => Responder::receive(
+                &mut link.comparison,
+                to.router.store,
+                from,
+                (&event, body),
+                &mut self.verified,
+            )
+            .map(|()| true),
+            _ => self.command(&mut to, from, (&event, body), turn),
+        };
+        let watch = to.router.store.mirrors_mut();
+        (watch.via, watch.arriving) = (None, Traits::default());
+        result
+    }
+
+    /// Applies a command about an address, a queue or a session.
+    fn command(
+        &mut self,
+        to: &mut Applied<'_>,
+        from: ConnectionId,
+        (event, body): (&MirrorEvent<'_>, &[u8]),
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        // A deletion that is applied again would take the messages with it that have followed it.
+        let unit = match event.id {
+            0 => Some(Unit::new()),
+            _ => remember_event(to.router.store, event, turn),
+        };
+        if let Some((unit, link)) = unit.zip(self.links.get_mut(&from)) {
+            let text = str::from_utf8(body).unwrap_or_default();
+            match event.action {
+                Action::CreateQueue => to.create_queue((event, text), turn)?,
+                Action::DeleteQueue if to.delete_queue(from, event, &mut link.deletion, turn) => {}
+                Action::DeleteQueue => {
+                    if link.deletion.as_ref().is_some_and(Deletion::is_waiting) {
+                        self.await_page(to.router.clients, from);
+                    }
+                    return Ok(false);
+                }
+                Action::Session => mqtt::apply_session(&mut to.router, body, turn)?,
+                action => to.change_address(from, (action, text), turn)?,
+            }
+            to.router.store.commit(Some(from), &unit, true, turn);
+        }
+        to.router.store.wait_for_everything(from, turn);
+        Ok(true)
+    }
+
+    fn acknowledge(
+        &mut self,
+        router: &mut Router<'_>,
+        depager: &mut Depager,
+        from: ConnectionId,
+        event: &MirrorEvent<'_>,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let name = event.queues.first().copied().unwrap_or_default();
+        let Some(queue) = router.store.queues().named(name) else {
+            // A Hind's next comparison brings the queue.
+            if event.extension.is_none() && !std::mem::replace(&mut self.has_unknown_queue, true) {
+                log(
+                    &event.via.into(),
+                    MirrorNotice::UnknownQueue(name.into()),
+                    turn,
+                );
+            }
+            return true;
+        };
+        let is_done = !router.store.is_mirrored(queue)
+            || self
+                .removals
+                .apply(router, depager, (from, queue.id()), event, turn);
+        if !is_done {
+            self.await_page(router.clients, from);
+        }
+        is_done
+    }
+
+    fn await_page(&mut self, clients: &mut Clients, connection: ConnectionId) {
+        clients.begin_job(Some(connection));
+        self.reading.push(connection);
+    }
+}
+
+/// The result of [`Mirrors::prepare`].
+pub(crate) struct Prepared(Holders);

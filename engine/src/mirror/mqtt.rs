@@ -1,0 +1,383 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Mirrors MQTT's persistent sessions and retained messages between Hinds. Each event has the whole state of one.
+//!
+//! The queues of a session are mirrored like any others. Its will and its packet ids are not: after a failover, a message that was
+//! in flight is delivered again.
+
+use std::sync::Arc;
+
+use crc32c::{crc32c, crc32c_append};
+use hind_model::client_session::SessionExpiry;
+use hind_model::event::Refusal;
+use hind_model::id::{ClientSessionId, ConnectionId, MessageId, SubscriptionId};
+use hind_model::message::{Kind, Message};
+use hind_model::ordered::OrderedSet;
+use hind_model::site::mirror::{Action, MirrorEvent, Traits, filter_selects, queue_name};
+
+use crate::client_session::ClientSession;
+use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::mqtt_session::attach::set_session_timers;
+use crate::mqtt_session::unsubscribe::drop_subscription;
+use crate::queue::Queue;
+use crate::routing::Router;
+use crate::routing::mirror::{To, repetition, send_event};
+use crate::routing::retain::retain;
+use crate::storage::layout::{Reader, Sink};
+use crate::storage::record::{Neighbours, Record, SubscriptionRecord, kind};
+use crate::store::Store;
+use crate::store::mirror_mqtt::{MqttChange, MqttItem};
+use crate::store::mirrors::stage_event;
+use crate::store::own_address::is_announced;
+use crate::turn::{Turn, Unit};
+
+/// A target keeps a session this many seconds longer than its source, which tells it of the end, or of a return just before.
+const GRACE: u32 = 24 * 3_600;
+
+/// The body of an [`Action::Session`]. FORMAT.md, "Mirrors".
+#[derive(Debug)]
+struct SessionState {
+    client_id: Arc<str>,
+    connected_at: u64,
+    /// When its client left, or 0, and how long it lasts from then; `None`: it has ended.
+    lifetime: Option<(u64, SessionExpiry)>,
+    /// Without ids.
+    subscriptions: Vec<SubscriptionRecord>,
+}
+
+impl SessionState {
+    /// With the subscriptions whose queues pass a mirror's `address-filter`.
+    fn of(store: &Store, client_id: &Arc<str>, filter: &str) -> Self {
+        let session = store.client_sessions().of_client(client_id);
+        let kept = session.filter(|it| it.kept);
+        let all = kept
+            .into_iter()
+            .flat_map(|it| store.client_sessions().subscriptions_by_filter(it.id));
+        let is_selected = |it: &&SubscriptionRecord| {
+            filter.is_empty()
+                || store
+                    .queues()
+                    .named(&it.queue)
+                    .is_some_and(|it| filter_selects(filter, it.address_name()))
+        };
+        let without_ids = |it: &SubscriptionRecord| SubscriptionRecord {
+            id: SubscriptionId(0),
+            session: ClientSessionId(0),
+            owed: None,
+            ..it.clone()
+        };
+        let subscriptions = Vec::from_iter(all.filter(is_selected).map(without_ids));
+        Self {
+            client_id: Arc::clone(client_id),
+            connected_at: session.map_or(0, |it| it.connected_at),
+            lifetime: kept
+                .filter(|_| filter.is_empty() || !subscriptions.is_empty())
+                .map(|it| (it.left, it.expiry)),
+            subscriptions,
+        }
+    }
+
+    fn encode_subscriptions(&self, out: &mut Vec<u8>) {
+        out.count(self.subscriptions.len());
+        for subscription in &self.subscriptions {
+            let mut payload = Vec::new();
+            Record::Subscription(subscription.clone()).encode_envelope(&mut payload);
+            out.block(&payload);
+        }
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        out.text(&self.client_id);
+        out.u64(self.connected_at);
+        out.u8(self.lifetime.is_some().into());
+        if let Some((left, expiry)) = self.lifetime {
+            out.u64(left);
+            out.u32(expiry.0);
+        }
+        self.encode_subscriptions(&mut out);
+        out
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let subscription = |from: &mut Reader<'_>| match Record::decode(
+            kind::SUBSCRIPTION,
+            from.block()?,
+            &mut Neighbours::default(),
+        )? {
+            Record::Subscription(record) => Some(record),
+            _ => None,
+        };
+        let mut from = Reader(bytes);
+        let state = Self {
+            client_id: from.shared_text()?,
+            connected_at: from.u64()?,
+            lifetime: match from.bits(1)? {
+                0 => None,
+                _ => Some((from.u64()?, SessionExpiry(from.u32()?))),
+            },
+            subscriptions: from.list(4, subscription)?,
+        };
+        from.end().map(|()| state)
+    }
+}
+
+/// A checksum of what two sites have in common of an item; `None` if a mirror with this filter has no such item.
+pub(super) fn checksum(store: &Store, item: &MqttItem, filter: &str) -> Option<u32> {
+    match item {
+        MqttItem::Session(client_id) => {
+            let (state, mut bytes) = (SessionState::of(store, client_id, filter), Vec::new());
+            state.encode_subscriptions(&mut bytes);
+            state.lifetime.map(|_| crc32c(&bytes))
+        }
+        MqttItem::Retained(address) => store
+            .retained()
+            .of(address)
+            .filter(|_| is_mirrored(store, address, filter))
+            .map(|it| content(it)),
+    }
+}
+
+fn is_mirrored(store: &Store, address: &str, filter: &str) -> bool {
+    is_announced(store.settings(), address) && filter_selects(filter, address)
+}
+
+fn content(message: &Message) -> u32 {
+    crc32c_append(
+        crc32c(&message.body.len().to_be_bytes()),
+        message.body.inline().map_or(&[], |it| it),
+    )
+}
+
+/// Gives a mirror the present state of an item.
+pub(super) fn announce(
+    store: &mut Store,
+    index: usize,
+    item: &MqttItem,
+    change: &MqttChange,
+    turn: &mut Turn<'_>,
+) {
+    let source = &store.mirrors().sources[index];
+    let via = change.via.as_deref();
+    if !source.is_extended
+        || via.is_some() && (source.lacks_lock || via == source.target.as_deref())
+    {
+        return;
+    }
+    store.mirrors_mut().via.clone_from(&change.via);
+
+    let event = match item {
+        MqttItem::Session(client_id) => session_event(store, index, (client_id, change), turn),
+        MqttItem::Retained(address) => retained_event(store, index, address, turn),
+    };
+    store.mirrors_mut().via = None;
+    if let Some(event) = event {
+        let mut unit = Unit::new();
+        stage_event(store, index, event, &mut unit, turn);
+        store.commit(None, &unit, false, turn);
+    }
+}
+
+fn session_event(
+    store: &mut Store,
+    index: usize,
+    (client_id, change): (&Arc<str>, &MqttChange),
+    turn: &mut Turn<'_>,
+) -> Option<Message> {
+    let (id, source) = (store.new_id(turn), &store.mirrors().sources[index]);
+    let mut state = SessionState::of(store, client_id, &source.settings.address_filter);
+    state.connected_at = state.connected_at.max(change.connected_at);
+    let is_wanted = source.settings.queue_creation
+        && (state.lifetime.is_some() || source.settings.queue_removal);
+    let event = MirrorEvent {
+        id,
+        via: change.via.as_deref().unwrap_or_default(),
+        extension: source.extension(Traits::default()),
+        ..MirrorEvent::new(Action::Session, turn.now.wall)
+    };
+    let command =
+        is_wanted.then(|| event.command(&queue_name(&source.name), state.encode().into()));
+    store.spend_each(4 + state.subscriptions.len());
+    command
+}
+
+fn retained_event(
+    store: &mut Store,
+    index: usize,
+    address: &Arc<str>,
+    turn: &mut Turn<'_>,
+) -> Option<Message> {
+    if !is_mirrored(
+        store,
+        address,
+        &store.mirrors().sources[index].settings.address_filter,
+    ) {
+        return None;
+    }
+    let deletion = || Message {
+        timestamp: turn.now.wall,
+        ..Message::new(Arc::clone(address), Kind::Bytes, bytes::Bytes::new())
+    };
+    let message = store
+        .retained()
+        .of(address)
+        .map_or_else(deletion, |it| Message::clone(it));
+    let message = Message {
+        id: MessageId(store.new_id(turn)),
+        ..message
+    };
+    let extension = repetition(store, index, &message, Traits::RETAINED, turn);
+    store.spend(4);
+    Some(send_event(
+        store,
+        &store.mirrors().sources[index],
+        (&message, To::Address),
+        extension,
+        turn.now.wall,
+    ))
+}
+
+/// Stores or deletes a retained message together with `unit`, unless this broker has a later one. No subscriber gets it.
+///
+/// # Errors
+/// The retained messages have reached their limit.
+pub(super) fn apply_retained(
+    router: &mut Router<'_>,
+    from: ConnectionId,
+    mut message: Message,
+    mut unit: Unit,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let store = &mut *router.store;
+    let current = store
+        .retained()
+        .of(hind_model::address::name::split_fqqn(&message.address).0);
+    if current
+        .is_none_or(|it| it.timestamp <= message.timestamp && content(it) != content(&message))
+    {
+        store
+            .retained()
+            .admit(&message, store.settings().limits.retained_bytes)?;
+        message.id = MessageId(store.new_id(turn));
+        message.properties = message
+            .properties
+            .without_forwarding_headers()
+            .without(&[])
+            .finish();
+        retain(store, router.cluster, Arc::new(message), &mut unit);
+    }
+    store.commit(Some(from), &unit, true, turn);
+    Ok(())
+}
+
+/// The queues that a session's event subscribes to.
+pub(super) fn queues_of(body: &[u8]) -> Vec<Arc<str>> {
+    SessionState::decode(body)
+        .into_iter()
+        .flat_map(|it| it.subscriptions)
+        .map(|it| it.queue)
+        .collect()
+}
+
+/// Makes a session what it is at the source, unless its client has been here since.
+///
+/// # Errors
+/// The body is malformed, or the sessions have reached their memory limit.
+pub(super) fn apply_session(
+    router: &mut Router<'_>,
+    body: &[u8],
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let state = SessionState::decode(body).ok_or(Refusal::Unknown("MQTT session of a mirror"))?;
+    let own = router.store.client_sessions().of_client(&state.client_id);
+    if own.is_some_and(|it| {
+        it.connection.is_some() || !it.kept || it.connected_at > state.connected_at
+    }) {
+        return Ok(());
+    }
+    let (before, own) = (own.map(|it| it.id), own.map(ClientSession::record));
+    let wanted =
+        OrderedSet::from_iter(state.subscriptions.iter().map(|it| &it.subscription.filter));
+    let all = before
+        .into_iter()
+        .flat_map(|id| router.store.client_sessions().subscriptions_by_filter(id));
+    for ended in Vec::from_iter(
+        all.filter(|it| !wanted.contains(&it.subscription.filter))
+            .cloned(),
+    ) {
+        match router
+            .store
+            .queues()
+            .named(&ended.queue)
+            .is_some_and(|it| may_have_own(router.store, it))
+        {
+            true => router
+                .store
+                .commit(None, &[Record::SubscriptionRemoved(ended.id)], true, turn),
+            false => drop_subscription(router, None, &ended, turn),
+        }
+    }
+    let store = &mut *router.store;
+    let Some((left, expiry)) = state.lifetime else {
+        store.commit(
+            None,
+            before.map(Record::ClientSessionRemoved).as_slice(),
+            true,
+            turn,
+        );
+        return Ok(());
+    };
+    let mut record = match own {
+        Some(record) => record,
+        None => {
+            check_session_memory(store)?;
+            ClientSession::new(ClientSessionId(store.new_id(turn)), state.client_id, true).record()
+        }
+    };
+    (record.left, record.expiry) = match left {
+        0 => (turn.now.wall.max(1), SessionExpiry::NEVER),
+        left => (left, SessionExpiry(expiry.0.saturating_add(GRACE))),
+    };
+    let (session, mut unit) = (record.id, Unit::from_iter([Record::ClientSession(record)]));
+    for subscription in state.subscriptions {
+        let before = store
+            .client_sessions()
+            .subscription(session, &subscription.subscription.filter)
+            .cloned();
+        let id = before
+            .as_ref()
+            .map_or_else(|| SubscriptionId(store.new_id(turn)), |it| it.id);
+        let record = SubscriptionRecord {
+            id,
+            session,
+            ..subscription
+        };
+        unit.extend((before.as_ref() != Some(&record)).then_some(Record::Subscription(record)));
+        store.spend(1);
+    }
+    store.commit(None, &unit, true, turn);
+    store
+        .client_session_mut(session)
+        .into_iter()
+        .for_each(|it| it.connected_at = 0);
+    set_session_timers(store, session);
+    Ok(())
+}
+
+/// Whether a queue may hold a message that a client of this broker has sent.
+fn may_have_own(store: &Store, queue: &Queue) -> bool {
+    store.message_count(queue.id()) > queue.len() as u64 || queue.has_unmirrored()
+}
+
+/// Whether the queue is a subscription of a client that has used this broker since the source last told of its session.
+pub(super) fn is_of_local_session(store: &Store, queue: &Queue) -> bool {
+    let (name, sessions) = (queue.name(), store.client_sessions());
+    let mut owners = name
+        .match_indices('.')
+        .filter_map(|(at, _)| sessions.of_client(&name[..at]));
+    owners.any(|it| {
+        it.connected_at > 0
+            && sessions
+                .subscriptions_by_filter(it.id)
+                .any(|it| it.queue == *name)
+    })
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Changes the [`MirrorsRecord`]: the runs of a source's ids, and what a target is to each of its sources.
+
+use hind_model::id::QueueId;
+use hind_model::id::SettingId;
+use std::sync::Arc;
+
+use super::Store;
+use crate::queue::standby::Standby;
+use crate::session::role::Role;
+use crate::storage::record::{MirrorsRecord, Record, Runs, Standing};
+use crate::turn::Turn;
+
+/// The most runs, and the most sources. A further one replaces the oldest.
+const RUNS_MAX: usize = 256;
+const SOURCES_MAX: usize = 1_024;
+
+impl Store {
+    pub(crate) fn mirrors_record(&self) -> Option<&MirrorsRecord> {
+        self.state.mirrors.as_ref()
+    }
+
+    /// Changes the record, or creates it. That raises the store to format level 4.
+    pub(crate) fn change_mirrors_record(
+        &mut self,
+        turn: &mut Turn<'_>,
+        change: impl FnOnce(&mut MirrorsRecord),
+    ) {
+        let stored = self.state.mirrors.clone();
+        let mut record = stored.unwrap_or_else(|| MirrorsRecord::new(SettingId(self.new_id(turn))));
+        change(&mut record);
+        record
+            .runs
+            .drain(..record.runs.len().saturating_sub(RUNS_MAX));
+        record
+            .sources
+            .drain(..record.sources.len().saturating_sub(SOURCES_MAX));
+        if self.mirrors_record() != Some(&record) {
+            self.commit(None, &[Record::Mirrors(Box::new(record))], true, turn);
+            self.refresh_standby();
+        }
+    }
+
+    /// Whether the store keeps its runs.
+    pub(crate) fn has_runs(&self) -> bool {
+        self.mirrors_record().is_some_and(|it| !it.runs.is_empty())
+    }
+
+    /// The runs up to now.
+    pub(crate) fn runs(&self) -> Runs {
+        let mut runs = self
+            .mirrors_record()
+            .map(|it| it.runs.clone())
+            .unwrap_or_default();
+        runs.last_mut()
+            .into_iter()
+            .for_each(|it| it.1 = self.last_id().0);
+        runs
+    }
+
+    /// Begins the runs of a store that has had no mirror. It may be a backup from before the mirror, so a gap follows its stored ids.
+    pub(crate) fn begin_runs(&mut self, turn: &mut Turn<'_>) {
+        let (stored, first) = self.id_gap.unwrap_or_default();
+        self.change_mirrors_record(turn, |it| it.runs = vec![(0, stored), (first, first)]);
+    }
+
+    /// Replaces all runs by one that begins with this id.
+    pub(crate) fn restart_runs(&mut self, first: u64, turn: &mut Turn<'_>) {
+        self.change_mirrors_record(turn, |it| it.runs = vec![(first, first)]);
+    }
+
+    /// Ends the last run with this id, and begins another with the next free one.
+    pub(super) fn break_run(&mut self, last: u64, turn: &mut Turn<'_>) {
+        let next = self.next_id;
+        if self.has_runs() {
+            self.change_mirrors_record(turn, |record| {
+                record
+                    .runs
+                    .last_mut()
+                    .into_iter()
+                    .for_each(|it| it.1 = it.1.max(last));
+                record.runs.push((next, next));
+            });
+        }
+    }
+
+    /// The messages that a consumer with this role leaves alone. A queue that scales down hands over all.
+    pub(crate) fn standby_for(&self, role: Role, queue: QueueId) -> Option<Arc<Standby>> {
+        let standby = self.mirrors.standby.as_ref().filter(|_| role.is_link())?;
+        self.queue(queue)
+            .is_some_and(|it| self.is_mirrored(it) && !it.is_handed_over())
+            .then(|| Arc::clone(standby))
+    }
+
+    /// Makes [`MirrorWatch::standby`](super::mirrors::MirrorWatch::standby) agree with the record.
+    pub(crate) fn refresh_standby(&mut self) {
+        let sources = self.mirrors_record().map_or(&[][..], |it| &it.sources);
+        let is_standby = sources.iter().any(|it| it.1 == Standing::Standby);
+        let others = sources
+            .iter()
+            .filter(|it| it.1 != Standing::Standby)
+            .map(|it| &it.0);
+        let standby =
+            is_standby.then(|| Arc::new(Standby::except(others.chain([&self.node_id]).cloned())));
+
+        self.mirrors.standby = standby;
+    }
+}
