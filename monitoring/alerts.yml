@@ -134,6 +134,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The target of the mirror {{ $labels.connection }} on {{ $labels.instance }} has other messages than its source. `hind why` names the cause."
+      - alert: HindStreamConsumerFallsBehind
+        expr: artemis_stream_consumer_retention_percent >= 80
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The stream consumer {{ $labels.consumer }} of {{ $labels.address }} on {{ $labels.instance }} is near the limits of its history."
       - alert: HindQueueWithoutConsumer
         expr: delta(artemis_message_count{queue!~"(DLQ|ExpiryQueue|EXP)(\\..*)?"}[15m]) > 0 and artemis_consumer_count == 0
         for: 30m

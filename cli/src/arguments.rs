@@ -5,7 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
-use crate::commands::{cluster, manage, properties, replay, route, upgrade, why};
+use crate::commands::{cluster, manage, properties, replay, route, seek, upgrade, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -77,6 +77,8 @@ pub enum Command {
     Transfer(Box<transfer::Arguments>),
     /// Send messages of an address's history again.
     Replay(Box<replay::Arguments>),
+    /// Set where a named stream consumer resumes.
+    Seek(Box<seek::Arguments>),
     /// Read commands line by line, from a terminal or a script.
     Shell(shell::Arguments),
     /// Connect to a broker, which the shell's later commands then use by default.

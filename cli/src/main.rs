@@ -54,6 +54,7 @@ fn perform(command: Command) -> Outcome {
         Command::User(command) => commands::user::user(&command),
         Command::Check(command) => commands::check::check(&command),
         Command::Route(arguments) => commands::route::route(&arguments),
+        Command::Seek(arguments) => commands::seek::seek(&arguments),
         Command::Replay(arguments) => commands::replay::replay(&arguments),
         Command::Why(arguments) => commands::why::why(&arguments),
         Command::Manage(arguments) => commands::manage::manage(&arguments),

@@ -15,6 +15,8 @@ use crate::failure::Failure;
 const ENABLED: [&str; 2] = ["historyEnabled", "history-enabled"];
 const MAX_AGE: [&str; 2] = ["historyMaxAge", "history-max-age"];
 const MAX_BYTES: [&str; 2] = ["historyMaxBytes", "history-max-bytes"];
+const KEEP_UNREAD: [&str; 2] = ["historyKeepUnread", "history-keep-unread"];
+const OFFSET_MAX_IDLE: [&str; 2] = ["historyOffsetMaxIdle", "history-offset-max-idle"];
 
 /// Which names the settings have.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +67,8 @@ impl Additions {
             enabled: Some(history.enabled),
             max_age: Some(history.max_age),
             max_bytes: Some(history.max_bytes),
+            keeps_unread: Some(history.keeps_unread),
+            offset_max_idle: Some(history.offset_max_idle),
         };
         Self { stamps, history }
     }
@@ -82,6 +86,11 @@ impl Additions {
             (ENABLED, history.enabled.map(Json::from)),
             (MAX_AGE, history.max_age.map(|it| limit(it.map(millis)))),
             (MAX_BYTES, history.max_bytes.map(limit)),
+            (KEEP_UNREAD, history.keeps_unread.map(Json::from)),
+            (
+                OFFSET_MAX_IDLE,
+                history.offset_max_idle.map(|it| limit(it.map(millis))),
+            ),
         ];
         if let Json::Object(members) = &mut settings {
             let all = stamps.chain(history);
@@ -94,7 +103,10 @@ impl Additions {
 
     /// Whether a member of the JSON of `addAddressSettings` is one of these.
     pub fn has_member(name: &str) -> bool {
-        stamp_named(name).is_some() || [ENABLED[0], MAX_AGE[0], MAX_BYTES[0]].contains(&name)
+        stamp_named(name).is_some()
+            || [ENABLED, MAX_AGE, MAX_BYTES, KEEP_UNREAD, OFFSET_MAX_IDLE]
+                .iter()
+                .any(|it| it[0] == name)
     }
 
     /// Reads them among named values; `null` leaves one unset. As in broker.xml, a limit of 0 or less is none.
@@ -120,6 +132,10 @@ impl Additions {
                 read.history.max_age = Some(limit()?.map(Duration::from_millis));
             } else if name == MAX_BYTES[0] {
                 read.history.max_bytes = Some(limit()?);
+            } else if name == KEEP_UNREAD[0] {
+                read.history.keeps_unread = Some(flag()?);
+            } else if name == OFFSET_MAX_IDLE[0] {
+                read.history.offset_max_idle = Some(limit()?.map(Duration::from_millis));
             }
         }
         Ok(read)

@@ -19,8 +19,12 @@ pub(crate) struct Histories {
 
 impl Histories {
     pub fn read(core: &Element, findings: &mut Findings) -> Self {
+        let matches = matches(core);
+        if matches.iter().any(|it| it.1.enabled == Some(true)) {
+            warn_of_cluster(core, findings);
+        }
         Self {
-            matches: matches(core),
+            matches,
             retention: retention(core, findings),
         }
     }
@@ -40,6 +44,10 @@ fn matches(core: &Element) -> Vec<(String, HistoryOverrides)> {
             enabled: text("history-enabled").and_then(|it| value::boolean(it, true)),
             max_age: age.map(|it| limit(it).map(Duration::from_millis)),
             max_bytes: bytes.map(limit),
+            keeps_unread: text("history-keep-unread").and_then(|it| value::boolean(it, true)),
+            offset_max_idle: text("history-offset-max-idle")
+                .and_then(value::integer)
+                .map(|it| limit(it).map(Duration::from_millis)),
         };
         if let Some(pattern) = setting.attribute("match") {
             all.entry(&pattern.value).or_insert(history);
@@ -89,4 +97,35 @@ fn retention(core: &Element, findings: &mut Findings) -> Option<JournalRetention
 /// `None` for a number that turns a limit off.
 fn limit(number: i64) -> Option<u64> {
     u64::try_from(number).ok().filter(|it| *it > 0)
+}
+
+/// Warns if producers may reach several nodes, each with a history of its own. A pair has a cluster connection too.
+fn warn_of_cluster(core: &Element, findings: &mut Findings) {
+    let is_paired = core.child("ha-policy").is_some_and(|it| {
+        ["replication", "shared-store"]
+            .iter()
+            .any(|kind| it.child(kind).is_some())
+    });
+    let has_other_nodes = |connection: &&Element| {
+        let listed = connection
+            .all("static-connectors")
+            .flat_map(|it| it.all("connector-ref"));
+        !is_paired || listed.count() > 2
+    };
+    let mut connections = core
+        .all("cluster-connections")
+        .flat_map(|it| it.all("cluster-connection"));
+    if let Some(connection) = connections
+        .find(has_other_nodes)
+        .filter(|_| core.child("connection-routers").is_none())
+    {
+        let note = "each node of a cluster has its own history, so a stream consumer gets only the messages that were sent to its node; \
+            send the producers and consumers of a stream to one node with a <connection-router>";
+        findings.note(
+            Level::Warn,
+            &connection.position,
+            "history-enabled",
+            note.to_owned(),
+        );
+    }
 }

@@ -55,13 +55,15 @@ fn address_settings_turn_a_history_on_and_limit_it() {
     };
     let xml =
         setting("<history-enabled>true</history-enabled><history-max-bytes>1M</history-max-bytes>");
-    let properties =
-        "addressSettings.\"a.b\".historyMaxAge=5000\naddressSettings.\"a.b\".historyMaxBytes=-1";
+    let properties = "addressSettings.\"a.b\".historyMaxAge=5000\naddressSettings.\"a.b\".historyMaxBytes=-1\n\
+        addressSettings.\"a.b\".historyKeepUnread=true\naddressSettings.\"a.b\".historyOffsetMaxIdle=5000";
     let node = read(&xml, properties).expect("it loads").settings.node();
     let on = |max_age, max_bytes| HistorySettings {
         enabled: true,
         max_age,
         max_bytes,
+        keeps_unread: max_age.is_some(),
+        offset_max_idle: max_age,
     };
     assert_eq!(
         ["a.b", "a.c", "b"].map(|it| node.engine.address_settings.history_for(it)),
@@ -72,4 +74,20 @@ fn address_settings_turn_a_history_on_and_limit_it() {
         ]
     );
     assert!(read(&setting("<history-max-age>0</history-max-age>"), "").is_err());
+}
+
+#[test]
+fn a_stream_in_a_cluster_without_a_router_is_warned_of() {
+    let stream = "<address-settings><address-setting match='a'><history-enabled>true</history-enabled></address-setting></address-settings>";
+    let cluster = "<connectors><connector name='n'>tcp://n:1</connector></connectors><cluster-connections><cluster-connection name='c'>\
+        <connector-ref>n</connector-ref></cluster-connection></cluster-connections>";
+    let pair = "<ha-policy><replication><primary/></replication></ha-policy>";
+    for (parts, expected) in [
+        ([stream, cluster, ""], true),
+        ([stream, "", ""], false),
+        ([stream, cluster, pair], false),
+    ] {
+        let findings = format!("{:?}", read(&parts.concat(), "").expect("it loads").notes);
+        assert_eq!(findings.contains("its own history"), expected, "{findings}");
+    }
 }

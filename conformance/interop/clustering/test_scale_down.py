@@ -10,6 +10,7 @@ import pytest
 from support import jolokia
 from support.broker import ACTIVE, PASSWORD, USER, Standby, address_setting, changes, free_offset, wait_until
 from support.jolokia import BROKER, Managed, execute, read
+from support.paho import Mqtt
 from support.raw_core import XaSession, xid
 from support.replicated_pair import IN_SYNC, PASSIVE, wait_for_log
 from support.stomp_py import Client, text
@@ -29,7 +30,7 @@ def member_flags(others):
 def cluster(start_broker):
     """A function that starts a cluster. `scale_downs` has the content of `<scale-down>` by node."""
 
-    def start(count, scale_downs):
+    def start(count, scale_downs, has_history=False):
         offsets, nodes = [free_offset() for _ in range(count)], []
         for offset in offsets:
             flags = member_flags(other for other in offsets if other != offset)
@@ -37,6 +38,7 @@ def cluster(start_broker):
             policy = f"<ha-policy><primary-only><scale-down>{content}</scale-down></primary-only></ha-policy>" if content else ""
             configure = changes(
                 address_setting("paged", max_size_messages=10, max_read_page_messages=20),
+                address_setting("events", history_enabled="true") if has_history else str,
                 lambda xml, policy=policy: xml.replace("<acceptors>", f"{policy}<acceptors>", 1),
             )
             nodes.append(start_broker(Managed, flags=flags, offset=offset, configure=configure))
@@ -220,3 +222,19 @@ def test_a_kill_in_the_middle_loses_and_doubles_nothing(cluster, victim):
         target.start()
         assert leaving.process.wait(SECONDS) == 0
     assert count(target, "many") == total
+
+
+@pytest.mark.hind_only
+def test_a_stream_follows_a_session_to_another_node_and_an_unread_history_is_not_called_scaled_down(cluster):
+    target, leaving = cluster(2, {1: TO_SECOND}, has_history=True)
+    with Mqtt(leaving.port("mqtt"), "device", clean=False, session=600) as device:
+        device.subscribe("events;x-stream-offset=next")
+    wait_until(lambda: '"connected":false' in leaving.value(execute(BROKER, "getHistoryInfo", "events")), SECONDS, "the end of the connection")
+    for node in (target, leaving):
+        with stomp(node) as producer:
+            producer.send("events", "while away", routing="MULTICAST", persistent="true")
+    assert target.value(execute(BROKER, "explainQueue(String)", "events")).count("its own part of the history") == 2
+    leaving.stop()
+    assert ("HIND5504" in leaving.log_text(), SCALED_DOWN in leaving.log_text()) == (True, False)
+    with Mqtt(target.port("mqtt"), "device", clean=False, session=600) as device:
+        assert device.payloads(1) == ["while away"]

@@ -22,7 +22,7 @@ from support.broker import USER, Broker
 from support.paho import Mqtt, properties, user_properties
 
 OFFSET, CONSUMER, FILTER_VALUE = "x-stream-offset", "x-stream-consumer", "x-stream-filter-value"
-OFFSET_SPEC = "rabbitmq:stream-offset-spec"
+OFFSET_SPEC, GAP = "rabbitmq:stream-offset-spec", "x-stream-gap"
 numbers = itertools.count()
 
 
@@ -90,6 +90,10 @@ class Reader:
         """Acknowledges all that was read."""
         raise NotImplementedError
 
+    def gap(self) -> int:
+        """The number of messages that it has missed before the last one."""
+        raise NotImplementedError
+
     def take(self, count: int) -> list[Read]:
         return [self.read() for _ in range(count)]
 
@@ -108,6 +112,9 @@ class JmsReader(Reader):
 
     def acknowledge(self) -> None:
         self.last.acknowledge()
+
+    def gap(self) -> int:
+        return int(self.last.getLongProperty(GAP))
 
 
 class AmqpReader(Reader):
@@ -136,6 +143,9 @@ class AmqpReader(Reader):
         transport: Any = self.client.connection.transport
         self.client.wait(lambda: transport.pending() == 0, "the dispositions")
 
+    def gap(self) -> int:
+        return int(self.unsettled[-1].message.annotations[GAP])
+
 
 class StompReader(Reader):
     def __init__(self, broker: Broker, wanted: Wanted, stack: ExitStack) -> None:
@@ -153,6 +163,9 @@ class StompReader(Reader):
 
     def acknowledge(self) -> None:
         self.client.settle(self.last)
+
+    def gap(self) -> int:
+        return int(self.last.headers[GAP])
 
 
 def subscribe(client: Mqtt, topic: str, options: Mapping[str, str], qos: int = 1, **flags: Any) -> None:
@@ -190,6 +203,9 @@ class MqttReader(Reader):
     def acknowledge(self) -> None:
         while self.unsettled:
             self.client.settle(self.unsettled.pop(0))
+
+    def gap(self) -> int:
+        return int(dict(user_properties(self.unsettled[-1]))[GAP])
 
 
 @contextmanager

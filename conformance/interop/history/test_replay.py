@@ -96,11 +96,11 @@ def test_a_selector_chooses_among_amqp_messages(broker, consumed):
         assert client.take(consumed) == bodies([4, 5])
 
 
-def test_bad_parameters_fail_with_their_reason(broker, consumed):
+def test_bad_parameters_fail_with_their_reason(broker, consumed, against):
     for request, reason in [(execute(BROKER, REPLAY, consumed, "", "kind ="), "AMQ229020"),
                             (execute(BROKER, REPLAY_DATES, "today", "now", consumed, "", ""), 'Unparseable date: "today"')]:
         assert reason in broker.ask(request)["error"]
-    assert broker.value(execute(BROKER, REPLAY, "never.used", "", "")) is None
+    assert against != "hind" or "has no history" in broker.ask(execute(BROKER, REPLAY, "never.used", "", ""))["error"]
     assert take(broker, consumed) == []
 
 

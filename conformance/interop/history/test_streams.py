@@ -5,6 +5,9 @@ All tests are in one file, so that they share one JVM.
 """
 
 import itertools
+import json
+import re
+import subprocess
 import threading
 import time
 from contextlib import ExitStack, contextmanager, suppress
@@ -18,7 +21,7 @@ from history.streams import CONSUMER, FILTER_VALUE, OFFSET, Read, Refused, Wante
 from migration.clients import AUTO, JMS_PROTOCOLS, PROTOCOLS, TRANSACTED, receive
 from protocols.topic_clients import topic_clients
 from support import stomp_py
-from support.broker import Broker, address_setting, changes, wait_until
+from support.broker import USER, Broker, address_setting, changes, wait_until
 from support.paho import Mqtt
 from support.qpid_proton import Capability
 from support.qpid_proton import Client as Proton
@@ -123,9 +126,9 @@ def test_a_refusal_says_why_and_consumes_nothing(keeping, reader, protocol):
     kept, plain = next(addresses), f"plain.{protocol}"
     for address in [kept, plain]:
         send(keeping, address, "queued", routing="ANYCAST")
-    holder = reader(keeping, protocol, Wanted(kept, name="held"))
+    holder = reader(keeping, protocol, Wanted(kept, name="held", user="browser"))
     for wanted, why in [(Wanted(kept, "soon"), "expected first, last, next"), (Wanted(plain), "keeps no history"),
-                        (Wanted(kept, name="held"), "held is in use"), (Wanted(kept, user="taker"), "BROWSE|Not authorized")]:
+                        (Wanted(kept, name="held"), "held belongs to another user"), (Wanted(kept, user="taker"), "BROWSE|Not authorized")]:
         with pytest.raises(Refused, match=why):
             reader(keeping, protocol, wanted)
     assert holder.read() == (0, "queued")
@@ -217,7 +220,6 @@ def test_stomp_stores_the_first_unacknowledged_offset_in_each_ack_mode(keeping, 
         frames = [client.message() for _ in range(3)]
         if ack != "auto":
             client.settle(frames[1])
-        client.send(address, "not durable", routing="MULTICAST")
         client.unsubscribe()
         send(keeping, address, "d")
         client.subscribe(address, ack=ack, **headers)
@@ -352,3 +354,49 @@ def test_consumers_resume_with_nothing_missed_or_doubled(hind, start_broker, rea
         assert rest(lambda: of_mqtt(device.message())) == whole
         failing_over.close()
         device.close()
+
+
+def test_a_standby_of_each_protocol_takes_over_a_name_that_stays_its_user_s_across_a_failover(hind, reader):
+    address = "kept.standby"
+    with ExitStack() as stack:
+        pair = ReplicatedPair(stack, hind, KEPT)
+        send(pair.primary, address, "a", "b")
+        with stomp_py.Client(pair.primary.port("stomp")) as client:
+            client.send(address, "not durable", routing="MULTICAST")
+        for protocol in PROTOCOLS:
+            words = ["seek", address, protocol, "--to", "1", "--url", f"tcp://{pair.primary.host}:{pair.primary.port('core')}", "--user", USER, "--password", USER]
+            assert subprocess.run([hind, *words], capture_output=True, text=True, timeout=30, check=True).stdout.endswith("at offset 1.\n")
+        pair.fail_over(kill=True)
+        for protocol in PROTOCOLS:
+            with stomp_py.Client(pair.backup.port("stomp")) as first:
+                first.subscribe(address, **{CONSUMER: protocol})
+                standby = reader(pair.backup, protocol, Wanted(address, name=protocol))
+                first.settle(first.message())
+            assert standby.read() == (2, "not durable"), protocol
+
+
+def test_a_lagging_name_shows_in_the_metrics_and_each_protocol_is_told_of_its_gap(start_broker, reader):
+    broker = start_broker(configure=address_setting("kept.#", history_enabled="true", history_max_bytes=8_000))
+    address = filled(broker, "first")
+    with Proton(broker) as client:
+        for name in [*PROTOCOLS, "gap"]:
+            client.manage("broker", "setStoredOffset", address, name, "first")
+        send(broker, address, *["." * 200] * 60)
+        first = json.loads(client.manage("broker", "getHistoryInfo", address))["firstOffset"]
+    broker.wait_for_web()
+    labels = f'{{address="{address}",broker="[^"]*",consumer="gap"}}'
+    found = re.findall(rf"^artemis_stream_consumer_(up|lag_messages|retention_percent){labels} (.*)$", broker.http("/metrics").text, re.MULTILINE)
+    assert dict(found) == {"up": "0", "lag_messages": str(61 - first), "retention_percent": "100"}
+    for protocol in PROTOCOLS:
+        consumer = reader(broker, protocol, Wanted(address, name=protocol))
+        assert (consumer.read().offset, consumer.gap()) == (first, first), protocol
+
+
+def test_an_openwire_failover_client_takes_a_replay_for_new_messages(keeping, session):
+    address, own = next(addresses), session("openwire", url="failover:(tcp://{})")
+    consumer = own.createConsumer(own.createQueue(address))
+    own.createProducer(own.createQueue(address)).send(sent := own.createTextMessage("a"))
+    receive(consumer)
+    with Proton(keeping) as client:
+        client.manage("broker", "replay", address, "", "")
+    assert receive(consumer).getJMSMessageID() == sent.getJMSMessageID()

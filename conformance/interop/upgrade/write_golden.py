@@ -11,6 +11,7 @@ import json
 import shutil
 import struct
 import subprocess
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -583,6 +584,23 @@ def write_quiet(program: Path, folder: Path) -> None:
     writer.save(folder / "quiet.json")
 
 
+def write_owner(program: Path, folder: Path) -> None:
+    """A killed broker with the owner of a stored offset, which an operator has set to a time between two messages."""
+    broker = Instance(program, free_offset())
+    broker.keep_histories()
+    with broker:
+        writer = Writer(broker)
+        writer.stomp.put("history.owned", "old", {"destination-type": "MULTICAST"})
+        between = round(time.time() + 0.002, 3)
+        wait_until(lambda: time.time() > between + 0.002)
+        writer.stomp.put("history.owned", "new", {"destination-type": "MULTICAST"})
+        assert writer.manage("broker", "setStoredOffset", "history.owned", "reader", f"timestamp={between:.3f}") == 0
+        broker.kill9()
+        broker.save(folder / "owner")
+    writer.steps.append({"stomp": "history.owned;x-stream-offset=first;x-stream-consumer=reader", "expect": [{"body": "new"}]})
+    writer.save(folder / "owner.json")
+
+
 def write_source_and_standby(program: Path, folder: Path) -> None:
     """Both ends of a mirror, killed one after the other. The source has an event of each extended kind left."""
     target = Instance(program, free_offset())
@@ -638,7 +656,8 @@ def main() -> None:
         writers["stamps"] = lambda: write_stamps(options.hind, folder)
         writers["history"] = lambda: write_history(options.hind, folder)
     if options.level == 4:
-        writers = {"quiet": lambda: write_quiet(options.hind, folder), "source": lambda: write_source_and_standby(options.hind, folder)}
+        writers = {"quiet": lambda: write_quiet(options.hind, folder), "source": lambda: write_source_and_standby(options.hind, folder),
+                   "owner": lambda: write_owner(options.hind, folder)}
     missing = [write for name, write in writers.items() if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")

@@ -65,7 +65,7 @@ ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates", "li
          "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
          "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode",
          "listBrokerConnectionLinks", "startReplay", "listReplays", "cancelReplay", "listHistories", "getHistoryInfo", "browseHistory",
-         "purgeHistory", "removeStoredOffset", "compareMirror", "takeOverMirrors", "standByForMirrors"}
+         "purgeHistory", "removeStoredOffset", "setStoredOffset", "compareMirror", "takeOverMirrors", "standByForMirrors"}
 
 
 @pytest.fixture(scope="module")

@@ -255,7 +255,8 @@ def test_prometheus_has_data_for_the_whole_dashboard_and_raises_the_alerts(hind,
             wait_until(lambda query=query: has_data(query), SECONDS, f"data for {query}", pause=0.1)
         assert AWKWARD in [series["queue"] for series in prometheus.query("artemis_message_count")]
         names = set(prometheus.get("label/__name__/values"))
-        absent = {"artemis_address_dropped_messages_total", "artemis_bridge_up", "artemis_bridge_waiting_messages",
+        absent = {"artemis_mirror_differences", "artemis_stream_consumer_retention_percent",
+                  "artemis_address_dropped_messages_total", "artemis_bridge_up", "artemis_bridge_waiting_messages",
                   "artemis_broker_connection_up", "artemis_broker_connection_wanted", "artemis_mirror_lag_seconds"}
         assert set(re.findall(r"\b(?:artemis|process)_\w+", RULES.read_text())) - absent <= names
         documented = set(re.findall(r"`(\w+)", (REPOSITORY / "docs/guides/monitoring.md").read_text()))

@@ -55,9 +55,10 @@ impl Address {
         }
     }
 
-    /// Whether it has reached a limit, or has paged messages of other nodes beyond one.
+    /// Whether it or its history has reached a limit, or it has paged messages of other nodes beyond one.
     pub(crate) fn is_full(&self) -> bool {
-        self.has_reached_limit() || self.paging.active && !self.pages_by_policy()
+        self.has_reached_limit()
+            || (self.paging.active || self.is_history_full) && !self.pages_by_policy()
     }
 
     pub(crate) fn pages_by_policy(&self) -> bool {

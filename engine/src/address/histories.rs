@@ -9,7 +9,9 @@ use std::sync::Arc;
 use hind_model::history::settings::HistorySettings;
 use hind_model::id::{MessageId, PageId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
+
+use super::offset_owners::OffsetOwners;
 
 use super::pages::{Page, Pages};
 use crate::storage::Liveness;
@@ -45,6 +47,10 @@ pub struct History {
     pub(crate) due: Option<u64>,
     /// The page that takes its new messages.
     pub(crate) open: Option<OpenPage>,
+    /// The last name that the search for idle offsets has examined, while that takes several turns.
+    pub(crate) examined: Option<Arc<str>>,
+    /// Its place in [`Histories::largest_first`].
+    size_class: u32,
 }
 
 /// The newest page of a history, and when the next one begins.
@@ -103,8 +109,14 @@ pub struct Histories {
     by_name: OrderedMap<Arc<str>, HistoryId>,
     offsets: OrderedMap<HistoryId, StoredOffset>,
     bytes: u64,
-    /// The bytes of all names.
+    /// What the files of sealed pages take beyond that, in their last blocks.
+    padding: u64,
+    /// Those that have pages.
+    by_size: OrderedSet<(u32, HistoryId)>,
+    /// The bytes of the names of all histories, and of all stored offsets.
     names: u64,
+    offset_names: u64,
+    pub(crate) owners: OffsetOwners,
     /// The entry whose message the next record holds.
     awaited: Option<(MessageId, HistoryPlace)>,
     /// The histories whose readers can go on.
@@ -147,9 +159,45 @@ impl Histories {
         self.bytes
     }
 
-    /// About how much memory the histories and stored offsets take without their pages, in bytes.
+    /// The same in whole blocks of the disk.
+    pub fn disk_bytes(&self) -> u64 {
+        self.bytes + self.padding
+    }
+
+    /// Those that have pages, by their size to within an eighth.
+    pub(crate) fn largest_first(&self) -> impl Iterator<Item = &History> {
+        self.by_size
+            .iter()
+            .rev()
+            .filter_map(|(_, id)| self.get(*id))
+    }
+
+    /// About how much memory the histories take without their pages, in bytes.
     pub(crate) fn weight(&self) -> u64 {
-        self.names + 512 * self.by_id.len() as u64 + 128 * self.offsets.len() as u64
+        self.names + 512 * self.by_id.len() as u64
+    }
+
+    /// The same for the stored offsets.
+    pub(crate) fn offsets_weight(&self) -> u64 {
+        self.offset_names + 256 * self.offsets.len() as u64
+    }
+
+    /// All stored offsets, oldest first.
+    pub(crate) fn all_offsets(&self) -> impl Iterator<Item = &StoredOffset> {
+        self.offsets.values()
+    }
+
+    /// The stored offset of a history that follows this name.
+    pub(crate) fn next_offset(
+        &self,
+        history: &History,
+        after: Option<&str>,
+    ) -> Option<&StoredOffset> {
+        let (_, id) = history
+            .consumers
+            .range::<str, _>((after.map_or(Unbounded, Excluded), Unbounded))
+            .next()?;
+        self.offsets.get(id)
     }
 
     /// The offsets that are stored for the consumers of a history, by name.
@@ -166,6 +214,9 @@ impl Histories {
     pub(crate) fn record(&self, id: HistoryId) -> Option<HistoryRecord> {
         match self.get(id) {
             Some(history) => Some(HistoryRecord::Bounds(history.bounds.clone())),
+            None if let Some(owner) = self.owners.get(id.counterpart()) => {
+                Some(HistoryRecord::Owner(owner.clone()))
+            }
             None => self.offsets.get(&id).cloned().map(HistoryRecord::Offset),
         }
     }
@@ -210,11 +261,12 @@ impl Histories {
             HistoryRecord::Page(page) => self.apply_page(page, pages, live),
             HistoryRecord::Offset(offset) => {
                 if self.offsets.insert(offset.id, offset.clone()).is_none() {
-                    self.names += offset.name.len() as u64;
+                    self.offset_names += offset.name.len() as u64;
                     let history = self.history(offset.history);
                     history.consumers.insert(offset.name.clone(), offset.id);
                 }
             }
+            HistoryRecord::Owner(owner) => self.owners.put(owner),
             HistoryRecord::Removed(id) => self.remove(*id, pages, live),
             HistoryRecord::Rewritten { .. } => {}
         }
@@ -272,12 +324,27 @@ impl Histories {
         let history = self.history(at.history);
         history.extend_to(at);
         history.bytes += bytes;
+        let has_grown = history.size_class != size_class(history.bytes);
         self.bytes += bytes;
+        if has_grown {
+            self.classify(at.history);
+        }
+    }
+
+    fn classify(&mut self, id: HistoryId) {
+        if let Some(history) = self.by_id.get_mut(&id) {
+            self.by_size.remove(&(history.size_class, id));
+            history.size_class = size_class(history.bytes);
+            self.by_size
+                .extend((!history.pages.is_empty()).then_some((history.size_class, id)));
+        }
     }
 
     fn apply_page(&mut self, record: &HistoryPage, pages: &mut Pages, live: &mut Liveness) {
         let before = pages.get(record.id).map_or(0, Page::history_bytes);
+        self.padding -= pages.get(record.id).map_or(0, Page::history_padding);
         pages.seal_history_page(record, live);
+        self.padding += pages.get(record.id).map_or(0, Page::history_padding);
         let now = record.size + record.large_bytes;
         let history = self.history(record.history);
         history.pages.insert(record.first, record.id);
@@ -286,6 +353,7 @@ impl Histories {
         bounds.time = bounds.time.max(record.time);
         history.bytes = history.bytes + now - before;
         self.bytes = self.bytes + now - before;
+        self.classify(record.history);
     }
 
     /// Deletes the pages that begin before `first`.
@@ -299,14 +367,18 @@ impl Histories {
             let bytes = pages.get(page).map_or(0, Page::history_bytes);
             history.bytes -= bytes;
             self.bytes -= bytes;
+            self.padding -= pages.get(page).map_or(0, Page::history_padding);
             pages.drop_page(page, live);
         }
+        self.classify(id);
     }
 
     fn remove(&mut self, id: HistoryId, pages: &mut Pages, live: &mut Liveness) {
         live.dead(Key::History(id));
+        live.dead(Key::History(id.counterpart()));
+        self.owners.remove(id);
         if let Some(offset) = self.offsets.remove(&id) {
-            self.names -= offset.name.len() as u64;
+            self.offset_names -= offset.name.len() as u64;
             let history = self.by_id.get_mut(&offset.history);
             // After compaction, a newer offset of that name may have come first.
             if let Some(history) = history.filter(|it| it.consumers.get(&offset.name) == Some(&id))
@@ -355,6 +427,14 @@ impl Histories {
         }
         assert_eq!(all, self.bytes, "the bytes of all histories");
         assert_eq!(count, pages.of_histories().count(), "pages of no history");
+        assert_eq!(
+            self.padding,
+            pages
+                .of_histories()
+                .map(|it| it.1.history_padding())
+                .sum::<u64>(),
+            "the padding of all histories"
+        );
     }
 }
 
@@ -368,4 +448,10 @@ impl History {
         self.bounds.next = self.bounds.next.max(at.offset.saturating_add(1));
         self.bounds.time = self.bounds.time.max(at.time);
     }
+}
+
+/// A number that rises with every eighth by which the bytes rise.
+fn size_class(bytes: u64) -> u32 {
+    let shift = bytes.max(8).ilog2() - 3;
+    8 * shift + (bytes >> shift) as u32
 }

@@ -8,6 +8,7 @@ pub mod full_policy;
 pub mod histories;
 pub(crate) mod history_part;
 pub mod ledger;
+pub(crate) mod offset_owners;
 pub(crate) mod origins;
 pub mod page;
 pub mod pages;

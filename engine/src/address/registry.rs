@@ -72,6 +72,8 @@ pub struct Address {
     pub paging: Paging,
     /// Whether its messages are added to a history.
     pub(crate) history: HistoryLink,
+    /// Its history is beyond a limit, and keeps what a named consumer has not read.
+    pub(crate) is_history_full: bool,
     /// Limits the rate of the warning that its producers are blocked.
     pub(crate) blocked: RateLimitedCondition,
 }
@@ -103,6 +105,7 @@ impl Address {
             holders: None,
             paging: Paging::default(),
             history: HistoryLink::Unknown,
+            is_history_full: false,
             blocked: RateLimitedCondition::default(),
         }
     }

@@ -129,9 +129,10 @@ pub(crate) fn decline_delivery(
     let client = clients.get(from);
     let queue = client.and_then(|client| client.consumers.get(&id));
     let queue = queue.and_then(|queue| store.queue_mut(*queue));
-    // A stream has no other consumer that could take the message.
-    if let Some(queue) = queue.filter(|it| !it.is_stream()) {
-        queue.decline((from, id), delivery);
+    match queue {
+        Some(queue) if queue.is_stream() => queue.decline_in_stream((from, id), delivery),
+        Some(queue) => queue.decline((from, id), delivery),
+        None => {}
     }
 }
 
@@ -213,6 +214,30 @@ fn settle_portion(
     confirmed: bool,
     turn: &mut Turn<'_>,
 ) {
+    let declined = router
+        .store
+        .stream_queue_mut(queue)
+        .and_then(|it| it.stream())
+        .map(|it| &it.declined);
+    let others: Vec<MessageId>;
+    let messages = match declined.filter(|it| !it.is_empty()) {
+        // A stream has no other consumer that could take them, so they count as rejected.
+        Some(declined) => {
+            let skipped: Vec<_>;
+            (skipped, others) = messages.iter().partition(|it| declined.contains(*it));
+            remove_messages(
+                router.store,
+                from,
+                queue,
+                &skipped,
+                Fate::DeadLettered(DeadReason::Rejected),
+                confirmed,
+                turn,
+            );
+            &others
+        }
+        None => messages,
+    };
     match outcome {
         Outcome::Accepted => {
             let fate = Fate::Acknowledged;

@@ -13,6 +13,7 @@ use super::Engine;
 use crate::clients::Clients;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
+use crate::history::access::DeniedQueues;
 use crate::mqtt_session::will::sign_again;
 use crate::session::reviews::Review;
 use crate::store::Store;
@@ -79,7 +80,9 @@ impl Engine {
                     (from, id),
                     queue,
                     &review,
-                ) {
+                )
+                .or_else(|| self.refusal_of_stream((from, id), queue))
+                {
                     self.end_consumer((from, id), refusal, turn);
                 }
                 let Some(next) = id.0.checked_add(1) else {
@@ -88,6 +91,23 @@ impl Engine {
                 review.next = ConsumerId(next);
             }
         }
+    }
+
+    /// The refusal for a stream consumer whose user may no longer browse a queue of its address.
+    fn refusal_of_stream(&mut self, key: ConsumerKey, id: QueueId) -> Option<Refusal> {
+        let queue = self.store.queue(id).filter(|it| it.is_stream())?;
+        let session = queue.session_of(key)?;
+        let denied = DeniedQueues::of(
+            &self.store,
+            queue.address_name(),
+            &self.clients.session_mut(key.0, session)?.identity,
+        );
+        let name = denied
+            .first()
+            .filter(|_| self.consumers.streams.is_too_open(id, &denied))?;
+        self.clients
+            .authorize(&mut self.store, key.0, session, Permission::Browse, name)
+            .err()
     }
 
     /// A durable subscription stays, with its messages, for when the permission returns.

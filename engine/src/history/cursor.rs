@@ -18,6 +18,7 @@ use crate::paging::{Depager, Reader};
 use crate::queue::page_cursor::Place;
 use crate::state::State;
 use crate::storage::page::Entries;
+use crate::storage::record::StoredOffset;
 use crate::storage::record::{HistoryId, LastAddress};
 use crate::store::Store;
 use crate::turn::Turn;
@@ -120,6 +121,22 @@ impl Cursor {
     /// The offset of the next message to examine.
     pub fn offset(&self) -> u64 {
         self.next
+    }
+
+    /// The time before which it skips messages, ms since 1970.
+    pub fn not_before(&self) -> u64 {
+        self.not_before
+    }
+
+    /// Goes on where a named consumer has stopped.
+    pub fn resume(&mut self, state: &State, stored: &StoredOffset) {
+        let histories = state.histories();
+        self.seek(
+            stored
+                .offset
+                .min(histories.get(self.history).map_or(0, History::end)),
+        );
+        self.not_before = histories.owners.of(stored.id).not_before;
     }
 
     /// Goes on at another offset.

@@ -15,10 +15,25 @@ use crate::store::Store;
 /// address of the whole name.
 fn aliased(store: &Store, name: &str) -> Option<String> {
     let address = stream::rabbitmq_queue(name).filter(|it| stream::split(it).is_none())?;
-    let lookup = store.settings().lookup_name(&address);
-    let history = store.settings().address_settings.merged_history(&lookup);
-    let is_stream = history.enabled == Some(true) && store.addresses().id(name).is_none();
-    is_stream.then_some(address)
+    let is_on = |name: &str| {
+        store
+            .settings()
+            .address_settings
+            .merged_history(&store.settings().lookup_name(name))
+            .enabled
+            == Some(true)
+    };
+    let is_stream = || match store.addresses().named(&address) {
+        Some(it) => {
+            !it.record.anycast
+                && (it.configured
+                    || it.queues.is_empty() && store.histories().named(&address).is_some())
+        }
+        None => store.histories().named(&address).is_some(),
+    };
+    // Many clients of ActiveMQ name their queues `/queue/NAME`, and a setting for all addresses says nothing about this one.
+    let is_meant = || !name.starts_with("/queue/") && !is_on(name) || is_stream();
+    (is_on(&address) && store.addresses().id(name).is_none() && is_meant()).then_some(address)
 }
 
 /// Replaces such a name in a command. A consumer of it reads the stream, from `next` unless it says otherwise.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Deletes the oldest pages of histories: by age, by size, and while the disk is nearly full.
+//! Deletes the oldest pages of histories: by age, by size, and while the disk is nearly full. A limit for all takes from the largest.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,9 +7,10 @@ use std::time::Duration;
 use hind_model::ordered::OrderedSet;
 use hind_model::time::{Instant, Now};
 
+use super::offsets::expire_offsets;
 use super::streams::Streams;
 use crate::address::histories::History;
-use crate::address::pages::{Page, Stage};
+use crate::address::pages::Stage;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::paging::PageStore;
@@ -27,6 +28,10 @@ const FREEING: Duration = Duration::from_millis(250);
 /// The time between two searches for histories to forget, while there are many.
 const FORGETTING: Duration = Duration::from_secs(60);
 
+/// The time between two looks at a history that is full of unread messages, and at one that only their age would shorten, in ms.
+const FULL_POLL: u64 = 200;
+const AGED_POLL: u64 = 5_000;
+
 /// The background work that keeps the histories within their limits.
 #[derive(Debug, Default)]
 pub(crate) struct Retention {
@@ -43,6 +48,8 @@ pub(crate) struct Retention {
     /// Deletions for the disk that its measurements may not show yet.
     freeing: Option<Freeing>,
     is_short: RateLimitedCondition,
+    /// Set while unread messages keep the histories above `storage-limit`: when that is checked again, ms since 1970.
+    stalled_until: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -64,7 +71,7 @@ impl Retention {
             self.is_short.ends();
         }
         self.shortage = bytes.saturating_sub(self.freeing.as_ref().map_or(0, |it| it.bytes));
-        self.freeing.is_some() || oldest(store.state(), is_sealed).is_some()
+        self.freeing.is_some() || largest_with_file(store).is_some()
     }
 
     /// When [`Retention::run`] has work.
@@ -72,10 +79,19 @@ impl Retention {
         if store.histories().is_empty() {
             return None;
         }
-        let has_work = self.scan.is_some() || self.shortage > 0 || is_over_limit(store);
+        let has_work = self.scan.is_some()
+            || self.shortage > 0
+            || self.stalled_until.is_none() && excess(store) > 0;
         match has_work || !pages.appends.to_review.is_empty() {
             true => Some(now.monotonic),
-            false => self.due.first().map(|(at, _)| now.at_wall(*at)),
+            false => self
+                .due
+                .first()
+                .map(|it| it.0)
+                .into_iter()
+                .chain(self.stalled_until)
+                .min()
+                .map(|at| now.at_wall(at)),
         }
     }
 
@@ -96,18 +112,17 @@ impl Retention {
             self.settings = Some(Arc::clone(store.settings()));
             (self.scan, self.scanned) = (Some(HistoryId(0)), Some(now));
         }
+        self.stalled_until.take_if(|at| *at <= turn.now.wall);
         while !store.is_exhausted() {
             if self.shortage > 0 {
                 self.free_disk(store, turn);
             } else if let Some(id) = pages.appends.to_review.pop() {
                 self.review(store, streams, id, turn);
+            } else if self.stalled_until.is_none() && excess(store) > 0 {
+                self.free_storage(store, pages, turn);
             } else if let Some(&(_, id)) = self.due.first().filter(|(at, _)| *at <= turn.now.wall) {
                 self.due.pop_first();
                 self.review(store, streams, id, turn);
-            } else if is_over_limit(store)
-                && let Some(id) = oldest(store.state(), |_| true)
-            {
-                delete_oldest_page(store, id, turn);
             } else if let Some(after) = self.scan {
                 let next = store.histories().after(after).next();
                 self.scan = next.map(|it| it.bounds().id);
@@ -126,9 +141,33 @@ impl Retention {
         }
     }
 
-    /// Deletes the oldest sealed page. Open pages stay: they are small, and live readers need them.
+    /// Deletes a page of the largest history for `storage-limit`. The others do not make up for one that keeps unread messages.
+    fn free_storage(&mut self, store: &mut Store, pages: &mut PageStore, turn: &mut Turn<'_>) {
+        let (mut excess, mut kept) = (excess(store), Vec::new());
+        let mut all = store.histories().largest_first();
+        let found = loop {
+            match all.next().filter(|_| excess > 0) {
+                Some(history) if has_unread_page(store, history) => {
+                    excess = excess.saturating_sub(history.bytes());
+                    kept.push(history.bounds().id);
+                }
+                other => break other.map(|it| it.bounds().id),
+            }
+        };
+        drop(all);
+        store.spend_each(kept.len());
+        match found {
+            Some(id) => _ = delete_oldest_page(store, id, turn),
+            None => {
+                self.stalled_until = Some(turn.now.wall + FULL_POLL);
+                pages.appends.to_review.extend(kept);
+            }
+        }
+    }
+
+    /// Deletes a sealed page. Open pages stay: they are small, and live readers need them.
     fn free_disk(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
-        let Some(id) = oldest(store.state(), is_sealed) else {
+        let Some(id) = largest_with_file(store) else {
             self.shortage = 0;
             return;
         };
@@ -142,6 +181,40 @@ impl Retention {
         if self.is_short.begins(turn.now.monotonic, WARNING_PAUSE) {
             (turn.notices).push(Notice::History(HistoryEvent::DiskShort.into()));
         }
+    }
+
+    /// Deletes the pages of a history that are beyond its limits, and notes whether its address is full. Returns when that is next due.
+    fn trim(&self, store: &mut Store, id: HistoryId, turn: &mut Turn<'_>) -> Option<u64> {
+        // One deletion is allowed whatever the budget, so that every review makes progress.
+        let (wall, mut may_delete) = (turn.now.wall, true);
+        let (due, is_full) = loop {
+            let history = store.histories().get(id)?;
+            let due = deletion_time(store.state(), history);
+            let (is_due, is_too_large) = (
+                due.is_some_and(|at| at <= wall),
+                due == Some(0) || self.stalled_until.is_some(),
+            );
+            if (is_due || is_too_large) && has_unread_page(store, history) {
+                break (
+                    Some(wall + if is_too_large { FULL_POLL } else { AGED_POLL }),
+                    is_too_large,
+                );
+            } else if !is_due || !may_delete {
+                break (due, false);
+            }
+            delete_oldest_page(store, id, turn);
+            may_delete = !store.is_exhausted();
+        };
+        let address = store
+            .addresses()
+            .named(&store.histories().get(id)?.bounds().address);
+        if let Some(address) = address
+            .filter(|it| it.is_history_full != is_full)
+            .map(|it| it.record.id)
+        {
+            store.address_mut(address)?.is_history_full = is_full;
+        }
+        due
     }
 
     /// Applies the limits of one history, and sets the time of its next review.
@@ -163,16 +236,17 @@ impl Retention {
         if let Some(at) = history.due.take() {
             self.due.remove(&(at, id));
         }
-        // One deletion is allowed whatever the budget, so that every review makes progress.
-        let mut may_delete = true;
-        let due = loop {
-            let due = (store.histories().get(id)).and_then(|it| deletion_time(store.state(), it));
-            if due.is_none_or(|at| at > turn.now.wall) || !may_delete {
-                break due;
-            }
-            delete_oldest_page(store, id, turn);
-            may_delete = !store.is_exhausted();
-        };
+        let (wall, mut due) = (turn.now.wall, self.trim(store, id, turn));
+        if let Some(max_idle) = settings
+            .offset_max_idle
+            .map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX))
+        {
+            let next = match expire_offsets(store, id, max_idle, turn) {
+                true => wall.saturating_add((max_idle / 8).max(FULL_POLL)),
+                false => wall,
+            };
+            due = Some(due.map_or(next, |it| it.min(next)));
+        }
         let Some(history) = store.history_mut(id) else {
             return;
         };
@@ -192,28 +266,44 @@ impl Retention {
 }
 
 /// Whether empty histories without an address are forgotten. Until then they stay, so that their offsets go on rising.
-fn is_crowded(state: &State) -> bool {
+pub(super) fn is_crowded(state: &State) -> bool {
     state.histories().weight() > WEIGHT_MAX / 2
 }
 
-/// Whether all histories together exceed `storage-limit`.
-fn is_over_limit(store: &Store) -> bool {
-    let retention = store.settings().address_settings.retention();
-    let limit = retention.and_then(|it| it.storage_limit);
-    limit.is_some_and(|limit| store.histories().bytes() > limit)
+/// The bytes by which all histories together exceed `storage-limit`.
+fn excess(store: &Store) -> u64 {
+    let limit = store
+        .settings()
+        .address_settings
+        .retention()
+        .and_then(|it| it.storage_limit);
+    limit.map_or(0, |limit| {
+        store.histories().disk_bytes().saturating_sub(limit)
+    })
 }
 
-fn is_sealed(page: &Page) -> bool {
-    page.stage == Stage::Sealed
-}
-
-/// The history that has the oldest of the `wanted` pages.
-fn oldest(state: &State, wanted: impl Fn(&Page) -> bool) -> Option<HistoryId> {
-    let (_, page) = state
+/// Whether `history-keep-unread` keeps the oldest page of a history.
+fn has_unread_page(store: &Store, history: &History) -> bool {
+    let end = history
         .pages()
-        .of_histories()
-        .find(|(_, page)| wanted(page))?;
-    Some(page.history.as_ref()?.history)
+        .next()
+        .map_or(0, |(first, _)| history.next_page_start(first));
+    history.consumer_count() > 0
+        && history_settings(store.settings(), &history.bounds().address).keeps_unread
+        && store.histories().offsets(history).any(|it| it.offset < end)
+}
+
+/// The largest history whose oldest page is sealed, and may be deleted.
+fn largest_with_file(store: &Store) -> Option<HistoryId> {
+    let is_sealed = |it: &History| {
+        it.pages()
+            .next()
+            .and_then(|(_, id)| store.page(id))
+            .is_some_and(|page| page.stage == Stage::Sealed)
+    };
+    let mut all = store.histories().largest_first();
+    all.find(|it| is_sealed(it) && !has_unread_page(store, it))
+        .map(|it| it.bounds().id)
 }
 
 /// When the oldest page of a history is to be deleted, ms since 1970. The newest page stays whatever its size.

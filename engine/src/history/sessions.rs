@@ -4,16 +4,21 @@
 //! A stream's queue ends with the connection, but the packets in flight must be sent again under their ids, or a QoS 2 client
 //! would get their messages twice [MQTT-4.4.0-1]. Each such packet therefore stores the place of its message in the history.
 
-use hind_model::history::stream::StreamOptions;
+use hind_model::history::stream::{Start, StreamOptions};
 use hind_model::id::{ClientSessionId, MessageId, PacketId, QueueId};
 use hind_model::ordered::OrderedMap;
 
+use super::cursor::Cursor;
+use super::offsets::{change_owner, store_offset};
+use super::streams::Streams;
+use crate::paging::PageStore;
 use crate::state::State;
 use crate::storage::file::is_history;
 use crate::storage::record::{
     Flight, HistoryId, HistoryRecord, PagePlace, Record, StoredOffset, SubscriptionRecord,
 };
 use crate::store::Store;
+use crate::turn::Turn;
 
 /// The packets that a session had in flight from one history when its previous connection ended.
 #[derive(Debug)]
@@ -105,7 +110,51 @@ pub(crate) fn is_read_again(state: &State, session: ClientSessionId) -> impl Fn(
 pub(crate) fn offset_removal(state: &State, record: &SubscriptionRecord) -> Option<Record> {
     let client_id = &state.client_sessions().get(record.session)?.client_id;
     let stored = offset_of(state, record).filter(|it| it.name == *client_id)?;
+    let owner = state.histories().owners.get(stored.id);
+    owner
+        .is_none_or(|it| it.is_of_session || it.user.is_none())
+        .then_some(())?;
     Some(Record::History(HistoryRecord::Removed(stored.id)))
+}
+
+/// Gives the stream subscription of a session that arrives from another node its first offset here. It gets what was sent to this
+/// node since its client left, at `left` ms since 1970.
+pub(crate) fn begin_after_move(
+    store: &mut Store,
+    pages: &mut PageStore,
+    record: &SubscriptionRecord,
+    left: u64,
+    turn: &mut Turn<'_>,
+) -> Option<()> {
+    let (address, options) = store
+        .state()
+        .stream_in(&record.queue)
+        .filter(|_| offset_of(store.state(), record).is_none())?;
+    let options = StreamOptions::parse(options).ok()?;
+    let start = match options.start {
+        absolute @ (Start::First | Start::Time(_)) => absolute,
+        _ => Start::Time(left),
+    };
+    let (name, history) = (
+        options.consumer?,
+        Streams::history_of(store, pages, &address.into(), turn).ok()?,
+    );
+    let cursor = Cursor::new(
+        store.state(),
+        store.histories().get(history)?,
+        start,
+        turn.now.wall,
+    );
+    let stored = store_offset(store, None, &name, &cursor, turn).ok()?;
+    let is_of_session = *store.client_sessions().get(record.session)?.client_id == name;
+    change_owner(
+        store,
+        None,
+        stored.id,
+        |it| it.is_of_session = is_of_session,
+        turn,
+    );
+    Some(())
 }
 
 fn offset_of<'a>(state: &'a State, record: &SubscriptionRecord) -> Option<&'a StoredOffset> {

@@ -12,12 +12,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_model::address::name::split_fqqn;
 use hind_model::history::stream::{self, FILTER_VALUE, StreamOptions};
+use hind_model::id::ClientSessionId;
 use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::{Message, PropertiesBuilder, Value, properties};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
+use super::access::DeniedQueues;
 use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
+use super::offsets::reader_of;
 use super::sessions::Interrupted;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
@@ -25,6 +28,7 @@ use crate::paging;
 use crate::paging::Depager;
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
+use crate::storage::record::StoredOffset;
 use crate::storage::record::{HistoryId, HistoryRecord, Record};
 use crate::store::Store;
 use crate::turn::Turn;
@@ -40,8 +44,10 @@ const SHARE_MIN: u64 = 16 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Streams {
     readers: OrderedMap<QueueId, Box<Reader>>,
-    /// The readers of the named consumers, by the ids of their stored offsets.
-    named: OrderedMap<HistoryId, QueueId>,
+    /// The readers that wait until another consumer of their name has ended, by the id of its stored offset and in order of arrival.
+    waiting: OrderedSet<(HistoryId, QueueId)>,
+    /// The stored offsets whose consumer may have ended.
+    vacated: Vec<HistoryId>,
     /// Readers that can go on, in order of arrival.
     runnable: VecDeque<QueueId>,
     /// Readers that wait until fewer reads are in progress.
@@ -64,11 +70,16 @@ struct Reader {
     filter: Filter,
     /// The consumer's user.
     user: Arc<str>,
-    /// The id of its stored offset.
-    offset: Option<HistoryId>,
+    /// Its stored offset when it was opened.
+    offset: Option<StoredOffset>,
+    /// The persistent MQTT session of its consumer.
+    session: Option<ClientSessionId>,
+    /// The messages that it has missed since its last one, and those of them all that its cursor has skipped as damaged.
+    gap: u64,
+    damaged: u64,
     /// Set for a named consumer in a persistent MQTT session.
     interrupted: Option<Interrupted>,
-    /// Whether it is in `runnable`, `held`, `reading` or `at_end`.
+    /// Whether it is in `runnable`, `held`, `reading`, `at_end` or `waiting`.
     is_listed: bool,
 }
 
@@ -77,16 +88,54 @@ struct Reader {
 struct Filter {
     selector: Option<Selector>,
     roles: Option<Box<RoleFilter>>,
+    denied: DeniedQueues,
     options: StreamOptions,
+}
+
+impl Reader {
+    fn enqueue(&mut self, store: &mut Store, id: QueueId, found: Vec<Found>, turn: &mut Turn<'_>) {
+        let damaged = self.cursor.damaged();
+        self.gap += damaged - std::mem::replace(&mut self.damaged, damaged);
+        for Found {
+            offset, message, ..
+        } in found
+        {
+            let copy = MessageId(store.new_id(turn));
+            store.put_on(
+                id,
+                &delivered(message, copy, offset, std::mem::take(&mut self.gap)),
+                0,
+                0,
+            );
+            if let Some(progress) = store.queue_mut(id).and_then(Queue::stream_mut) {
+                progress.add(copy, offset);
+            }
+            if let Some(interrupted) = &mut self.interrupted
+                && let Some(record) = interrupted.adopt(store, (id, copy), offset)
+            {
+                store.commit(None, &[record], false, turn);
+            }
+            store.make_ready(id, copy, turn.now);
+        }
+        let progress = store.queue_mut(id).and_then(Queue::stream_mut);
+        if let Some(stored) = progress.and_then(|it| it.read_up_to(self.cursor.offset())) {
+            let record = Record::History(HistoryRecord::Offset(stored));
+            store.commit(None, &[record], false, turn);
+        }
+    }
 }
 
 impl Filter {
     fn takes_all(&self) -> bool {
-        self.selector.is_none() && self.roles.is_none() && self.options.filter.is_empty()
+        self.selector.is_none()
+            && self.roles.is_none()
+            && self.denied.first().is_none()
+            && self.options.filter.is_empty()
     }
 
     fn takes(&self, message: &Message) -> bool {
         self.has_value(message)
+            && !self.denied.hides(message)
             && self.selector.as_ref().is_none_or(|it| it.matches(message))
             && self.roles.as_ref().is_none_or(|it| it.permits(message))
     }
@@ -113,7 +162,10 @@ impl Streams {
 
     /// Whether [`Streams::run`] can go on at once.
     pub fn is_busy(&self, store: &Store) -> bool {
-        !self.runnable.is_empty() || !self.closed.is_empty() || !store.histories().grown.is_empty()
+        !self.runnable.is_empty()
+            || !self.vacated.is_empty()
+            || !self.closed.is_empty()
+            || !store.histories().grown.is_empty()
     }
 
     /// The number of page reads in progress.
@@ -128,9 +180,21 @@ impl Streams {
 
     /// Whether a consumer uses this stored offset.
     pub fn uses(&self, store: &Store, offset: HistoryId) -> bool {
-        let queue = self.named.get(&offset);
-        let queue = queue.and_then(|id| store.queue(*id));
-        queue.is_some_and(|it| !it.has_ended_stream(0))
+        reader_of(store, offset).is_some() || self.first_waiting(offset).is_some()
+    }
+
+    fn first_waiting(&self, offset: HistoryId) -> Option<QueueId> {
+        self.waiting
+            .range((offset, QueueId(0))..=(offset, QueueId(u64::MAX)))
+            .next()
+            .map(|it| it.1)
+    }
+
+    /// Whether the consumer of a stream's queue would be kept from more messages if it were opened now.
+    pub fn is_too_open(&self, queue: QueueId, denied: &DeniedQueues) -> bool {
+        self.readers
+            .get(&queue)
+            .is_some_and(|it| !it.filter.denied.includes(denied))
     }
 
     /// Reacts to a change of a queue: more credit, a settlement, or the end of its consumer.
@@ -182,6 +246,11 @@ impl Streams {
             self.end_closed(store, turn);
         }
         while !store.is_exhausted()
+            && let Some(offset) = self.vacated.pop()
+        {
+            self.pass_on(store, offset);
+        }
+        while !store.is_exhausted()
             && let Some(id) = self.runnable.pop_front()
         {
             self.fill(store, depager, id, turn);
@@ -195,12 +264,7 @@ impl Streams {
         let (Some(reader), Some(queue)) = (self.readers.get_mut(&id), store.queue_mut(id)) else {
             return self.forget(id);
         };
-        let Reader {
-            cursor,
-            filter,
-            interrupted,
-            ..
-        } = &mut **reader;
+        let Reader { cursor, filter, .. } = &mut **reader;
         if !cursor.has_chunk() && !share.has_room(queue) {
             reader.is_listed = false;
             return set_loading(queue, false);
@@ -217,51 +281,36 @@ impl Streams {
         };
         match cursor.advance(store, depager, &wanted, turn) {
             Step::Found(found) => {
-                Self::enqueue(store, (id, interrupted), found, cursor.offset(), turn);
+                reader.enqueue(store, id, found, turn);
                 self.runnable.push_back(id);
             }
             Step::Deleted(offsets) => {
                 let consumer = filter.options.consumer.as_deref().map(Arc::from);
+                reader.gap += offsets.end - offsets.start;
                 self.report_missed(store, (id, consumer), offsets, turn);
                 self.runnable.push_back(id);
             }
             Step::Waiting => self.reading.push(id),
             Step::End => {
                 self.at_end.insert((cursor.history(), id));
-                if let Some(queue) = store.queue_mut(id) {
-                    set_loading(queue, false);
+                let keeps_unread = store
+                    .histories()
+                    .get(cursor.history())
+                    .is_some_and(|it| it.settings.keeps_unread);
+                if let Some(progress) = store.queue_mut(id).and_then(Queue::stream_mut) {
+                    progress.is_loading = false;
+                    // Otherwise the messages that its filter has passed over could keep producers blocked.
+                    let stored = keeps_unread.then(|| progress.advance(1)).flatten();
+                    store.commit(
+                        None,
+                        stored
+                            .map(|it| Record::History(HistoryRecord::Offset(it)))
+                            .as_slice(),
+                        false,
+                        turn,
+                    );
                 }
             }
-        }
-    }
-
-    fn enqueue(
-        store: &mut Store,
-        (id, interrupted): (QueueId, &mut Option<Interrupted>),
-        found: Vec<Found>,
-        read: u64,
-        turn: &mut Turn<'_>,
-    ) {
-        for Found {
-            offset, message, ..
-        } in found
-        {
-            let copy = MessageId(store.new_id(turn));
-            store.put_on(id, &delivered(message, copy, offset), 0, 0);
-            if let Some(progress) = store.queue_mut(id).and_then(Queue::stream_mut) {
-                progress.add(copy, offset);
-            }
-            if let Some(interrupted) = interrupted
-                && let Some(record) = interrupted.adopt(store, (id, copy), offset)
-            {
-                store.commit(None, &[record], false, turn);
-            }
-            store.make_ready(id, copy, turn.now);
-        }
-        let progress = store.queue_mut(id).and_then(Queue::stream_mut);
-        if let Some(stored) = progress.and_then(|it| it.read_up_to(read)) {
-            let record = Record::History(HistoryRecord::Offset(stored));
-            store.commit(None, &[record], false, turn);
         }
     }
 
@@ -311,8 +360,10 @@ impl Streams {
         self.at_end.remove(&(history, id));
         self.closed.remove(&id);
         self.reading.retain(|it| *it != id);
-        if let Some(offset) = reader.offset.filter(|it| self.named.get(it) == Some(&id)) {
-            self.named.remove(&offset);
+        if let Some(offset) = reader.offset {
+            self.waiting.remove(&(offset.id, id));
+            self.vacated
+                .extend(self.first_waiting(offset.id).and(Some(offset.id)));
         }
         self.release_held();
     }
@@ -359,20 +410,24 @@ fn set_loading(queue: &mut Queue, is_loading: bool) {
 
 /// The copy of a message that a consumer gets. It neither expires nor has a priority, because queues and clients would
 /// otherwise drop it or change the order.
-fn delivered(mut message: Arc<Message>, id: MessageId, offset: u64) -> Arc<Message> {
+fn delivered(mut message: Arc<Message>, id: MessageId, offset: u64, gap: u64) -> Arc<Message> {
     const USUAL: u8 = 4;
     let copy = Arc::make_mut(&mut message);
-    let is_own = |name: &str| name.ends_with(stream::OFFSET) || name.ends_with(stream::PRIORITY);
+    const OWN: [&str; 3] = [stream::OFFSET, stream::PRIORITY, stream::GAP];
+    let is_own = |name: &str| OWN.iter().any(|it| name.ends_with(it));
     if copy.carried().any(|(name, _)| is_own(name)) {
         // Its producer has read it from a stream.
         let annotation = |name| format!("{}{name}", properties::ANNOTATION);
-        let [offset, priority] = [stream::OFFSET, stream::PRIORITY].map(annotation);
-        let names = [stream::OFFSET, stream::PRIORITY, &offset, &priority];
+        let [offset, priority, gap] = OWN.map(annotation);
+        let names = [OWN[0], OWN[1], OWN[2], &offset, &priority, &gap];
         copy.set_broker_properties(&names.map(|name| (name, None)));
     }
     let mut own = PropertiesBuilder::with_capacity(copy.properties.encoded().len() + 32);
     own.extend(&copy.properties, |_| true);
     own.push(stream::OFFSET, Value::Long(offset.cast_signed()));
+    if gap > 0 {
+        own.push(stream::GAP, Value::Long(gap.cast_signed()));
+    }
     if copy.priority != USUAL {
         own.push(stream::PRIORITY, Value::Int(copy.priority.into()));
     }

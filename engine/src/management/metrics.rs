@@ -16,6 +16,7 @@ use crate::queue::{Entry, Place, Queue};
 
 pub(super) const BROKER: &[Attribute<()>] = &[
     get("getSiteStates", broker_connection::states),
+    get("getStreamConsumerStates", super::history::consumer_states),
     get("getAllHistoryBytes", |of| {
         let histories = of.store.histories();
         (!histories.is_empty()).then(|| histories.bytes()).into()

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use hind_model::history::settings::HistorySettings;
 use hind_model::id::{AddressId, PageId};
-use hind_model::message::Message;
 use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::is_mirror_queue;
 
@@ -31,7 +30,7 @@ use crate::turn::Turn;
 
 /// Retention deletes whole pages, so a page holds at most this part of what a limit allows.
 const PAGES_PER_LIMIT: u64 = 8;
-/// The most memory for the names and records of all histories and stored offsets, in bytes.
+/// The most memory for the names and records of all histories, in bytes. The stored offsets may take as much again.
 pub(crate) const WEIGHT_MAX: u64 = 64 * 1024 * 1024;
 /// A page with fewer bytes is small.
 const SMALL: u64 = 64 * 1024;
@@ -99,10 +98,9 @@ impl PageStore {
         &mut self,
         store: &mut Store,
         address: AddressId,
-        message: &Message,
         turn: &mut Turn<'_>,
     ) -> Option<Box<HistoryPlace>> {
-        match message.durable && store.settings().address_settings.has_history() {
+        match store.settings().address_settings.has_history() {
             true => self.reserve_in_history(store, address, turn),
             false => None,
         }

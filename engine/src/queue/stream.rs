@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The private queue of a stream consumer, which holds the messages that have been read for it from a history.
 
-use hind_model::id::MessageId;
-use hind_model::ordered::OrderedMap;
+use hind_model::id::{DeliveryId, MessageId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::Queue;
+use crate::queue::ConsumerKey;
 use crate::storage::record::{PagePlace, StoredOffset};
 
 /// How far a stream consumer has got.
@@ -14,8 +15,10 @@ pub(crate) struct StreamProgress {
     pub is_loading: bool,
     /// Where the messages on the queue are in the history, for a persistent MQTT session.
     pub places: OrderedMap<MessageId, PagePlace>,
-    /// What is stored for a named consumer.
-    stored: Option<StoredOffset>,
+    /// The messages that its consumer has refused for good, until they are settled.
+    pub declined: OrderedSet<MessageId>,
+    /// What is stored for a named consumer; `None` while it waits for another of its name.
+    pub stored: Option<StoredOffset>,
     /// The offsets of the messages on the queue, for a named consumer. They ascend with the ids.
     pending: OrderedMap<MessageId, u64>,
     /// Every message before this offset has been put on the queue or passed over.
@@ -23,12 +26,11 @@ pub(crate) struct StreamProgress {
 }
 
 impl StreamProgress {
-    pub fn new(stored: Option<StoredOffset>) -> Self {
-        Self {
-            is_loading: true,
-            stored,
-            ..Self::default()
-        }
+    /// The first offset that a named consumer has neither acknowledged nor passed over.
+    pub fn position(&self) -> u64 {
+        self.pending
+            .first_key_value()
+            .map_or(self.read, |(_, offset)| *offset)
     }
 
     /// Notes a message that is put on the queue.
@@ -47,15 +49,16 @@ impl StreamProgress {
 
     /// Notes that a message has left the queue. Returns the offset to store, if that has changed.
     pub fn remove(&mut self, message: MessageId) -> Option<StoredOffset> {
+        self.declined.remove(&message);
         self.pending.remove(&message)?;
         self.places.remove(&message);
         self.advance(1)
     }
 
-    fn advance(&mut self, at_least: u64) -> Option<StoredOffset> {
+    /// The offset to store, if the position has risen by so much.
+    pub fn advance(&mut self, at_least: u64) -> Option<StoredOffset> {
+        let offset = self.position();
         let stored = self.stored.as_mut()?;
-        let first = self.pending.first_key_value();
-        let offset = first.map_or(self.read, |(_, offset)| *offset);
         (offset >= stored.offset.saturating_add(at_least)).then(|| {
             stored.offset = offset;
             stored.clone()
@@ -77,9 +80,20 @@ impl Queue {
         self.stream.as_deref_mut()
     }
 
+    /// Notes that the message of a delivery is not to come again.
+    pub(crate) fn decline_in_stream(&mut self, key: ConsumerKey, delivery: DeliveryId) {
+        let message = self
+            .consumers
+            .get(&key)
+            .and_then(|it| it.unsettled.message(delivery));
+        self.stream
+            .iter_mut()
+            .for_each(|it| it.declined.extend(message));
+    }
+
     /// Makes a new queue that of a stream consumer.
-    pub(crate) fn into_stream(mut self, progress: StreamProgress) -> Self {
-        self.stream = Some(Box::new(progress));
+    pub(crate) fn into_stream(mut self) -> Self {
+        self.stream = Some(Box::default());
         self
     }
 

@@ -11,6 +11,7 @@ use super::exchange::Exchange;
 use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::client_session::sessions::ClientSession;
 use crate::delivery::mqtt_subscription::make_queue_durable;
+use crate::history::sessions::begin_after_move;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::storage::record::{
@@ -119,6 +120,16 @@ impl<'a> Offer<'a> {
                     owed: None,
                     ..SubscriptionRecord::clone(record)
                 };
+                let left = Some(self.session.left)
+                    .filter(|it| *it > 0)
+                    .unwrap_or(exchange.turn.now.wall);
+                begin_after_move(
+                    exchange.router.store,
+                    exchange.router.pages,
+                    &record,
+                    left,
+                    exchange.turn,
+                );
                 exchange.router.store.commit(
                     None,
                     &[Record::Subscription(record)],

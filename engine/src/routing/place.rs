@@ -346,8 +346,7 @@ impl Router<'_> {
         let history = match hop.history {
             InHistory::No => None,
             InHistory::Archived | InHistory::Stream => {
-                self.pages
-                    .history_place(self.store, target.address, &hop.message, turn)
+                self.pages.history_place(self.store, target.address, turn)
             }
         };
         count(self.store, &hop, history.is_some(), turn);

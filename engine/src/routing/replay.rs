@@ -183,15 +183,17 @@ fn asked_routing(message: &Message) -> Option<RoutingType> {
     Some(if number == 0 { Multicast } else { Anycast })
 }
 
-/// A copy that neither duplicate detection nor a mirror takes for the original.
+/// A copy that neither duplicate detection, an OpenWire client nor a mirror takes for the original.
 fn copy_of(original: &Message, address: &Arc<str>, routing: Option<RoutingType>) -> Message {
     let mut copy = Message {
         address: Arc::clone(address),
         properties: original.properties.without_mark(),
         ..original.clone()
     };
-    if copy.properties.get(properties::DUPLICATE_ID).is_some() {
-        copy.set_broker_properties(&[(properties::DUPLICATE_ID, None)]);
+    for name in [properties::DUPLICATE_ID, properties::OPENWIRE_MESSAGE_ID] {
+        if copy.properties.get(name).is_some() {
+            copy.set_broker_properties(&[(name, None)]);
+        }
     }
     if asked_routing(original).is_some_and(|asked| Some(asked) != routing) {
         let mut changed = copy.properties.without(&[properties::ROUTING_TYPE]);

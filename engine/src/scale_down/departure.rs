@@ -18,6 +18,7 @@ use super::{Parts, ScaleDownEnd, clients, stored};
 use crate::bridge::Endpoint;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
+use crate::history::lag::unread_histories;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::queue::Queue;
@@ -591,13 +592,22 @@ impl Departure {
     }
 
     fn complete(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> Stage {
+        let unread = unread_histories(parts.router.store);
         let state = parts.router.store.state();
         let durable = state.queues().by_id().filter(|it| it.is_durable());
-        let event = ScaleDownEvent::Done {
-            target: Arc::clone(&self.target().node_id),
-            moved: self.moved,
-            branches: self.branches,
-            kept: durable.map(|it| state.message_count(it.id())).sum(),
+        let kept = durable.map(|it| state.message_count(it.id())).sum();
+        let event = match &unread[..] {
+            [] => ScaleDownEvent::Done {
+                target: Arc::clone(&self.target().node_id),
+                moved: self.moved,
+                branches: self.branches,
+                kept,
+            },
+            all @ [first, ..] => ScaleDownEvent::HistoriesKept {
+                moved: self.moved,
+                histories: all.len(),
+                first: Arc::clone(first),
+            },
         };
         log(event, turn);
         stored::remove(

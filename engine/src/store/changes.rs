@@ -273,6 +273,10 @@ impl Store {
 
     /// See [`Histories::get_mut`](crate::address::histories::Histories::get_mut).
     #[inline]
+    pub(crate) fn note_stream_reader(&mut self, offset: HistoryId, queue: QueueId) {
+        self.state.histories.owners.readers.insert(offset, queue);
+    }
+
     pub(crate) fn history_mut(&mut self, id: HistoryId) -> Option<&mut History> {
         self.state.histories.get_mut(id)
     }

@@ -27,6 +27,10 @@ pub(super) fn lines(event: ScaleDownEvent) -> Vec<Line> {
             });
             return [done].into_iter().chain(kept).collect();
         }
+        ScaleDownEvent::HistoriesKept { moved, histories, first } => scale_down::HISTORIES_KEPT.line(format!(
+            "The queues are scaled down, with {moved} messages. Histories with unread messages stay in this broker's data directory: \
+             {histories}, such as that of {first}. Do not delete it."
+        )),
         ScaleDownEvent::LeftOut { queue, messages, reason } => scale_down::LEFT_OUT.line(format!(
             "Cannot scale down queue {queue}: {reason}. Its {messages} messages stay on this broker."
         )),

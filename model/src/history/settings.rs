@@ -12,6 +12,10 @@ pub struct HistoryOverrides {
     pub max_age: Option<Option<Duration>>,
     /// `history-max-bytes`.
     pub max_bytes: Option<Option<u64>>,
+    /// `history-keep-unread`.
+    pub keeps_unread: Option<bool>,
+    /// `history-offset-max-idle`.
+    pub offset_max_idle: Option<Option<Duration>>,
 }
 
 /// `<journal-retention-directory>`, which turns history on for all addresses.
@@ -32,6 +36,10 @@ pub struct HistorySettings {
     pub max_age: Option<Duration>,
     /// The most bytes on disk.
     pub max_bytes: Option<u64>,
+    /// No limit deletes a message that a named consumer has yet to read.
+    pub keeps_unread: bool,
+    /// How long a stored offset is kept without a consumer.
+    pub offset_max_idle: Option<Duration>,
 }
 
 impl HistoryOverrides {
@@ -42,6 +50,8 @@ impl HistoryOverrides {
             enabled: self.enabled.or(less_specific.enabled),
             max_age: self.max_age.or(less_specific.max_age),
             max_bytes: self.max_bytes.or(less_specific.max_bytes),
+            keeps_unread: self.keeps_unread.or(less_specific.keeps_unread),
+            offset_max_idle: self.offset_max_idle.or(less_specific.offset_max_idle),
         }
     }
 
@@ -51,6 +61,8 @@ impl HistoryOverrides {
             enabled: self.enabled.unwrap_or(retention.is_some()),
             max_age: (self.max_age).unwrap_or_else(|| retention?.period),
             max_bytes: self.max_bytes.flatten(),
+            keeps_unread: self.keeps_unread == Some(true),
+            offset_max_idle: self.offset_max_idle.flatten(),
         }
     }
 }

@@ -22,6 +22,9 @@ pub const FILTER_VALUE: &str = "x-stream-filter-value";
 /// The property in which a delivery carries its priority (int), unless that is 4.
 pub const PRIORITY: &str = "x-stream-priority";
 
+/// The property in which a delivery carries the number of messages that its consumer has missed before it (long).
+pub const GAP: &str = "x-stream-gap";
+
 /// What the first option begins with.
 const MARKER: &str = ";x-stream-";
 /// The most bytes in the name of a consumer.

@@ -197,6 +197,21 @@ impl<T> Matches<T> {
         self.exact.get(name)
     }
 
+    /// The patterns without wildcards that begin with `prefix`, with their values.
+    #[doc(hidden)]
+    pub fn exact_with_prefix<'m>(
+        &'m self,
+        prefix: &'m str,
+    ) -> impl Iterator<Item = (&'m str, &'m T)> {
+        let later = self.exact.range::<str, _>((
+            std::ops::Bound::Included(prefix),
+            std::ops::Bound::Unbounded,
+        ));
+        later
+            .map(|(name, value)| (&**name, value))
+            .take_while(move |it| it.0.starts_with(prefix))
+    }
+
     /// The value that rules `name` where settings do not merge.
     pub fn most_specific(&self, name: &str) -> Option<&T> {
         self.exact

@@ -158,8 +158,10 @@ pub(crate) fn annotations(message: &Message, original: &Original, out: &mut Byte
     };
     let is_added = |name: &str| added.iter().any(|(new, _)| *new == name);
     // The producer may have read the message from another stream.
-    let is_old =
-        |name: &str| is_added(name) || name == stream::PRIORITY && is_added(stream::OFFSET);
+    let is_old = |name: &str| {
+        is_added(name)
+            || [stream::PRIORITY, stream::GAP].contains(&name) && is_added(stream::OFFSET)
+    };
     let kept = || pairs(&original_map).filter(|(name, _)| !is_old(name));
     let mut out = Encoder::new(out);
     out.descriptor(MESSAGE_ANNOTATIONS);
@@ -179,6 +181,7 @@ pub(crate) fn annotations(message: &Message, original: &Original, out: &mut Byte
 fn annotation_for(name: &str, value: Value<'_>) -> Option<&'static str> {
     match (value, name) {
         (Value::Long(_), stream::OFFSET) => Some(stream::OFFSET),
+        (Value::Long(_), stream::GAP) => Some(stream::GAP),
         (Value::Int(_), stream::PRIORITY) => Some(stream::PRIORITY),
         _ => FOUND_OUT
             .iter()

@@ -300,6 +300,33 @@ fn of_history(cx: &Context<'_>, address: &str, verb: &str) -> Result<Option<Chan
                 consequence,
             )
         }
+        "set-offset" => {
+            let (consumer, position) = (
+                cx.parameters.get("consumer"),
+                cx.parameters.get("position").trim(),
+            );
+            let start =
+                histories::position(position)?.ok_or_else(|| invalid("Enter the position."))?;
+            let (with, consumer) = (
+                vec![address.into(), consumer.into(), start.to_string().into()],
+                text::name(consumer),
+            );
+            let consequence = format!(
+                "It resumes at {}, and skips or repeats the messages in between.",
+                text::name(position)
+            );
+            change(
+                "setStoredOffset",
+                with,
+                format!("Set the offset of {consumer}."),
+                origin,
+            )
+            .asking(
+                "Set",
+                format!("Set the offset of {consumer}?"),
+                &consequence,
+            )
+        }
         "remove-offset" => {
             let consumer = cx.parameters.get("consumer");
             let (with, consumer) = (vec![address.into(), consumer.into()], text::name(consumer));

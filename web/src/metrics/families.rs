@@ -155,6 +155,15 @@ pub(super) const MIRROR: &[Column] = &[
     column("artemis_mirror_repaired_messages_total", "repaired", "Messages that comparisons have sent to the target of the mirror, or removed there"),
 ];
 
+/// Their attributes are members of the broker's attribute `StreamConsumerStates`.
+#[rustfmt::skip]
+pub(super) const STREAM_CONSUMER: &[Column] = &[
+    column("artemis_stream_consumer_up", "connected", "1 if a stream consumer of this name is connected"),
+    column("artemis_stream_consumer_lag_messages", "lag", "Messages of the history that the named consumer has not acknowledged"),
+    column("artemis_stream_consumer_lag_seconds", "lagMillis", "The estimated age of the oldest of them"),
+    column("artemis_stream_consumer_retention_percent", "retentionPercent", "How much of the history's nearest limit those messages have used"),
+];
+
 const fn links(stage: &'static str) -> Column {
     column(
         "artemis_broker_connection_links",

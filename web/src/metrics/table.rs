@@ -70,7 +70,11 @@ impl Table {
         let bridges = BridgeState::all(management).await?;
         let bridges = (!bridges.is_empty()).then(|| bridge_section(&bridges, broker));
         let sites = SiteState::all(management).await?;
+        let streams = management
+            .read(&Resource::broker(), &["StreamConsumerStates"])
+            .await?;
         let sites = [
+            stream_section(streams.first(), broker),
             site_section(&sites, broker),
             mirror_section(&sites, broker),
             policy_section(&sites, broker),
@@ -105,6 +109,27 @@ fn bridge_section(bridges: &[BridgeState], broker: &str) -> Section {
                 member => bridge.count(member).into(),
             });
         section.push(&labels, &Vec::from_iter(values));
+    }
+    section
+}
+
+fn stream_section(consumers: Option<&Json>, broker: &str) -> Section {
+    let mut section = Section::new(families::STREAM_CONSUMER);
+    for consumer in (0..).map_while(|at| consumers?.at(at)) {
+        let text = |name| broker_connections::text(consumer, name);
+        let value = |column: &Column| match consumer.get(column.attribute) {
+            Some(Json::Flag(is_set)) => u64::from(*is_set).into(),
+            other => other.cloned().unwrap_or(Json::Null),
+        };
+        let labels = [
+            ("address", text("address")),
+            ("broker", broker),
+            ("consumer", text("consumer")),
+        ];
+        section.push(
+            &labels,
+            &Vec::from_iter(families::STREAM_CONSUMER.iter().map(value)),
+        );
     }
     section
 }

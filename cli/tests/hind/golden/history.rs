@@ -157,3 +157,11 @@ fn a_history_that_compaction_has_rewritten_has_its_messages_and_no_file() {
     let has_file = |name: &str| name.starts_with("hind-history-");
     assert_eq!(super::files_named(&place.path("i/data"), &has_file), []);
 }
+
+#[test]
+fn a_stored_offset_keeps_its_start_time() {
+    let place = instance(&golden().join("level-4/owner"), "", 0);
+    keep_histories(&place);
+    let broker = Running::start(&place, &[]);
+    check(&golden().join("level-4/owner.json"), &place, broker.port);
+}

@@ -16,6 +16,9 @@ const PAGES_PER_LIMIT: u64 = 8;
 /// The allowance for a message's headers in a page, in bytes.
 const HEADERS: u64 = 1_000;
 
+/// The allowance for the last blocks of a page and its large bodies, in bytes.
+const PADDING: u64 = 8 * 4_096;
+
 /// The bounds of a history, and when its messages were added.
 #[derive(Debug, Default)]
 pub struct Extent {
@@ -96,7 +99,7 @@ impl Retention {
             if model.forked {
                 continue;
             }
-            let sizes = (history, histories.bytes());
+            let sizes = (history, histories.disk_bytes());
             if has_deleted {
                 let reason = match self.short == Some(incarnation) {
                     true => Some("history.deleted_for_disk"),
@@ -128,7 +131,9 @@ impl Retention {
             Limit::Bytes(max) => {
                 had_more(history.bytes(), max).then_some("history.deleted_by_size")
             }
-            Limit::Total(max) => had_more(total, max).then_some("history.deleted_by_total"),
+            Limit::Total(max) => {
+                had_more(total + PADDING, max).then_some("history.deleted_by_total")
+            }
         }
     }
 

@@ -21,6 +21,17 @@ impl Page {
     pub(crate) fn history_bytes(&self) -> u64 {
         self.bytes + self.history.as_ref().map_or(0, |it| it.large_bytes)
     }
+
+    /// What the files of a sealed page of a history take beyond that, at most.
+    pub(crate) fn history_padding(&self) -> u64 {
+        const BLOCK: u64 = 4_096;
+        match self.stage {
+            Stage::Sealed => {
+                self.bytes.next_multiple_of(BLOCK) - self.bytes + BLOCK * self.large.len() as u64
+            }
+            _ => 0,
+        }
+    }
 }
 
 impl Pages {

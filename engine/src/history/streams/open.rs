@@ -7,7 +7,7 @@ use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::ConsumerOpen;
 use hind_model::event::Refusal;
-use hind_model::history::stream::{Start, StreamOptions};
+use hind_model::history::stream::StreamOptions;
 use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
@@ -15,14 +15,16 @@ use hind_model::selector::Selector;
 use super::{Filter, Reader, Streams};
 use crate::bindings::check_name;
 use crate::clients::Clients;
+use crate::history::access::DeniedQueues;
 use crate::history::cursor::Cursor;
+use crate::history::offsets::{change_owner, check_owner, reader_of, store_offset};
+use crate::history::retention::is_crowded;
 use crate::history::sessions::Interrupted;
 use crate::paging::PageStore;
-use crate::paging::history::{WEIGHT_MAX, history_settings};
+use crate::paging::history::history_settings;
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
-use crate::queue::stream::StreamProgress;
-use crate::storage::record::{HistoryId, HistoryRecord, QueueRecord, Record, StoredOffset};
+use crate::storage::record::{HistoryId, QueueRecord, StoredOffset};
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -30,7 +32,7 @@ impl Streams {
     /// The queue for a consumer that reads `address` with these options, this selector and these roles.
     ///
     /// # Errors
-    /// The options are invalid, the user may not browse the address, it has no history, or the consumer's name is in use.
+    /// The options are invalid, the user may not browse the address, it has no history, or the consumer's name is another user's.
     pub fn open(
         &mut self,
         (store, clients): (&mut Store, &mut Clients),
@@ -42,50 +44,94 @@ impl Streams {
     ) -> Result<QueueId, Refusal> {
         let (address, mut options) = (Arc::from(address), StreamOptions::parse(options)?);
         clients.authorize(store, from, open.session, Permission::Browse, &address)?;
+        let session = clients
+            .session_mut(from, open.session)
+            .ok_or(Refusal::Unknown("session"))?;
+        let (denied, user) = (
+            DeniedQueues::of(store, &address, &session.identity),
+            Arc::clone(&session.identity.user),
+        );
+        if let Some(queue) = denied.anycast(store) {
+            clients.authorize(store, from, open.session, Permission::Browse, queue)?;
+        }
         let history = Self::history_of(store, pages, &address, turn)?;
         // A browser acknowledges nothing.
         options.consumer.take_if(|_| open.browse);
-        let (histories, name) = (store.histories(), options.consumer.as_deref());
-        let history = (histories.get(history)).ok_or(Refusal::Unknown("history"))?;
-        let stored = name.and_then(|it| histories.offset(history, it)).cloned();
-        let start = (stored.as_ref()).map_or(options.start, |it| Start::Offset(it.offset));
+        let history = store
+            .histories()
+            .get(history)
+            .ok_or(Refusal::Unknown("history"))?;
         let mut reader = Box::new(Reader {
-            cursor: Cursor::new(store.state(), history, start, turn.now.wall),
-            user: clients.user_of(from, open.session),
+            cursor: Cursor::new(store.state(), history, options.start, turn.now.wall),
+            user,
             offset: None,
+            session: clients.client_session_of(from),
+            gap: 0,
+            damaged: 0,
             interrupted: None,
             is_listed: true,
             filter: Filter {
                 selector,
                 roles,
+                denied,
                 options,
             },
         });
-        let stored = match (stored, &reader.filter.options.consumer) {
-            (Some(stored), _) if self.uses(store, stored.id) => {
-                return self.take_over(store, &stored, &reader);
-            }
-            (None, Some(name)) => {
-                Some(Self::store_offset(store, from, name, &reader.cursor, turn)?)
-            }
-            (stored, _) => stored,
-        };
-        let id = QueueId(store.new_id(turn));
-        reader.offset = stored.as_ref().map(|it| it.id);
-        if let Some(session) = reader.offset.and(clients.client_session_of(from)) {
-            reader.interrupted = Interrupted::of(store, session, reader.cursor.history());
+        reader.offset = reader.claim_name(store, from, turn)?;
+        let offset = reader.offset.as_ref().map(|it| it.id);
+        if let Some(id) = offset.and_then(|it| self.take_over(store, it, &reader)) {
+            return Ok(id);
         }
-        self.named.extend(reader.offset.map(|it| (it, id)));
+        let id = QueueId(store.new_id(turn));
         *self.counts.entry(reader.cursor.history()).or_default() += 1;
         self.readers.insert(id, reader);
-        self.runnable.push_back(id);
-        let queue = Queue::new(private_record(id, &open.address), address, false);
-        store.put_stream(queue.into_stream(StreamProgress::new(stored)));
+        store.put_stream(
+            Queue::new(private_record(id, &open.address), address, false).into_stream(),
+        );
+        match offset.filter(|it| self.uses(store, *it)) {
+            Some(offset) => _ = self.waiting.insert((offset, id)),
+            None => self.begin(store, id),
+        }
         Ok(id)
     }
 
+    /// Lets a reader begin: a named one at its stored offset.
+    fn begin(&mut self, store: &mut Store, id: QueueId) {
+        let Some(reader) = self.readers.get_mut(&id) else {
+            return;
+        };
+        if let Some(stored) = &mut reader.offset {
+            let histories = store.histories();
+            let current = histories
+                .get(stored.history)
+                .and_then(|it| histories.offset(it, &stored.name));
+            *stored = current.unwrap_or(stored).clone();
+            reader.cursor.resume(store.state(), stored);
+            reader.interrupted = reader
+                .session
+                .and_then(|it| Interrupted::of(store, it, stored.history));
+            store.note_stream_reader(stored.id, id);
+        }
+        if let Some(progress) = store.queue_mut(id).and_then(Queue::stream_mut) {
+            (progress.is_loading, progress.stored) = (true, reader.offset.clone());
+        }
+        self.runnable.push_back(id);
+    }
+
+    /// Gives a name that is free to the consumer that has waited longest.
+    pub(super) fn pass_on(&mut self, store: &mut Store, offset: HistoryId) {
+        if let Some(id) = self
+            .first_waiting(offset)
+            .filter(|_| reader_of(store, offset).is_none())
+        {
+            self.waiting.remove(&(offset, id));
+            store.spend(crate::work::BINDING);
+            self.begin(store, id);
+        }
+    }
+
     /// The history of an address. One that is turned on is created, so that a consumer may come before the first message.
-    fn history_of(
+    pub(in crate::history) fn history_of(
         store: &mut Store,
         pages: &mut PageStore,
         address: &Arc<str>,
@@ -97,7 +143,7 @@ impl Streams {
         check_name(address)?;
         let is_plain = !store.settings().wildcard.is_wildcard(address) && !address.contains("::");
         let may_exist = store.addresses().named(address).map_or_else(
-            || store.settings_for(address).auto_create_addresses,
+            || store.settings_for(address).auto_create_addresses && !is_crowded(store.state()),
             |_| !store.state().is_temporary_destination(address),
         );
         if !(is_plain && may_exist && history_settings(store.settings(), address).enabled) {
@@ -108,35 +154,8 @@ impl Streams {
         (pages.ensure_history(store, address, turn)).ok_or(Refusal::LimitReached(limit))
     }
 
-    /// Stores where a new named consumer begins.
-    fn store_offset(
-        store: &mut Store,
-        from: ConnectionId,
-        name: &str,
-        cursor: &Cursor,
-        turn: &mut Turn<'_>,
-    ) -> Result<StoredOffset, Refusal> {
-        if store.histories().weight() >= WEIGHT_MAX {
-            return Err(Refusal::LimitReached("stored offsets of stream consumers"));
-        }
-        let stored = StoredOffset {
-            id: HistoryId(store.new_id(turn)),
-            history: cursor.history(),
-            name: name.into(),
-            offset: cursor.offset(),
-        };
-        let record = Record::History(HistoryRecord::Offset(stored.clone()));
-        store.commit(Some(from), &[record], true, turn);
-        Ok(stored)
-    }
-
     /// The queue of a named consumer that has closed within a transaction, if the new one wants the same messages.
-    fn take_over(
-        &mut self,
-        store: &Store,
-        stored: &StoredOffset,
-        new: &Reader,
-    ) -> Result<QueueId, Refusal> {
+    fn take_over(&mut self, store: &Store, offset: HistoryId, new: &Reader) -> Option<QueueId> {
         let wanted = |it: &Reader| {
             let Filter {
                 selector, options, ..
@@ -149,17 +168,57 @@ impl Streams {
                 options.match_unfiltered,
             )
         };
-        let id = self.named.get(&stored.id).copied().filter(|id| {
-            let is_closed = store.queue(*id).is_some_and(Queue::has_no_consumers);
-            is_closed
-                && self
-                    .readers
-                    .get(id)
-                    .is_some_and(|old| wanted(old) == wanted(new))
-        });
-        let id = id.ok_or_else(|| Refusal::StreamConsumerInUse(stored.name.clone()))?;
+        let id = reader_of(store, offset)
+            .filter(|it| it.has_no_consumers())?
+            .id();
+        self.readers
+            .get(&id)
+            .filter(|old| wanted(old) == wanted(new) && old.filter.denied == new.filter.denied)?;
         self.closed.remove(&id);
-        Ok(id)
+        Some(id)
+    }
+}
+
+impl Reader {
+    /// The stored offset of its name, which its user then owns. A new one has the position of its cursor.
+    fn claim_name(
+        &self,
+        store: &mut Store,
+        from: ConnectionId,
+        turn: &mut Turn<'_>,
+    ) -> Result<Option<StoredOffset>, Refusal> {
+        let Some(name) = &self.filter.options.consumer else {
+            return Ok(None);
+        };
+        let histories = store.histories();
+        let stored = histories
+            .get(self.cursor.history())
+            .and_then(|it| histories.offset(it, name))
+            .cloned();
+        let session = self.session.and_then(|it| store.client_sessions().get(it));
+        let owner = stored
+            .as_ref()
+            .and_then(|it| histories.owners.get(it.id))
+            .filter(|it| it.user.is_some());
+        let is_of_session = session.is_some_and(|it| it.kept && *it.client_id == **name)
+            && owner.is_none_or(|it| it.is_of_session);
+        check_owner(store, stored.as_ref(), &self.user, is_of_session)?;
+        let stored = match stored {
+            Some(stored) => stored,
+            None => store_offset(store, Some(from), name, &self.cursor, turn)?,
+        };
+        let user = store
+            .settings()
+            .security_enabled
+            .then(|| Arc::clone(&self.user));
+        change_owner(
+            store,
+            Some(from),
+            stored.id,
+            |it| (it.user, it.is_of_session, it.idle_since) = (user, is_of_session, 0),
+            turn,
+        );
+        Ok(Some(stored))
     }
 }
 

@@ -11,6 +11,7 @@ use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting, store_with_additions};
 use crate::settings::{ClusteredSettings, address_json, security_json};
 use crate::storage::record::SettingKind;
+use crate::storage::record::{Row, RowKey};
 
 /// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
 const SETTINGS: [&str; 57] = [
@@ -155,13 +156,23 @@ impl Call<'_, '_> {
         Ok(Json::Null)
     }
 
-    /// Stores the address settings of a match. They survive a restart.
+    /// Stores the address settings of a match. They survive a restart. History settings that they leave out stay.
     fn set_address(
         &mut self,
         pattern: &str,
         settings: &AddressSettingsOverrides,
-        additions: Additions,
+        mut additions: Additions,
     ) -> Outcome {
+        if let Some(Row::Stamps {
+            additions: earlier, ..
+        }) = self
+            .router
+            .store
+            .cluster_entries()
+            .row(RowKey::Stamps(pattern))
+        {
+            additions.history = additions.history.or(earlier.history);
+        }
         check(
             self.router
                 .store

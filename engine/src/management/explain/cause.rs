@@ -74,6 +74,7 @@ const CAUSES: &[(&str, Class)] = &[
     ("purge-on-no-consumers", Routine),
     ("diverted", Routine),
     ("filter-mismatch", Routine),
+    ("stream-lag", Loss),
     ("auto-deleted", Loss),
     ("expired", Loss),
     ("dropped", Loss),

@@ -17,6 +17,7 @@ mod producers;
 mod report;
 pub(super) mod similar;
 mod sites;
+mod streams;
 mod survey;
 mod throttling;
 mod waiting;
@@ -179,6 +180,8 @@ impl<'a> Scene<'a> {
             }
             if let Some(address) = state.addresses().named(address) {
                 self.check_address(address, &mut report);
+            } else {
+                streams::check(self, address, &mut report);
             }
             permissions::check_missing(self, asked, user, &mut report);
             throttling::check_address(self, address, &mut report);
@@ -193,6 +196,7 @@ impl<'a> Scene<'a> {
         producers::check_address(self, address, report);
         mirrors::check_sync(self, address, report);
         history::check_address(self, address, report);
+        streams::check(self, &address.record.name, report);
     }
 
     /// An upper bound of the work of one explanation, so that a turn runs few.

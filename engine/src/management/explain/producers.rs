@@ -138,6 +138,17 @@ fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
         Admission::Drop => "New messages are dropped",
         Admission::Refuse => "New messages are refused",
     };
+    if address.is_history_full {
+        let text = format!(
+            "The history of {} is full of messages that a named consumer has not read (history-keep-unread). {effect}.",
+            excerpt(&address.record.name)
+        );
+        return report.add(
+            "address-full",
+            text,
+            "Start that consumer, move or remove its offset, or raise the history's limits.",
+        );
+    }
     let fill = of.store.fill(address.record.id);
     let limits = [
         ("max-size-bytes", fill.bytes_max, fill.bytes),

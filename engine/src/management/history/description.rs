@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Histories as `listHistories` and `getHistoryInfo` show them.
 
+use hind_model::history::settings::HistorySettings;
 use hind_model::json::Json;
 
 use crate::address::histories::History;
+use crate::history::lag::Lag;
 use crate::history::streams::Streams;
 use crate::management::operation::Look;
 use crate::paging::history::history_settings;
-use crate::storage::record::HistoryId;
+use crate::storage::record::{HistoryId, StoredOffset};
 use crate::store::Store;
 
 /// The most histories, or stored offsets, in one result.
@@ -32,20 +34,13 @@ pub(super) fn of_address(of: Look<'_, ()>, streams: &Streams, address: &str) -> 
     let empty = History::default();
     let found = of.store.histories().named(address);
     let history = found.unwrap_or(&empty);
-    let (first, end) = (history.bounds().first, history.end());
+    let settings = history_settings(of.store.settings(), address);
     let offsets = of
         .store
         .histories()
         .offsets(history)
         .take(ROWS_MAX)
-        .map(|it| {
-            Json::object([
-                ("consumer", (&it.name).into()),
-                ("offset", it.offset.into()),
-                ("lag", end.saturating_sub(it.offset.max(first)).into()),
-                ("connected", streams.uses(of.store, it.id).into()),
-            ])
-        });
+        .map(|it| consumer(of, (history, settings), it));
     let own = [
         ("exists", found.is_some().into()),
         (
@@ -55,6 +50,56 @@ pub(super) fn of_address(of: Look<'_, ()>, streams: &Streams, address: &str) -> 
         ("storedOffsets", Json::List(offsets.collect())),
     ];
     Json::object(summary(of.store, address, history).into_iter().chain(own))
+}
+
+/// The broker's attribute `StreamConsumerStates`: the oldest named consumers of all histories.
+pub(in crate::management) fn consumer_states(of: Look<'_, ()>) -> Json {
+    let histories = of.store.histories();
+    let is_of_session = |it: &&StoredOffset| {
+        histories
+            .owners
+            .get(it.id)
+            .is_some_and(|it| it.is_of_session)
+    };
+    let named = histories
+        .all_offsets()
+        .take(100 * ROWS_MAX)
+        .filter(|it| !is_of_session(it));
+    let state = |stored: &StoredOffset| {
+        let history = histories.get(stored.history)?;
+        Some(consumer(
+            of,
+            (
+                history,
+                history_settings(of.store.settings(), &history.bounds().address),
+            ),
+            stored,
+        ))
+    };
+    Json::List(named.take(ROWS_MAX).filter_map(state).collect())
+}
+
+fn consumer(of: Look<'_, ()>, history: (&History, HistorySettings), stored: &StoredOffset) -> Json {
+    let lag = Lag::of(of.store, history, stored, of.now.wall);
+    Json::object([
+        ("consumer", (&stored.name).into()),
+        ("offset", stored.offset.into()),
+        ("lag", lag.messages.into()),
+        ("connected", lag.is_connected.into()),
+        ("address", (&history.0.bounds().address).into()),
+        (
+            "user",
+            of.store
+                .histories()
+                .owners
+                .get(stored.id)
+                .and_then(|it| it.user.as_ref())
+                .into(),
+        ),
+        ("lagMillis", lag.millis.into()),
+        ("retentionPercent", lag.percent.into()),
+        ("missed", lag.missed.into()),
+    ])
 }
 
 fn summary(store: &Store, address: &str, history: &History) -> [(&'static str, Json); 11] {

@@ -12,7 +12,7 @@ mod search;
 
 use std::sync::Arc;
 
-use hind_model::history::stream::Start;
+use hind_model::history::stream::{self, Start, StreamOptions};
 use hind_model::history::time_zone::TimeZone;
 use hind_model::id::AddressId;
 use hind_model::json::Json;
@@ -24,16 +24,20 @@ use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Outcome};
 use crate::address::histories::History;
 use crate::failure::Failure;
+use crate::history::access::DeniedQueues;
+use crate::history::cursor::Cursor;
+use crate::history::offsets::store_offset;
 use crate::paging::history::history_settings;
 use crate::routing::replay::ReplayRoute;
 use crate::session::Session;
-use crate::storage::record::{HistoryRecord, Record};
+use crate::storage::record::{HistoryId, HistoryRecord, Record};
 use crate::store::Store;
 use purge::Purge;
 use replay::Replay;
 use scan::{Scan, Selection};
 use search::Search;
 
+pub(super) use description::consumer_states;
 pub(super) use jobs::{HistoryJobs, Task, Waiter};
 
 const NO_RETENTION: &str = "AMQ229239: There is no retention configured. In order to use the replay method you must specify \
@@ -68,6 +72,13 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
         let purge = Purge::new(history(call.router.store, &with.name(0)?)?);
         call.await_task(Task::Purge(purge))
     }),
+    operation("setStoredOffset", |call, (), with| {
+        call.set_stored_offset(
+            &with.name(0)?,
+            &with.name(1)?,
+            Start::parse(&with.name(2)?)?,
+        )
+    }),
     operation("removeStoredOffset", |call, (), with| {
         call.remove_stored_offset(&with.name(0)?, &with.name(1)?)
     }),
@@ -98,13 +109,10 @@ impl Call<'_, '_> {
             to: date(1)?.map(|it| Start::Time(*it.end())),
             filter: filter(with.text(with.0.len() - 1))?,
         };
-        if self.router.store.histories().named(&address).is_none() {
-            if !self.router.store.settings().address_settings.has_history() {
-                return Err(Failure::new(NO_RETENTION));
-            }
-            if history_settings(self.router.store.settings(), &address).enabled {
-                return Ok(Json::Null);
-            }
+        if self.router.store.histories().named(&address).is_none()
+            && !self.router.store.settings().address_settings.has_history()
+        {
+            return Err(Failure::new(NO_RETENTION));
         }
         let target = with.text(with.0.len() - 2);
         let replay = self.new_replay(address, target, selection, false)?;
@@ -138,6 +146,13 @@ impl Call<'_, '_> {
         }
         self.caller_with(Permission::Browse, &source)?;
         let identity = self.caller_with(Permission::Send, &target)?;
+        // At its own address, a message that was sent to one queue goes only there.
+        if let Some(queue) = DeniedQueues::of(self.router.store, &source, &identity)
+            .first()
+            .filter(|_| target != source)
+        {
+            self.caller_with(Permission::Browse, queue)?;
+        }
         let history = history(self.router.store, &source)?;
         // It includes the sends that are not durable yet.
         let end = history.bounds().next;
@@ -162,6 +177,10 @@ impl Call<'_, '_> {
             Options::parse(with.text(1), &["limit", "details"])?,
         );
         let identity = self.caller_with(Permission::Browse, &address)?;
+        let denied = DeniedQueues::of(self.router.store, &address, &identity);
+        if let Some(queue) = denied.anycast(self.router.store) {
+            self.caller_with(Permission::Browse, queue)?;
+        }
         let (history, wall) = (history(self.router.store, &address)?, self.turn.now.wall);
         let scan = Scan::new(
             self.router.store.state(),
@@ -174,7 +193,7 @@ impl Call<'_, '_> {
         let search = Search::new(
             self.router.store,
             &address,
-            scan.seen_by(self.router.store, &identity),
+            scan.seen_by(self.router.store, &identity, denied),
             limit,
             has_details,
         );
@@ -191,16 +210,41 @@ impl Call<'_, '_> {
         let Some(id) = stored.map(|it| it.id) else {
             return Ok(false.into());
         };
-        if self.streams.uses(self.router.store, id) {
-            return Err(Failure::new(format!(
-                "Stream consumer {consumer} is in use; close it before you remove its offset"
-            )));
-        }
+        self.check_unused(id, consumer, "remove")?;
         let removed = Record::History(HistoryRecord::Removed(id));
         self.router
             .store
             .commit(Some(self.from), &[removed], true, self.turn);
         Ok(true.into())
+    }
+
+    /// `setStoredOffset(address, consumer, position)`: the offset. A new name goes to its first user.
+    fn set_stored_offset(&mut self, address: &Arc<str>, consumer: &str, start: Start) -> Outcome {
+        StreamOptions::among([(stream::CONSUMER, consumer)])?;
+        let (store, wall) = (&*self.router.store, self.turn.now.wall);
+        let history = history(store, address)?;
+        if let Some(stored) = store.histories().offset(history, consumer) {
+            self.check_unused(stored.id, consumer, "set")?;
+        }
+        let cursor = Cursor::new(store.state(), history, start, wall);
+        Ok(store_offset(
+            self.router.store,
+            Some(self.from),
+            consumer,
+            &cursor,
+            self.turn,
+        )?
+        .offset
+        .into())
+    }
+
+    fn check_unused(&self, offset: HistoryId, consumer: &str, verb: &str) -> Result<(), Failure> {
+        match self.streams.uses(self.router.store, offset) {
+            true => Err(Failure::new(format!(
+                "Stream consumer {consumer} is in use; close it before you {verb} its offset"
+            ))),
+            false => Ok(()),
+        }
     }
 
     /// Leaves the reply to a job.

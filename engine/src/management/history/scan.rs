@@ -10,6 +10,7 @@ use hind_model::selector::Selector;
 
 use crate::address::histories::History;
 use crate::failure::Failure;
+use crate::history::access::DeniedQueues;
 use crate::history::cursor::{CHUNK, Cursor, Found, Step, Wanted, offset_after};
 use crate::paging::{Depager, Reader};
 use crate::queue::role_filter::RoleFilter;
@@ -36,6 +37,7 @@ pub(super) struct Scan {
     not_after: u64,
     pub filter: Option<Selector>,
     roles: Option<RoleFilter>,
+    denied: DeniedQueues,
     /// The selected messages that have been read and not taken.
     pub found: VecDeque<Found>,
     /// The offsets that retention has deleted before they were read.
@@ -100,13 +102,15 @@ impl Scan {
             not_after,
             filter: selection.filter,
             roles: None,
+            denied: DeniedQueues::default(),
             found: VecDeque::new(),
             deleted: 0,
         })
     }
 
-    /// Leaves out the messages that require a role which this user lacks.
-    pub fn seen_by(mut self, store: &Store, user: &Identity) -> Self {
+    /// Leaves out the messages that require a role which this user lacks, and those of these queues.
+    pub fn seen_by(mut self, store: &Store, user: &Identity, denied: DeniedQueues) -> Self {
+        self.denied = denied;
         let properties = Vec::from_iter(
             store
                 .settings()
@@ -133,16 +137,18 @@ impl Scan {
         turn: &mut Turn<'_>,
     ) -> Progress {
         debug_assert!(self.found.is_empty(), "messages would be lost");
-        let (filter, roles) = (&self.filter, &self.roles);
+        let (filter, roles, denied) = (&self.filter, &self.roles, &self.denied);
         let takes = |message: &Message| {
             filter.as_ref().is_none_or(|it| it.matches(message))
                 && roles.as_ref().is_none_or(|it| it.permits(message))
+                && !denied.hides(message)
         };
         let wanted = Wanted {
             reader: Reader::HistoryJob,
             end: self.end,
             bytes: CHUNK,
-            filter: (filter.is_some() || roles.is_some()).then_some(&takes),
+            filter: (filter.is_some() || roles.is_some() || denied.first().is_some())
+                .then_some(&takes),
         };
         match self.cursor.advance(store, depager, &wanted, turn) {
             Step::Found(mut found) => {

@@ -269,9 +269,7 @@ impl<'a> Planner<'a> {
     #[inline]
     fn history(&self, message: &Message, arrival: Arrival, is_placed: bool) -> InHistory {
         let recorded = arrival.origin.recorded();
-        if !message.durable
-            || !self.view.store.settings().address_settings.has_history()
-            || recorded == Recorded::Never
+        if !self.view.store.settings().address_settings.has_history() || recorded == Recorded::Never
         {
             return InHistory::No;
         }
@@ -283,6 +281,7 @@ impl<'a> Planner<'a> {
         });
         match recorded {
             _ if is_stream => InHistory::Stream,
+            _ if !message.durable => InHistory::No,
             Recorded::IfPlaced if !is_placed => InHistory::No,
             _ => InHistory::Archived,
         }

@@ -27,6 +27,8 @@ pub enum HistoryRecord {
     Page(HistoryPage),
     /// Creates or replaces the offset of a named consumer.
     Offset(StoredOffset),
+    /// Creates or replaces what is known of the consumer of a stored offset.
+    Owner(OffsetOwner),
     /// Removes a stored offset, or a history with its offsets.
     Removed(HistoryId),
     /// The last `entries` records hold all messages of an open page, which needs no earlier record any more.
@@ -132,6 +134,27 @@ pub struct StoredOffset {
     pub offset: u64,
 }
 
+/// Whose a stored offset is. It is removed with that.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct OffsetOwner {
+    pub(crate) offset: HistoryId,
+    /// `None`: it goes to its next user.
+    pub(crate) user: Option<Arc<str>>,
+    /// It belongs to the MQTT session whose client id is its name, and ends with that subscription.
+    pub(crate) is_of_session: bool,
+    /// When it was first found without a consumer, ms since 1970; otherwise 0.
+    pub(crate) idle_since: u64,
+    /// Its consumer has started at this time, ms since 1970, and skips earlier messages.
+    pub(crate) not_before: u64,
+}
+
+impl HistoryId {
+    /// The id under which the journal keeps the owner of this stored offset, and the reverse.
+    pub(crate) const fn counterpart(self) -> Self {
+        Self(self.0 ^ 1 << 63)
+    }
+}
+
 const POINT_BYTES: usize = 20;
 const LARGE_BYTES: usize = 12;
 
@@ -142,6 +165,7 @@ impl HistoryRecord {
             Self::Entry(_) => kind::HISTORY_ENTRY,
             Self::Page(_) => kind::HISTORY_PAGE,
             Self::Offset(_) => kind::STORED_OFFSET,
+            Self::Owner(_) => kind::OFFSET_OWNER,
             Self::Removed(_) => kind::HISTORY_REMOVED,
             Self::Rewritten { .. } => kind::HISTORY_REWRITTEN,
         }
@@ -153,6 +177,7 @@ impl HistoryRecord {
             Self::Entry(entry) => Some(Key::OpenPage(entry.at.place.page)),
             Self::Page(page) => Some(Key::Page(page.id)),
             Self::Offset(offset) => Some(Key::History(offset.id)),
+            Self::Owner(owner) => Some(Key::History(owner.offset.counterpart())),
             Self::Removed(_) | Self::Rewritten { .. } => None,
         }
     }
@@ -197,6 +222,11 @@ impl HistoryRecord {
                 out.u64s([it.id.0, it.history.0, it.offset]);
                 out.text(&it.name);
             }
+            Self::Owner(it) => {
+                out.u64s([it.offset.0, it.idle_since, it.not_before]);
+                out.u8(u8::from(it.user.is_some()) | u8::from(it.is_of_session) << 1);
+                it.user.iter().for_each(|user| out.text(user));
+            }
             Self::Removed(id) => out.u64(id.0),
             Self::Rewritten { page, entries } => {
                 out.u64(page.0);
@@ -226,6 +256,20 @@ impl HistoryRecord {
                 offset: from.u64()?,
                 name: from.shared_text()?,
             }),
+            kind::OFFSET_OWNER => {
+                let (idle_since, not_before, bits) = (from.u64()?, from.u64()?, from.bits(3)?);
+                let user = match bits & 1 {
+                    0 => None,
+                    _ => Some(from.shared_text()?),
+                };
+                Self::Owner(OffsetOwner {
+                    offset: id,
+                    user,
+                    is_of_session: bits & 2 != 0,
+                    idle_since,
+                    not_before,
+                })
+            }
             kind::HISTORY_REMOVED => Self::Removed(id),
             kind::HISTORY_REWRITTEN => Self::Rewritten {
                 page: Some(PageId(id.0)).filter(|it| is_history(*it))?,

@@ -50,8 +50,9 @@ pub const STORED_OFFSET: u8 = 44;
 pub const HISTORY_REMOVED: u8 = 45;
 pub const HISTORY_REWRITTEN: u8 = 46;
 pub const MIRRORS: u8 = 47;
+pub const OFFSET_OWNER: u8 = 48;
 /// The highest kind of this build.
-pub const LAST: u8 = MIRRORS;
+pub const LAST: u8 = OFFSET_OWNER;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

@@ -45,7 +45,7 @@ pub use duplicate_id::DuplicateIdRecord;
 #[doc(hidden)]
 pub use history::{
     EntryContent, HistoryBounds, HistoryEntry, HistoryId, HistoryPage, HistoryPlace, HistoryRecord,
-    IndexPoint, StoredOffset,
+    IndexPoint, OffsetOwner, StoredOffset,
 };
 pub use key::Key;
 pub use merged::MergedRecord;
@@ -415,7 +415,7 @@ impl Record {
             kind::CLUSTER_ENTRY => Self::ClusterEntry(ClusterEntry::decode(from)?),
             kind::REMOTE_BINDING => Self::RemoteBinding(RemoteBindingRecord::decode(from)?),
             kind::COMMIT_PART => Self::CommitPart(Box::new(CommitPartRecord::decode(from)?)),
-            kind::HISTORY..=kind::HISTORY_REWRITTEN => {
+            kind::HISTORY..=kind::HISTORY_REWRITTEN | kind::OFFSET_OWNER => {
                 Self::History(HistoryRecord::decode(kind, from, near)?)
             }
             kind::MIRRORS => Self::Mirrors(Box::new(MirrorsRecord::decode(from)?)),

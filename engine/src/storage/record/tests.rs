@@ -297,6 +297,14 @@ fn histories() -> Vec<HistoryRecord> {
             name: "billing".into(),
             offset: 61,
         }),
+        HistoryRecord::Owner(OffsetOwner::default()),
+        HistoryRecord::Owner(OffsetOwner {
+            offset: HistoryId(60),
+            user: Some("ann".into()),
+            is_of_session: true,
+            idle_since: 1,
+            not_before: 2,
+        }),
         HistoryRecord::Removed(HistoryId(60)),
         HistoryRecord::Rewritten { page, entries: 62 },
     ]);

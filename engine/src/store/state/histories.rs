@@ -17,6 +17,7 @@ impl State {
             HistoryRecord::Entry(entry) => entry.at.place.page.0 - FIRST_HISTORY_PAGE.0,
             HistoryRecord::Page(page) => page.id.0 - FIRST_HISTORY_PAGE.0,
             HistoryRecord::Offset(offset) => offset.id.0,
+            HistoryRecord::Owner(owner) => owner.offset.0,
             HistoryRecord::Removed(id) => id.0,
             HistoryRecord::Rewritten { .. } => return,
         };

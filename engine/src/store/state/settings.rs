@@ -186,13 +186,14 @@ fn override_setting(
     match kind {
         SettingKind::Address => {
             let runtime = text.and_then(|text| address_json::parse(text).ok());
-            let additions = match runtime {
-                Some(_) => match entries.row(RowKey::Stamps(pattern)) {
-                    Some(Row::Stamps { additions, .. }) => *additions,
-                    _ => Additions::default(),
-                },
-                None => Additions::of_match(&configured.address_settings, pattern),
+            let of_file = Additions::of_match(&configured.address_settings, pattern);
+            let mut additions = match (&runtime, entries.row(RowKey::Stamps(pattern))) {
+                (None, _) => of_file,
+                (_, Some(Row::Stamps { additions, .. })) => *additions,
+                _ => Additions::default(),
             };
+            // A tool that does not know the history settings must not end a history.
+            additions.history = additions.history.or(of_file.history);
             additions.put(&mut settings.address_settings, pattern);
             let effective = runtime.or_else(|| configured.address_settings.get(pattern).cloned());
             settings.address_settings.put(pattern, effective);

@@ -20,7 +20,7 @@ subject! {
         meaning: "History needs format level 3, and the other broker of the pair is of an older release. No history is kept.",
         action: "Upgrade the other broker.";
     TOO_MANY = HIND3206, Warn,
-        meaning: "The histories and stored offsets have reached their limit of memory. Further addresses get no history.",
+        meaning: "The histories have reached their limit of memory. Further addresses get no history.",
         action: "Set `history-enabled` to false for short-lived addresses.";
     REPLAY_STARTED = HIND3211, Info,
         meaning: "A user has started a replay.";

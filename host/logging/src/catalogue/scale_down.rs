@@ -21,4 +21,7 @@ subject! {
     LEFT_OUT = HIND5503, Warn,
         meaning: "The target does not take the messages of one queue. The other queues move, and the scale-down then fails.",
         action: "Keep the data directory. Remove the cause that the line names, start the broker, and scale down again.";
+    HISTORIES_KEPT = HIND5504, Warn,
+        meaning: "The queues are scaled down, but a history has messages that a stream consumer has not read. A scale-down moves no history. This replaces AMQ221078.",
+        action: "Keep the data directory. Start the broker, let the consumers catch up or call `purgeHistory`, and scale down again.";
 }

@@ -8,6 +8,7 @@ use hind_model::json::Json;
 use hind_model::management::{Cause, Fault, Kind, Resource};
 
 use super::context::Context;
+use super::field::{Field, Fields, Input, field};
 use super::page::Page;
 use super::parameters::Parameters;
 use super::record::Record;
@@ -15,10 +16,25 @@ use super::table::{Cell, Heading, PAGE_SIZE, Table};
 use super::widget::{Link, Notice, Tag, Tile, Tiles};
 use super::{addresses, text};
 
-pub use search::message;
+pub use search::{message, position};
 
 /// The page of one history.
 pub const PATH: &str = "/history";
+
+const OFFSET_FIELDS: &[Field] = &[
+    field(
+        "consumer",
+        "Consumer",
+        Input::Required,
+        "It must not be connected.",
+    ),
+    field(
+        "position",
+        "Resume at",
+        Input::Required,
+        "first, next, an offset, an age such as 10m, or a time in UTC",
+    ),
+];
 
 /// The list, below the replays.
 pub async fn list(cx: &Context<'_>) -> Result<Page, Fault> {
@@ -119,6 +135,17 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     replays::add_to(cx, &mut page, Some(&address.name)).await;
     if history.number("storedOffsetCount") > 0 {
         page.add(&stored_offsets(cx, &address.name, &history));
+        if cx.may(&Resource::broker(), "setStoredOffset") {
+            page.add(&Fields {
+                is_destructive: true,
+                ..Fields::posted(
+                    cx,
+                    cx.url_of("/history/set-offset", &address.name),
+                    OFFSET_FIELDS,
+                    "Set offset",
+                )
+            });
+        }
     }
     search::add_to(cx, &mut page, &address.name).await?;
     Ok(page)
@@ -168,7 +195,16 @@ fn stored_offsets(cx: &Context<'_>, address: &str, history: &Record) -> Table {
             .button("Remove", "/history/remove-offset", &fixed)
             .destructive();
         vec![
-            Cell::name(&consumer).tagged(Tag::those([(is_connected, "connected", "good")])),
+            Cell::name(&consumer).tagged(Tag::those([
+                (is_connected, "connected", "good"),
+                (stored.number("missed") > 0, "overtaken", "warning"),
+                (
+                    stored.number("missed") == 0 && stored.number("retentionPercent") >= 80,
+                    "near the limit",
+                    "warning",
+                ),
+            ])),
+            Cell::plain(text::name(&stored.text("user"))).styled("minor"),
             Cell::plain(stored.text("offset")).styled("number"),
             Cell::count(stored.number("lag")),
             Cell::buttons((may_remove && !is_connected).then_some(remove)),
@@ -182,7 +218,7 @@ fn stored_offsets(cx: &Context<'_>, address: &str, history: &Record) -> Table {
     Table {
         title: "Stored offsets".to_owned(),
         headings: headings(
-            &["Consumer", "Resumes at", "Lag", ""],
+            &["Consumer", "User", "Resumes at", "Lag", ""],
             &["Resumes at", "Lag"],
         ),
         rows: stored.iter().take(PAGE_SIZE as usize).map(row).collect(),

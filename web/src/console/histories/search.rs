@@ -55,7 +55,7 @@ pub(super) fn options(selection: &Parameters) -> Result<Vec<(&'static str, Json)
 }
 
 /// Reads an offset, an age or a time. That is in UTC unless it says otherwise, and may be copied from a page.
-fn position(given: &str) -> Result<Option<Start>, Fault> {
+pub fn position(given: &str) -> Result<Option<Start>, Fault> {
     if given.is_empty() {
         return Ok(None);
     }

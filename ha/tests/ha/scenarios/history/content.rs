@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which messages a history has, after restarts, failovers and damage too.
 
-use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::message::{Message, properties};
 
 use super::*;

@@ -2,6 +2,7 @@
 //! The histories of addresses: what they keep, for how long, and how consumers read them.
 
 mod content;
+pub(crate) mod named;
 mod operations;
 mod pairs_apart;
 mod replay;
@@ -15,6 +16,7 @@ use hind_engine::notice::Notice;
 use hind_engine::notice::history::HistoryEvent;
 use hind_engine::storage::file::is_history;
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::command::*;
 use hind_model::event::{Delivery, Event};
@@ -29,6 +31,8 @@ pub(crate) const ON: HistoryOverrides = HistoryOverrides {
     enabled: Some(true),
     max_age: None,
     max_bytes: None,
+    keeps_unread: None,
+    offset_max_idle: None,
 };
 
 /// These settings with a history for all addresses, in pages of about eight short messages.

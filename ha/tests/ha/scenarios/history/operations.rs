@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The operations that describe, search and purge histories, and those that change their settings.
 
-use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::json::Json;
 use hind_model::management::Resource;
 
@@ -126,7 +125,7 @@ fn a_stored_offset_is_listed_with_its_lag_and_removed_only_while_it_is_unused() 
     let mut broker = keeping(ON);
     broker.send_many(1, "q", 0..5);
     broker.consume(2, 1, "q;x-stream-offset=2;x-stream-consumer=c", None);
-    let stored = r#"1 [{"consumer":"c","offset":2,"lag":3,"connected":true}]"#;
+    let stored = r#"1 [{"consumer":"c","offset":2,"lag":3,"connected":true,"address":"q","user":null,"lagMillis":0,"retentionPercent":0,"missed":0}]"#;
     assert_eq!(info(&mut broker, "consumerCount storedOffsets"), stored);
     assert!(failure(&mut broker, "removeStoredOffset", r#"["q", "c"]"#).contains("in use"));
     close(&mut broker, 1);
@@ -157,6 +156,11 @@ fn history_settings_of_management_apply_at_once_and_outlast_a_restart() {
         &Json::from(vec!["#", settings]).to_string(),
     );
     broker.send_many(1, "q", 0..2);
+    call(
+        &mut broker,
+        "addAddressSettings",
+        &Json::from(vec!["#", r#"{"maxDeliveryAttempts":3}"#]).to_string(),
+    );
     restart(&mut broker);
     broker.send_many(1, "q", 2..3);
     assert_eq!(
@@ -177,15 +181,25 @@ fn history_settings_of_management_apply_at_once_and_outlast_a_restart() {
 }
 
 #[test]
+fn other_settings_of_a_match_leave_its_configured_history_on() {
+    let mut broker = keeping(ON);
+    call(
+        &mut broker,
+        "addAddressSettings",
+        &Json::from(vec!["#", r#"{"maxDeliveryAttempts":3}"#]).to_string(),
+    );
+    broker.send_many(1, "q", 0..1);
+    assert_eq!(info(&mut broker, "enabled messageCount"), "true 1");
+    assert!(failure(&mut broker, "replay", r#"["typo", "", ""]"#).contains("has no history"));
+}
+
+#[test]
 fn bad_parameters_are_refused_and_change_nothing() {
     let mut broker = started(Settings::default());
     assert!(failure(&mut broker, "replay", r#"["q", "", ""]"#).starts_with("AMQ229239"));
     let mut broker = keeping(ON);
     broker.send_many(1, "q", 0..1);
-    assert_eq!(
-        call(&mut broker, "replay", r#"["unused", "", ""]"#),
-        Json::Null
-    );
+
     for (operation, parameters, expected) in [
         ("replay", r#"["q", "", "a ="]"#, "AMQ229020"),
         ("replay", r#"[null, "", ""]"#, "expected a string"),

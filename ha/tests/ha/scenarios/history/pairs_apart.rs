@@ -2,7 +2,6 @@
 //! Histories when the brokers of a pair differ: in their format level, or in their content after a split brain.
 
 use hind_engine::storage::Level;
-use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 
 use super::*;
 use crate::scenarios::levels::at_level_2;

@@ -3,7 +3,6 @@
 
 use hind_engine::notice::history::ReplayEnd;
 use hind_ha::input::{DiskUsage, Input};
-use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::AddressFullPolicy;
 use hind_model::history::time_zone::TimeZone;
 use hind_model::json::Json;

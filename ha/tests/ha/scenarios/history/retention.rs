@@ -64,20 +64,28 @@ fn a_history_stays_within_its_size_and_a_slow_consumer_goes_on_at_the_oldest_mes
 }
 
 #[test]
-fn the_storage_limit_takes_the_oldest_pages_of_any_address() {
+fn the_storage_limit_counts_blocks_and_takes_from_the_largest_history() {
     let mut settings = with_history(Settings::default(), HistoryOverrides::default());
     (settings.engine.address_settings).set_retention(Some(JournalRetention {
         period: None,
-        storage_limit: Some(10_000),
+        storage_limit: Some(10 * 4_096),
     }));
     let mut broker = started(settings);
-    broker.send_many(1, "old", 0..40);
-    broker.send_many(1, "new", 0..80);
-    assert!(bytes_on_disk(&broker) <= 10_000);
-    let old = read(&mut broker, "old", "first");
-    assert!((1..40).contains(&old.len()), "{}", old.len());
-    assert_eq!(old, numbered(old[0].0..40));
-    assert_eq!(read(&mut broker, "new", "first"), numbered(0..80));
+    broker.send_many(1, "quiet", 0..20);
+    broker.send_many(1, "busy", 0..400);
+    broker.send(1, message("oversized", &".".repeat(50_000)), Some(Anycast));
+    run(&mut broker);
+    assert!(files(&broker).len() <= 10 + 2, "{:?}", files(&broker));
+    let busy = read(&mut broker, "busy", "first");
+    assert!((20..100).contains(&busy.len()), "{}", busy.len());
+    assert_eq!(busy, numbered(busy[0].0..400));
+    assert_eq!(
+        [
+            read(&mut broker, "quiet", "first"),
+            read(&mut broker, "oversized", "first")
+        ],
+        [numbered(0..20), numbered(0..0)]
+    );
 }
 
 #[test]

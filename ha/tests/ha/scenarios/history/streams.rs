@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Stream consumers: where they start, what they get, and where named ones resume.
 
-use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::history::stream::{FILTER_VALUE, PRIORITY};
 use hind_model::message::Message;
 
@@ -138,12 +137,6 @@ fn a_named_consumer_resumes_at_its_first_unacknowledged_message() {
     }
     broker.settle(2, 1, 3, Outcome::Failed);
     assert_eq!(received(&mut broker), numbered(2..3));
-    broker.told(2);
-    broker.consume(2, 2, NAMED, None);
-    assert_eq!(
-        broker.told(2),
-        ["refused Stream consumer billing is in use"]
-    );
     restart(&mut broker);
     broker.consume(2, 1, NAMED, None);
     assert_eq!(received(&mut broker), numbered(2..20));
@@ -243,11 +236,46 @@ fn a_stream_needs_a_history_and_valid_options() {
 
 #[test]
 fn rabbitmq_s_names_stand_for_an_address_with_a_history() {
-    let mut broker = keeping(ON);
+    let mut settings = Settings::default();
+    settings.engine.address_settings.put_history("a b", ON);
+    let mut broker = started(settings);
     broker.send(1, message("/queues/a%20b", "m0"), None);
     broker.consume(2, 1, "/amq/queue/a b", None);
     broker.send(1, message("/amq/queue/a b", "m1"), None);
     assert_eq!(received(&mut broker), numbered(1..2));
     assert_eq!(read(&mut broker, "/queues/a%20b", "first"), numbered(0..2));
     assert_eq!(read(&mut broker, "a b", "first"), numbered(0..2));
+}
+
+#[test]
+fn a_history_for_all_addresses_leaves_the_clients_of_such_names_their_queues() {
+    for name in ["/queue/jobs", "/queues/jobs"] {
+        let mut broker = keeping(ON);
+        broker.send(1, message(name, "early"), Some(Anycast));
+        broker.consume(2, 1, name, Some(Anycast));
+        assert_eq!((deliveries(&mut broker).len(), broker.count(name)), (1, 1));
+    }
+}
+
+#[test]
+fn an_address_that_has_only_a_history_keeps_a_message_that_is_not_durable() {
+    let mut broker = keeping(ON);
+    for (address, routing) in [("events", Multicast), ("q", Anycast)] {
+        broker.send(
+            1,
+            Message {
+                durable: false,
+                ..message(address, "m0")
+            },
+            Some(routing),
+        );
+    }
+    restart(&mut broker);
+    assert_eq!(
+        [
+            read(&mut broker, "events", "first"),
+            read(&mut broker, "q", "first")
+        ],
+        [numbered(0..1), numbered(0..0)]
+    );
 }

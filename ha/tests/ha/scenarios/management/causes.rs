@@ -125,6 +125,7 @@ const STAGES: &[(&str, Stage)] = &[
     ("mirror-stalled", Named(mirrors::stalled)),
     ("mirror-differs", Named(mirrors::differs)),
     ("mirror-standby", Named(mirrors::standby)),
+    ("stream-lag", Named(crate::scenarios::history::named::overtaken)),
     ("federation-orphan", Named(mirrors::orphan)),
     ("redistribution-off", Across(DEFAULTS, strand)),
     ("redistribution-delay", Across(|it, _| it.redistribution_delay = Some(Some(Duration::from_secs(3_600))), strand)),
