@@ -12,7 +12,6 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::offset_owners::OffsetOwners;
-
 use super::pages::{Page, Pages};
 use crate::storage::Liveness;
 use crate::storage::record::{

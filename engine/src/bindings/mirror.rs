@@ -5,16 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_model::json::Json;
-use hind_model::site::mirror::{Action, MirrorEvent};
-use hind_model::site::mirror::{Extension, Traits};
+use hind_model::site::mirror::{Action, Extension, MirrorEvent, Traits};
 
 use super::queue_json::to_json;
 use crate::queue::Queue;
 use crate::storage::record::AddressRecord;
 use crate::store::Store;
 use crate::store::facts::Subject;
-use crate::store::mirrors::stage_event;
-use crate::store::mirrors::{Announcement, highest_received};
+use crate::store::mirrors::{Announcement, highest_received, stage_event};
 use crate::store::state::State;
 use crate::turn::{Turn, Unit};
 

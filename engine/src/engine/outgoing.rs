@@ -6,9 +6,8 @@ use std::sync::Arc;
 use hind_model::ha::cluster::Peers;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{OutgoingId, Report};
-use hind_model::site::SiteCommand;
 use hind_model::site::mirror::is_mirror_queue;
-use hind_model::site::{BrokerConnection, SiteSettings};
+use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
 
 use super::Engine;
 use crate::management::bridge_deployments;

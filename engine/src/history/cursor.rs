@@ -18,8 +18,7 @@ use crate::paging::{Depager, Reader};
 use crate::queue::page_cursor::Place;
 use crate::state::State;
 use crate::storage::page::Entries;
-use crate::storage::record::StoredOffset;
-use crate::storage::record::{HistoryId, LastAddress};
+use crate::storage::record::{HistoryId, LastAddress, StoredOffset};
 use crate::store::Store;
 use crate::turn::Turn;
 

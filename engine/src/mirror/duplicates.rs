@@ -4,8 +4,7 @@
 
 use bytes::Bytes;
 use crc32c::crc32c_append;
-use hind_model::site::mirror::Action;
-use hind_model::site::mirror::{MirrorEvent, MirrorId};
+use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 use smallvec::SmallVec;
 
 use crate::session::bridge_id_cache::CACHES_MAX;

@@ -8,13 +8,11 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::event::Refusal;
-use hind_model::id::QueueId;
-use hind_model::id::{ConnectionId, SessionId};
+use hind_model::id::{ConnectionId, QueueId, SessionId};
 use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::security::permissions::Permission;
-use hind_model::site::mirror::{Action, MirrorEvent, is_mirror_queue};
-use hind_model::site::mirror::{QueueHint, Traits};
+use hind_model::site::mirror::{Action, MirrorEvent, QueueHint, Traits, is_mirror_queue};
 
 use super::binding::address_of;
 use super::mqtt::queues_of;

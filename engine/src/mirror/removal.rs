@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
-use hind_model::site::mirror::Traits;
-use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
+use hind_model::site::mirror::{Action, MirrorEvent, MirrorId, Traits};
 
 use super::duplicates::has_seen;
-use super::locator::Purpose;
-use super::locator::{Located, Locator};
+use super::locator::{Located, Locator, Purpose};
 use super::log;
 use super::reader::is_pending;
 use crate::delivery::redelivery::expire_message;

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::ConnectionId;
-use hind_model::id::{AddressId, MessageId, QueueId};
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedSet;
 use hind_model::site::Mirror;
 use hind_model::site::mirror::queue_name;
@@ -20,14 +19,12 @@ use crate::bindings::mirror::announce_binding;
 use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
 use crate::clients::Clients;
 use crate::notice::site::MirrorNotice;
-use crate::storage::Level;
-use crate::storage::Position;
 use crate::storage::record::{MirrorProgress, Record, Row, RowKey, Table};
+use crate::storage::{Level, Position};
 use crate::store::Store;
 use crate::store::causes::MirrorWait;
 use crate::store::facts::Subject;
-use crate::store::mirrors::Source;
-use crate::store::mirrors::{Announcement, Comparisons};
+use crate::store::mirrors::{Announcement, Comparisons, Source};
 use crate::turn::Turn;
 
 /// Where a backlog begins.

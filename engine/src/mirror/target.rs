@@ -6,18 +6,15 @@ use std::sync::Arc;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
-use hind_model::id::{AddressId, ConnectionId};
-use hind_model::id::{MessageId, QueueId};
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
-use hind_model::site::mirror::Traits;
-use hind_model::site::mirror::{MirrorEvent, MirrorId};
+use hind_model::site::mirror::{MirrorEvent, MirrorId, Traits};
 use smallvec::SmallVec;
 
 use super::Applied;
 use super::locator::{Located, Locator, Purpose};
 use super::mqtt::apply_retained;
-use super::removal::take_early;
-use super::removal::{is_held, remove_at};
+use super::removal::{is_held, remove_at, take_early};
 use crate::bindings::{check_new_binding, ensure_address};
 use crate::fate::Fate;
 use crate::mirror::duplicates::remember_event;
@@ -31,8 +28,7 @@ use crate::routing::plan::{Arrival, is_read_as_stream};
 use crate::storage::record::PagePlace;
 use crate::store::mirrors::mirror_removal_of;
 use crate::store::own_address::is_announced;
-use crate::turn::Turn;
-use crate::turn::Unit;
+use crate::turn::{Turn, Unit};
 
 /// The queues that have a message, each with its id and its place there.
 pub(super) type Holders = SmallVec<[(QueueId, MessageId, Option<PagePlace>); 1]>;

@@ -11,24 +11,22 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
-use hind_model::message::properties::FEDERATED_FROM;
 use hind_model::message::properties::{
-    ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, BRIDGED, MOVED, ROUTE_TO, ROUTED_ANYCAST, SCALE_DOWN_TO,
-    is_forwarding_header,
+    ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, BRIDGED, FEDERATED_FROM, MOVED, ROUTE_TO, ROUTED_ANYCAST,
+    SCALE_DOWN_TO, is_forwarding_header,
 };
 use hind_model::message::{Message, PropertiesBuilder, Value};
 use hind_model::ordered::OrderedMap;
 use hind_model::site::LinkStamp;
 
 use super::cluster::relay::{relay, relayed_from};
-use super::link_id;
 use super::named::{Named, ids_in, reaches};
 use super::origin::Origin;
 use super::plan::choose::takes;
 use super::send::Sender;
 use super::target::check_sender;
 use super::undelivered::{Cause, dead_copy_of};
-use super::{Router, Target, bridge_id};
+use super::{Router, Target, bridge_id, link_id};
 use crate::address::full_policy::Verdict;
 use crate::bindings::ensure_address;
 use crate::cluster::Cluster;

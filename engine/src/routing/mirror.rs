@@ -5,21 +5,17 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::ConnectionId;
-use hind_model::id::{MessageId, QueueId};
+use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
-use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
-use hind_model::site::mirror::{Extension, QueueHint, Traits};
+use hind_model::site::mirror::{Action, Extension, MirrorEvent, MirrorId, QueueHint, Traits};
 
 use super::named::Named;
 use super::origin::Recorded;
-use super::plan::{Arrival, is_read_as_stream};
-use super::plan::{Hop, InHistory};
+use super::plan::{Arrival, Hop, InHistory, is_read_as_stream};
 use crate::bindings::mirror::announce_binding;
 use crate::clients::Clients;
 use crate::paging::PageStore;
-use crate::routed::is_duplicate;
-use crate::routed::{Chosen, Routed};
+use crate::routed::{Chosen, Routed, is_duplicate};
 use crate::session::role::Role;
 use crate::storage::record::Record;
 use crate::store::Store;

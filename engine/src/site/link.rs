@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::backoff::Backoff;
-use hind_model::site::Scope;
-use hind_model::site::{Direction, Link, SiteOrder};
+use hind_model::site::{Direction, Link, Scope, SiteOrder};
 use hind_model::time::Instant;
 
 /// The first and the longest pause between two looks at the queue of a link that pulls batches.

@@ -11,8 +11,7 @@ mod view;
 
 use std::sync::Arc;
 
-use hind_model::id::ConnectionId;
-use hind_model::id::SessionId;
+use hind_model::id::{ConnectionId, SessionId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::security::permissions::Permission;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};

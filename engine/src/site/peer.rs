@@ -4,18 +4,16 @@
 use std::sync::Arc;
 
 use hind_model::event::Event;
-use hind_model::id::QueueId;
-use hind_model::id::{AddressId, ConnectionId};
+use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::outgoing::Order;
-use hind_model::site::{Direction, PolicyKind, Scope};
-use hind_model::site::{Link, LinkId, Policy, Resource, SiteCommand, SiteOrder};
+use hind_model::site::{
+    Direction, Link, LinkId, Policy, PolicyKind, Resource, Scope, SiteCommand, SiteOrder,
+};
 use hind_model::time::{Instant, Now};
 
-use super::demand::Appetite;
-use super::demand::{Demand, Wanted};
-use super::link::Stage;
-use super::link::{LinkState, Next};
+use super::demand::{Appetite, Demand, Wanted};
+use super::link::{LinkState, Next, Stage};
 use crate::address::divert::Diverts;
 use crate::clients::Clients;
 use crate::notice::Notice;

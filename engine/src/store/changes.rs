@@ -271,12 +271,13 @@ impl Store {
         self.state.pages.filled(place, live);
     }
 
-    /// See [`Histories::get_mut`](crate::address::histories::Histories::get_mut).
-    #[inline]
+    /// Notes which queue is read at a stored offset.
     pub(crate) fn note_stream_reader(&mut self, offset: HistoryId, queue: QueueId) {
         self.state.histories.owners.readers.insert(offset, queue);
     }
 
+    /// See [`Histories::get_mut`](crate::address::histories::Histories::get_mut).
+    #[inline]
     pub(crate) fn history_mut(&mut self, id: HistoryId) -> Option<&mut History> {
         self.state.histories.get_mut(id)
     }

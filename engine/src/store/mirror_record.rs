@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Changes the [`MirrorsRecord`]: the runs of a source's ids, and what a target is to each of its sources.
 
-use hind_model::id::QueueId;
-use hind_model::id::SettingId;
+use hind_model::id::{QueueId, SettingId};
 use std::sync::Arc;
 
 use super::Store;

@@ -9,8 +9,7 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::Mirror;
-use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
-use hind_model::site::mirror::{Extension, Traits};
+use hind_model::site::mirror::{Action, Extension, MirrorEvent, MirrorId, Traits};
 
 use super::Store;
 use super::facts::Subject;

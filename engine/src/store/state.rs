@@ -44,10 +44,9 @@ use crate::settings::runtime::RuntimeSettings;
 use crate::settings::store_and_forward::{is_store_and_forward, make_lossless, of_mirror};
 use crate::settings::{ClusteredSettings, Settings};
 use crate::storage::Liveness;
-use crate::storage::record::MirrorsRecord;
 use crate::storage::record::{
-    AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord, PagePlace,
-    PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
+    AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord,
+    MirrorsRecord, PagePlace, PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
 };
 use crate::work::{BINDING, Work};
 use arriving::Arriving;

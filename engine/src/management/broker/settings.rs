@@ -10,8 +10,7 @@ use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting, store_with_additions};
 use crate::settings::{ClusteredSettings, address_json, security_json};
-use crate::storage::record::SettingKind;
-use crate::storage::record::{Row, RowKey};
+use crate::storage::record::{Row, RowKey, SettingKind};
 
 /// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
 const SETTINGS: [&str; 57] = [

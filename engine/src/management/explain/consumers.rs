@@ -4,10 +4,9 @@
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::ConnectionId;
 
-use super::mirrors;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
-use super::{STUCK_AFTER, Subject, forwarding, holders, sites};
+use super::{STUCK_AFTER, Subject, forwarding, holders, mirrors, sites};
 use crate::consumer_key::ConsumerKey;
 use crate::queue::consumer::Consumer;
 use crate::queue::{Entry, Queue};

@@ -5,11 +5,11 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use super::cause::Class;
-use super::mirrors;
 use super::report::{Finding, Report, Severity};
 use super::wording::excerpt;
 use super::{
-    QUICK_UNITS, Scene, Subject, forwarding, permissions, producers, sites, throttling, waiting,
+    QUICK_UNITS, Scene, Subject, forwarding, mirrors, permissions, producers, sites, throttling,
+    waiting,
 };
 use crate::cluster::outbound::is_announced;
 use crate::settings::store_and_forward::is_store_and_forward;

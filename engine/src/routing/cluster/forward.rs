@@ -3,8 +3,7 @@
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
-use hind_model::message::properties::FEDERATED_FROM;
-use hind_model::message::properties::{MOVED, ROUTED_ANYCAST, SCHEDULED_DELIVERY};
+use hind_model::message::properties::{FEDERATED_FROM, MOVED, ROUTED_ANYCAST, SCHEDULED_DELIVERY};
 use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
 

@@ -19,10 +19,9 @@ use super::{Link, Session};
 use crate::codec::Flow;
 use crate::context::{Context, Ending};
 use crate::fault::{Fault, Scope, condition};
-use crate::site::mirror;
 use crate::site::outbound::{self, Outbound};
-use crate::site::policy;
 use crate::site::served::Served;
+use crate::site::{mirror, policy};
 use federation::Federation;
 pub(super) use opening::Opening;
 

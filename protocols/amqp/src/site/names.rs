@@ -8,8 +8,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hind_model::address::name::QUALIFIER;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::site::{AutoDelete, TRANSIENT};
-use hind_model::site::{Direction, Link, PolicyKind, Resource, Scope};
+use hind_model::site::{AutoDelete, Direction, Link, PolicyKind, Resource, Scope, TRANSIENT};
 
 use super::stamp::{HOPS_ANNOTATION, HOPS_PROPERTY};
 use super::{Entries, capability, mirror, policy};

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_model::message::properties::SCHEDULED_DELIVERY;
-use hind_model::message::properties::{ANNOTATION, CONNECTION_CLIENT_ID};
+use hind_model::message::properties::{ANNOTATION, CONNECTION_CLIENT_ID, SCHEDULED_DELIVERY};
 use hind_model::message::{self, Message, Original, PropertiesBuilder};
 use hind_model::value::amqp::descriptor::{APPLICATION_PROPERTIES, MESSAGE_ANNOTATIONS};
 

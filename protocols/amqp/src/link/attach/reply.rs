@@ -14,20 +14,17 @@ use crate::codec::{
     TargetOrCoordinator, Value,
 };
 use crate::context::Context;
-use crate::convert;
 use crate::link::filter::Filters;
 use crate::link::receiver::{Receiver, RetainedTags};
-use crate::link::resume;
 use crate::link::sender::Sender;
-use crate::link::stream;
 use crate::link::terminus::Node;
-use crate::site::Entries;
+use crate::link::{resume, stream};
 use crate::site::mirror::{self, Incoming};
 use crate::site::outbound::Outbound;
 use crate::site::served::Served;
-use crate::site::{capability, identity};
+use crate::site::{Entries, capability, identity};
 use crate::ticket::OutcomeKind;
-use crate::tunnel;
+use crate::{convert, tunnel};
 
 pub(crate) const OUTCOMES: [&str; 4] = [
     "amqp:accepted:list",

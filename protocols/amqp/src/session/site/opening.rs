@@ -20,10 +20,9 @@ use crate::link::sender::Sender;
 use crate::link::terminus::Node;
 use crate::site::control::Purpose;
 use crate::site::inbound::Inbound;
-use crate::site::mirror;
 use crate::site::names::{Names, local_target, qualified, required_capability};
 use crate::site::outbound::Outbound;
-use crate::site::{capability, identity};
+use crate::site::{capability, identity, mirror};
 use crate::tunnel;
 
 /// A link that is not attached at both ends yet.

@@ -9,8 +9,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{Ticket, UploadId};
 use hind_model::message::Message;
 use hind_model::protocol::{TunnelReader, UploadWindow};
-use hind_model::site::LinkStamp;
-use hind_model::site::{Link, Scope, SiteCommand};
+use hind_model::site::{Link, LinkStamp, Scope, SiteCommand};
 
 use super::stamp::{Destination, stamp};
 use super::window::{self, Need, Window};
