@@ -81,7 +81,8 @@ fn a_stream_in_a_cluster_without_a_router_is_warned_of() {
     let stream = "<address-settings><address-setting match='a'><history-enabled>true</history-enabled></address-setting></address-settings>";
     let cluster = "<connectors><connector name='n'>tcp://n:1</connector></connectors><cluster-connections><cluster-connection name='c'>\
         <connector-ref>n</connector-ref></cluster-connection></cluster-connections>";
-    let pair = "<ha-policy><replication><primary/></replication></ha-policy>";
+    let pair = "<cluster-user>u</cluster-user><cluster-password>secret</cluster-password>\
+        <ha-policy><replication><primary/></replication></ha-policy>";
     for (parts, expected) in [
         ([stream, cluster, ""], true),
         ([stream, "", ""], false),
