@@ -28,12 +28,14 @@ use std::time::Duration;
 
 use hind_model::id::QueueId;
 use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::site::mirror::filter_selects;
 use hind_model::time::Instant;
 
 use super::log;
 use super::reader::Read;
 use crate::notice::site::MirrorNotice;
 use crate::paging::{Depager, PageStore};
+use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::mirrors::{Findings, Source};
 use crate::turn::Turn;
@@ -47,9 +49,27 @@ const RECHECK: Duration = Duration::from_millis(200);
 /// A periodic comparison waits at least this many times as long as the last one took.
 const IDLE_FACTOR: u32 = 20;
 
-/// For each source whose last comparison has left this broker equal to it: the queues, and its own ids up to then. That lets
-/// the middle of a chain repair its own target.
-pub(super) type Verified = OrderedMap<Arc<str>, (OrderedSet<QueueId>, Certain)>;
+/// The sources whose last comparison has left this broker equal to them. That lets the middle of a chain repair its own target.
+pub(super) type Verified = OrderedMap<Arc<str>, Equality>;
+
+/// How far this broker was equal to a source.
+#[derive(Debug)]
+pub(super) struct Equality {
+    named: OrderedSet<QueueId>,
+    /// Set if the source had no further queues: its address filter, and the last id here at that time.
+    complete: Option<(Arc<str>, u64)>,
+    /// The source's ids up to then.
+    certain: Certain,
+}
+
+impl Equality {
+    fn covers(&self, queue: &Queue) -> bool {
+        self.named.contains(&queue.id())
+            || self.complete.as_ref().is_some_and(|(filter, last)| {
+                queue.id().0 <= *last && filter_selects(filter, queue.address_name())
+            })
+    }
+}
 
 /// What a comparison reads and changes.
 pub(super) struct Parts<'a> {

@@ -150,8 +150,12 @@ impl Repair {
                         certain.0.extend(
                             verified
                                 .values()
-                                .filter(|it| it.0.contains(&self.queue))
-                                .flat_map(|it| it.1.0.clone()),
+                                .filter(|it| {
+                                    to.store
+                                        .queue(self.queue)
+                                        .is_some_and(|queue| it.covers(queue))
+                                })
+                                .flat_map(|it| it.certain.0.clone()),
                         );
                         session.send(
                             to.store,

@@ -120,7 +120,7 @@ impl Comparison {
         let mut certain = session.own_ids(store);
         certain
             .0
-            .extend(verified.values().flat_map(|it| it.1.0.clone()));
+            .extend(verified.values().flat_map(|it| it.certain.0.clone()));
         Self {
             certain,
             session,

@@ -14,7 +14,7 @@ use hind_model::site::mirror::{MirrorEvent, filter_selects};
 use super::message::{Item, Likeness, Reply, Request, Verdict};
 use super::reconciliation::{KEYS_MAX, Reconciliation, Ticks};
 use super::summary::{ALL, Key, Range, Scope, origin_hash, tally};
-use super::{Parts, Verified};
+use super::{Equality, Parts, Verified};
 use crate::bindings::mirror::definition;
 use crate::clients::Clients;
 use crate::mirror::mqtt;
@@ -153,7 +153,12 @@ impl Responder {
                 match is_equal {
                     true => verified.insert(
                         Arc::clone(&this.source),
-                        (this.named.clone(), certain.clone()),
+                        Equality {
+                            named: this.named.clone(),
+                            complete: is_complete
+                                .then(|| (Arc::clone(&this.scope.filter), this.last.1.0)),
+                            certain: certain.clone(),
+                        },
                     ),
                     false => verified.remove(&this.source),
                 };
