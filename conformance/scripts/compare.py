@@ -134,10 +134,10 @@ def run_jms(load: jms.JmsLoad, brokers: list[Contender], scenarios: list[jms.Jms
 
 
 def run_idle(load: Load, brokers: list[Contender], results: Results) -> None:
-    """Each broker is started afresh, since memory that earlier work has freed would hide the growth."""
+    """Each broker is started afresh, since memory that earlier work has freed would hide the growth. None has a key store to open."""
     connections = min(IDLE_CONNECTIONS, raise_file_limit() - 500)
     for broker in brokers:
-        with started(broker) as running:
+        with started(broker, is_plain=True) as running:
             time.sleep(AFTER_START_SECONDS)
             result = {**load.idle(running, connections), "version": running.version, FIRST_PORT: 1000 * running.first_port_seconds}
         results[IDLE][broker.label] = [result]

@@ -39,10 +39,10 @@ class Contender:
         return self.kind in ("artemis", "rabbitmq")
 
 
-def started(contender: Contender) -> contextlib.AbstractContextManager[Running]:
+def started(contender: Contender, *, is_plain: bool = False) -> contextlib.AbstractContextManager[Running]:
     if contender.kind == "rabbitmq":
         return rabbitmq.started(contender.program)
-    return mqtt_broker(contender) if contender.kind in CONFIGURATIONS else instance(contender)
+    return mqtt_broker(contender) if contender.kind in CONFIGURATIONS else instance(contender, is_plain=is_plain)
 
 
 def add_tls_and_paging(broker: Broker) -> int:
@@ -71,10 +71,10 @@ def pair(contender: Contender) -> Iterator[Running]:
 
 
 @contextlib.contextmanager
-def instance(contender: Contender) -> Iterator[Running]:
-    """Hind or Artemis, with the configuration that its `create` writes and `add_tls_and_paging`."""
+def instance(contender: Contender, *, is_plain: bool) -> Iterator[Running]:
+    """Hind or Artemis, with the configuration that its `create` writes and, unless it is plain, `add_tls_and_paging`."""
     broker = Broker(contender.program, ["--no-web"] if contender.kind == "artemis" else [])
-    tls_port = add_tls_and_paging(broker)
+    tls_port = 0 if is_plain else add_tls_and_paging(broker)
     with contextlib.ExitStack() as stack:
         stack.push(broker)
         broker.create()
