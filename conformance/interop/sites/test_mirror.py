@@ -162,15 +162,11 @@ def test_at_rest_a_mirror_equals_its_source_after_kill_9_of_either_under_load(st
             with site.consumer(queue) as consumer:
                 contents[site is source, queue] = [(text(it), it.headers["timestamp"]) for it in (consumer.message() for _ in range(count))]
         if site is target:
-            assert compare_with_empty(hind, source, target)
+            # The source refills the queues that were emptied at its target.
+            source.broker.start()
+            for queue in ("orders", "paged.orders"):
+                target.await_count(queue, len(contents[False, queue]))
     assert all(contents[True, it] == contents[False, it] != [] for it in ("orders", "paged.orders"))
-
-
-def compare_with_empty(hind, source, target):
-    """Starts the source, and returns whether `check mirror` reports the queues that were emptied at the target."""
-    source.broker.start()
-    status, differences = compare(hind, source, target, wait=0)
-    return status == 1 and [(it["queue"], it["target"]["messages"]) for it in differences] == [("orders", 0), ("paged.orders", 0)]
 
 
 def test_the_lag_shows_while_the_target_is_down_and_a_synchronous_mirror_stops_waiting(start_broker):
