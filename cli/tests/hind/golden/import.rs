@@ -297,8 +297,10 @@ fn a_shared_store_is_imported_once_and_keeps_artemis_lock_file_over_a_failover()
     );
     let before = of_artemis(&primary);
     let mut waiting = Running::spawn(&backup, &[]);
-    let mut active = Running::start(&primary, &[]);
+    // The backup serves until the primary starts.
+    waiting.wait_for(ACTIVE);
     let marker = fs::metadata(primary.path(MARKER)).and_then(|it| it.modified());
+    let mut active = Running::start(&primary, &[]);
     active.kill();
     waiting.wait_for(ACTIVE);
     assert_serves_everything(ports[1]);
