@@ -5,7 +5,7 @@ use crate::storage::layout::{Reader, Sink};
 
 /// A bit set of numbers below 2³², which stores only the 64-bit words between its lowest and highest member.
 ///
-/// *Invariants*: `len` counts the bits; no words without a bit at either end.
+/// *Invariants*: `len` counts the bits; the last word has a bit.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct IndexSet {
     /// How many words of 64 bits come before the first one kept.
@@ -119,6 +119,11 @@ impl IndexSet {
 
     /// Appends the number of words before the first, and the words.
     pub(crate) fn encode(&self, out: &mut impl Sink) {
+        debug_assert_eq!(
+            self.words.iter().map(|it| it.count_ones()).sum::<u32>(),
+            self.len,
+            "`len` counts the bits"
+        );
         out.u32(self.before);
         out.count(self.words.len());
         for word in &self.words {

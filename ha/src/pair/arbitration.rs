@@ -175,6 +175,17 @@ impl Pair {
             None => Question::Read,
         };
         let at = view.now;
+        debug_assert!(
+            self.arbitration.asked.is_none(),
+            "one request to the arbiter is in flight at a time"
+        );
+        if let (Some(known), Some(value)) = (&self.arbitration.known, &value) {
+            debug_assert!(
+                value.epoch > known.epoch
+                    || value.epoch == known.epoch && value.holder == known.holder,
+                "§10 one_holder: a new holder of the register has a higher epoch"
+            );
+        }
         self.arbitration.asked = Some(Pending { at, purpose, value });
         view.orders.push(Order::Arbiter(at, question));
     }

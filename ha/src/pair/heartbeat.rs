@@ -49,6 +49,10 @@ impl Heartbeats {
     /// A heartbeat to send at once; the interval starts again.
     pub fn send(&mut self, now: Instant, lease: bool) -> Message {
         self.next = now.after(PERIOD);
+        debug_assert!(
+            self.held_until <= Some(now.after(HELD)),
+            "L1: a lease runs from the sending of an earlier heartbeat"
+        );
         self.nonce += 1;
         self.unanswered.push_back((self.nonce, now));
         Message::Beat {

@@ -20,6 +20,17 @@ impl Pair {
             self.partner_hello().is_some(),
             "§3: the paired link is open, and has carried a `Hello`"
         );
+        let history = &view.state.history;
+        debug_assert!(
+            history.is_sorted_by_key(|it| it.branch.epoch),
+            "§2: the epochs of the history ascend"
+        );
+        debug_assert!(
+            history
+                .last()
+                .is_none_or(|it| it.branch.epoch <= view.state.epoch),
+            "§2: a broker has entered every epoch of its history"
+        );
         let mark = view.state.mark;
         match &self.role {
             Role::Active(active) | Role::Frozen { active, .. } => self.assert_active(active, view),

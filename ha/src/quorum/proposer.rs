@@ -156,6 +156,12 @@ impl Proposer {
             (Step::Looking, _) => return Ask::Look,
             (Step::Changing(_), Question::Read) => unreachable!("§7: a read proposes no new value"),
         };
+        debug_assert!(
+            self.standing
+                .as_ref()
+                .is_none_or(|it| it.0 != ballot || it.1 == register),
+            "§7: a ballot never proposes two values"
+        );
         self.open = self.open.max(Some(ballot));
         Ask::Accept {
             ballot,

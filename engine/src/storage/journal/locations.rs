@@ -66,6 +66,10 @@ impl Locations {
     /// Sets a key's location and returns the previous one.
     pub fn insert(&mut self, key: Key, location: Location) -> Option<Location> {
         self.newest = self.newest.max(location.segment);
+        debug_assert!(
+            self.newest.0 - location.segment.0 <= u64::from(u32::MAX),
+            "the low 32 bits identify a segment"
+        );
         let packed = Packed {
             generation: generation(location.segment),
             size: u32::try_from(location.size)

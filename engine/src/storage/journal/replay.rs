@@ -40,6 +40,8 @@ pub struct Replay {
     stale: Vec<(Segment, u64)>,
     whole_from: Position,
     records: u64,
+    /// The position of the last record that was handed out.
+    handed_out: Option<Position>,
     torn_bytes: u64,
     highest_epoch: u64,
     /// The highest level of a record, in case the files that state the level are lost.
@@ -106,6 +108,7 @@ impl Replay {
             stale: Vec::new(),
             whole_from: Position(0),
             records: 0,
+            handed_out: None,
             torn_bytes: 0,
             highest_epoch: 0,
             level: Level::FIRST,
@@ -388,6 +391,11 @@ impl Replay {
             None => self.live.note_unkeyed(&held.record, held.position),
         }
         self.records += 1;
+        let before = self.handed_out.replace(held.position);
+        debug_assert!(
+            before.is_none_or(|it| it.next() == held.position),
+            "the positions that are handed out ascend by one"
+        );
         out(&mut self.live, held.position, held.record);
     }
 
@@ -483,6 +491,10 @@ impl Replay {
             highest_epoch: self.highest_epoch,
             late: self.late,
         };
+        debug_assert!(
+            self.handed_out <= Some(recovered.last),
+            "a record that was handed out stays in the journal"
+        );
         storage.resume(Tail {
             last: recovered.last,
             branch: recovered.branch,

@@ -110,6 +110,11 @@ impl Appender {
         if pieces.is_empty() {
             return None;
         }
+        assert_eq!(
+            pieces.iter().map(|it| it.len() as u64).sum::<u64>(),
+            self.collected,
+            "the next portion follows this one without a gap"
+        );
         let offset = self.offset;
         self.offset += mem::take(&mut self.collected);
         Some(PageRequest::Append {

@@ -19,6 +19,7 @@ impl Storage {
                 ..Manifest::default()
             };
         };
+        debug_assert!(oldest <= newest, "a manifest names no released segment");
         Manifest {
             oldest,
             newest,
