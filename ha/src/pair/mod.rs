@@ -355,7 +355,7 @@ impl Pair {
         let then = then.expect("§2: each call of `written` answers one `Order::Write`");
         match then {
             AfterWrite::Join { from } => self.join(from, view),
-            AfterWrite::Consent { to, epoch } => send(to, Message::Consent { epoch }, view),
+            AfterWrite::Consent { to, epoch } => self.consent(to, epoch, view),
             AfterWrite::Serve(branch) => self.serve(branch, view),
             // A3: the register is next, and the reply to that request sends `CountedIn`.
             AfterWrite::Count if self.is_arbitrated() => {}

@@ -295,6 +295,15 @@ impl Pair {
         self.write(AfterWrite::Consent { to: link, epoch }, view);
     }
 
+    /// The promise of [`Self::on_ask`] is durable.
+    pub(super) fn consent(&mut self, to: LinkId, epoch: u64, view: &mut View<'_>) {
+        send(to, Message::Consent { epoch }, view);
+        // A5: a third broker that is active must move above the new epoch before this one can join it.
+        for link in Vec::from_iter(self.links.keys().copied().filter(|it| *it != to)) {
+            self.send_hello(link, view);
+        }
+    }
+
     /// S2: the peer has the lower rank, and will not claim.
     pub(super) fn on_consent(&mut self, link: LinkId, epoch: u64, view: &mut View<'_>) {
         let is_candidate = matches!(self.role, Role::Idle) && view.state.mark == Mark::In;
