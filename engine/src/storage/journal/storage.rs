@@ -279,6 +279,15 @@ impl Storage {
             self.whole_from = needed;
             self.note();
         }
+        // Without further records, nothing would bring the sync for which a deletion waits.
+        let is_idle = || self.collector.is_empty() && self.pending.is_empty();
+        if !self.asked_when_synced.is_empty()
+            && is_idle()
+            && self.current.is_some()
+            && self.follower.is_none()
+        {
+            self.note();
+        }
         let release_waits = retired.is_some() || !self.asked_when_synced.is_empty();
         if self.collector.is_empty() {
             return None;
@@ -312,6 +321,7 @@ impl Storage {
     /// The disk has stored everything up to `position`. Returns the releases and deletions that were waiting for that.
     pub fn on_stored(&mut self, position: Position) -> Vec<Request> {
         assert!(position <= self.appended, "stored is what was appended");
+        assert!(self.synced <= self.stored, "only what is stored is synced");
         while let Some(first) = self.pending.front().filter(|b| b.end <= position) {
             self.stored = self.stored.max(first.end);
             if first.sync {
