@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A replicated pair without an arbiter or an `<isolation-policy>`: how it fails over, and the note that states the limits.
+//! A replicated pair without an arbiter: how it fails over without an `<isolation-policy>`, and the notes that state the limits.
 
 use std::collections::BTreeSet;
 
 use hind_model::ha::cluster::{Cluster, ClusterConnection, Peers};
-use hind_model::ha::policy::{Arbiter, HaPolicy, Replication, Vote};
+use hind_model::ha::policy::{Arbiter, HaPolicy, IsolationPolicy, Replication, Vote};
 
 use crate::broker::network_check::NetworkCheck;
 use crate::error::{Findings, Level};
@@ -41,6 +41,7 @@ pub(crate) fn note(
     check: Option<&NetworkCheck>,
     findings: &mut Findings,
 ) {
+    note_split_in_cluster(core, policy, cluster, findings);
     let element = core.child("ha-policy").and_then(|it| it.child(ELEMENT));
     let (Some(element), Some((replication, vote))) = (element, undecided(policy)) else {
         return;
@@ -59,6 +60,33 @@ pub(crate) fn note(
         "this pair has no arbiter unless its cluster has at least {voters} Hind brokers to vote. Without one, {consequence}"
     );
     findings.note(level, &element.position, ELEMENT, text);
+}
+
+/// Warns of a pair that may split while its cluster has other nodes.
+fn note_split_in_cluster(
+    core: &Element,
+    policy: &HaPolicy,
+    cluster: &Cluster,
+    findings: &mut Findings,
+) {
+    if let HaPolicy::Replication(replication) = policy
+        && let Arbiter::Members(vote) = &replication.arbiter
+        && vote.isolation_policy == Some(IsolationPolicy::Available)
+        && cluster
+            .connection(replication.cluster_name.as_deref())
+            .map_or(0, named_brokers)
+            > 2
+        && let Some(element) = core.child("ha-policy")
+    {
+        let text = "with `available`, both brokers of this node can serve. An MQTT session that then moves from another node to one of \
+            them misses the messages that are sent to the other. In a cluster with MQTT sessions, remove the isolation policy";
+        findings.note(
+            Level::Warn,
+            &element.position,
+            "isolation-policy",
+            text.to_owned(),
+        );
+    }
 }
 
 /// The settings of a pair that names neither an arbiter nor an isolation policy.

@@ -331,3 +331,30 @@ fn tcpping_takes_ipv6_addresses_and_warns_of_hosts_that_it_cannot_use() {
         assert!(warnings.contains(warning), "{warnings}");
     }
 }
+
+#[test]
+fn a_pair_that_may_split_is_warned_of_if_its_cluster_has_further_brokers() {
+    for (policy, listed, expected) in [
+        ("available", 2, true),
+        ("available", 1, false),
+        ("safe", 2, false),
+    ] {
+        let connectors = String::from_iter(
+            (0..3).map(|it| format!("<connector name='n{it}'>tcp://n{it}:1</connector>")),
+        );
+        let listed = String::from_iter(
+            (1..=listed).map(|it| format!("<connector-ref>n{it}</connector-ref>")),
+        );
+        let xml = format!(
+            "<cluster-user>u</cluster-user><cluster-password>secret</cluster-password><connectors>{connectors}</connectors>\
+            <cluster-connections><cluster-connection name='c'><connector-ref>n0</connector-ref>\
+            <static-connectors>{listed}</static-connectors></cluster-connection></cluster-connections>\
+            <ha-policy><replication><primary><isolation-policy>{policy}</isolation-policy></primary></replication></ha-policy>"
+        );
+        let notes = format!(
+            "{:?}",
+            crate::plugins::read(&xml, "").expect("it loads").notes
+        );
+        assert_eq!(notes.contains("An MQTT session"), expected, "{notes}");
+    }
+}
