@@ -17,6 +17,7 @@ use crate::paging::store::page_for;
 use crate::queue::Queue;
 use crate::queue_operation::remove::remove_message;
 use crate::settings::ClusteredSettings;
+use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::{Queues, State};
 use crate::storage::Position;
 use crate::storage::record::{
@@ -258,12 +259,54 @@ impl Routed {
         store.spend(COPY * copies.len().max(1) as u64);
         let mut unit = Unit::new();
         copies.iter().for_each(|copy| copy.records(&mut unit));
-        remove_message(store, queue, message, Fate::Forwarded, &mut unit, turn);
+        Self::remove_original(
+            store,
+            &copies,
+            (queue, message),
+            Fate::Forwarded,
+            &mut unit,
+            turn,
+        );
         // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
         store.commit(None, &unit, true, turn);
         for copy in copies {
             copy.enqueue(store, pages, None, turn);
         }
+    }
+
+    /// Removes a message that these copies replace.
+    pub(crate) fn remove_original(
+        store: &mut Store,
+        copies: &[Self],
+        (queue, message): (QueueId, MessageId),
+        fate: Fate,
+        unit: &mut Unit,
+        turn: &mut Turn<'_>,
+    ) {
+        // Only a Hind target is compared, which makes up for a removal that a restart has lost.
+        let sources = &store.mirrors().sources;
+        if sources.iter().any(|it| it.is_sync)
+            && sources.iter().all(|it| it.is_extended)
+            && store.mirrors().via.is_none()
+        {
+            store.mirrors_mut().moves.copy = copies.iter().find_map(|it| it.forwarded(store));
+        }
+        remove_message(store, queue, message, fate, unit, turn);
+        store.mirrors_mut().moves.copy = None;
+    }
+
+    /// Itself or a copy of it on a store-and-forward queue.
+    fn forwarded(&self, store: &Store) -> Option<(QueueId, MessageId)> {
+        let queue = self
+            .logged
+            .iter()
+            .chain(self.paged.iter().flat_map(|it| &it.logged))
+            .next()
+            .and_then(|it| store.queue(*it));
+        let own = queue
+            .filter(|it| is_store_and_forward(store.settings(), it.name()))
+            .map(|it| (it.id(), self.message.id));
+        own.or_else(|| self.diverted.iter().find_map(|it| it.forwarded(store)))
     }
 
     fn routes(&self, queues: &[QueueId]) -> SmallVec<[Route; 1]> {
@@ -338,10 +381,9 @@ impl Routed {
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) {
-        let position = match from {
-            Some(from) => store.last_position(from),
-            None => turn.storage.appended(),
-        };
+        let position = from
+            .and_then(|it| store.known_position(it))
+            .unwrap_or(turn.storage.appended());
         if let Some((tracer, _, gate)) = store.tracer() {
             self.trace(tracer, gate, position, turn.now);
         }

@@ -111,25 +111,42 @@ impl Bridges {
     }
 
     /// Stops the Core bridges, and the cluster bridges if `with_cluster`. Returns whether any of them still has a connection.
+    ///
+    /// A mirror goes on, so that its target gives up the messages too. With `with_cluster`, its waiting events count as a connection.
     pub(crate) fn stop_all(
         &mut self,
         router: &mut Router<'_>,
         with_cluster: bool,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let is_meant = |target: &Target| with_cluster || !matches!(target, Target::Member(_));
+        let is_meant = |target: &Target| {
+            !target.is_only_mirror() && (with_cluster || !matches!(target, Target::Member(_)))
+        };
         let running = self
             .iter()
             .filter(|(_, it)| is_meant(&it.target) && it.control != Control::Stopped);
         for id in Vec::from_iter(running.map(|(id, _)| id)) {
             self.control(router, id, Control::Stopped, turn);
         }
-        let mut all = self.all.values();
+        for bridge in self.all.values().filter(|it| is_meant(&it.target)) {
+            if let Target::Site(stopped) = &bridge.target {
+                let sources = router.store.mirrors_mut().sources.iter_mut();
+                sources
+                    .filter(|it| it.name == stopped.name)
+                    .for_each(|it| it.is_sync = false);
+            }
+        }
+        let (mut all, store) = (self.all.values(), &*router.store);
+        let mut mirrors = store.mirrors().sources.iter().filter(|_| with_cluster);
         all.any(|it| is_meant(&it.target) && it.last_connection.is_some())
+            || mirrors.any(|it| it.connection.is_some() && store.message_count(it.queue) > 0)
     }
 
     /// Starts all bridges that start with the broker.
     pub(crate) fn start_all(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        for source in &mut router.store.mirrors_mut().sources {
+            source.is_sync = source.settings.sync;
+        }
         let all = self.iter().filter(|(_, it)| it.target.starts_by_itself());
         for id in Vec::from_iter(all.map(|(id, _)| id)) {
             self.control(router, id, Control::Started, turn);

@@ -67,6 +67,11 @@ impl Target {
         }
     }
 
+    /// Whether it is a broker connection with a mirror and nothing else.
+    pub(super) fn is_only_mirror(&self) -> bool {
+        matches!(self, Self::Site(it) if it.mirror.is_some() && it.policies.is_empty() && it.federations.is_empty())
+    }
+
     /// Whether it starts with the broker, and not by an operator or a lock coordinator.
     pub(super) fn starts_by_itself(&self) -> bool {
         !matches!(self, Self::Site(it) if !it.auto_start || it.lock_coordinator.is_some())

@@ -8,3 +8,6 @@ mod weight;
 #[doc(hidden)]
 pub use crate::compat::client_session::*;
 pub use sessions::{ClientSession, ClientSessions};
+
+/// The start of the name of a staging queue, which holds the new messages of an arriving session behind its older ones.
+pub(crate) const STAGING: &str = "$.hind.internal.staging.";

@@ -11,15 +11,28 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::LinkId;
 
-/// By the connection to each site.
 #[derive(Debug, Default)]
-pub(crate) struct Federated(OrderedMap<ConnectionId, OfSite>);
+pub(crate) struct Federated {
+    /// By the connection to each site.
+    sites: OrderedMap<ConnectionId, OfSite>,
+    /// Since when each site collects messages for a queue whose link has been lost, ms since 1970.
+    collected: OrderedMap<Arc<str>, OrderedMap<QueueId, u64>>,
+}
+
+/// The link of a queue.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Feed {
+    pub link: LinkId,
+    /// It feeds no other queue.
+    pub is_own: bool,
+    /// The other site keeps its messages while it is down, and this broker will attach it again.
+    pub is_lasting: bool,
+}
 
 #[derive(Debug)]
 struct OfSite {
     node: Arc<str>,
-    /// The link of each queue, and whether that feeds it alone.
-    queues: OrderedMap<QueueId, (LinkId, bool)>,
+    queues: OrderedMap<QueueId, Feed>,
     /// When each attached link was attached, ms since 1970.
     attached: OrderedMap<LinkId, u64>,
 }
@@ -27,8 +40,8 @@ struct OfSite {
 impl OfSite {
     /// Whether the queue's link brings a message that was sent at this time. The other site may not have kept an earlier one for it.
     fn brings(&self, queue: QueueId, sent: u64, needs_own: bool) -> bool {
-        let link = self.queues.get(&queue).filter(|it| it.1 || !needs_own);
-        link.and_then(|it| self.attached.get(&it.0))
+        let link = self.queues.get(&queue).filter(|it| it.is_own || !needs_own);
+        link.and_then(|it| self.attached.get(&it.link))
             .is_some_and(|since| *since <= sent)
     }
 }
@@ -45,16 +58,21 @@ fn sent_at(message: &Message, wall: u64) -> u64 {
 impl Federated {
     #[inline]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.sites.is_empty() && self.collected.is_empty()
     }
 
-    /// Sets the link of a queue, and whether that feeds it alone.
+    /// Sets the link of a queue.
     pub fn set_link(
         &mut self,
         (connection, node): (ConnectionId, &Arc<str>),
         queue: QueueId,
-        link: Option<(LinkId, bool)>,
+        link: Option<Feed>,
     ) {
+        if link.is_none()
+            && let Some(queues) = self.collected.get_mut(node)
+        {
+            queues.remove(&queue);
+        }
         let new = || OfSite {
             node: Arc::clone(node),
             queues: OrderedMap::new(),
@@ -63,7 +81,7 @@ impl Federated {
         match link {
             Some(link) => {
                 _ = self
-                    .0
+                    .sites
                     .entry(connection)
                     .or_insert_with(new)
                     .queues
@@ -71,7 +89,7 @@ impl Federated {
             }
             None => {
                 _ = self
-                    .0
+                    .sites
                     .get_mut(&connection)
                     .map(|it| it.queues.remove(&queue))
             }
@@ -86,15 +104,40 @@ impl Federated {
         is_attached: bool,
         wall: u64,
     ) {
-        match self.0.get_mut(&connection) {
+        match self.sites.get_mut(&connection) {
             Some(site) if is_attached => _ = site.attached.entry(link).or_insert(wall),
             Some(site) => _ = site.attached.remove(&link),
             None => {}
         }
     }
 
-    pub fn closed(&mut self, connection: ConnectionId) {
-        self.0.remove(&connection);
+    pub fn closed(&mut self, connection: ConnectionId, exists: impl Fn(QueueId) -> bool) {
+        let Some(site) = self.sites.remove(&connection) else {
+            return;
+        };
+        let collected = self.collected.entry(site.node).or_default();
+        collected.retain(|queue, _| exists(*queue));
+        for (queue, feed) in site.queues.iter().filter(|it| it.1.is_lasting) {
+            if let Some(since) = site.attached.get(&feed.link) {
+                collected.entry(*queue).or_insert(*since);
+            }
+        }
+        self.collected.retain(|_, it| !it.is_empty());
+    }
+
+    /// The policies have changed, so a lost link may never be attached again.
+    pub fn forget_lasting(&mut self) {
+        self.collected.clear();
+        let feeds = self
+            .sites
+            .values_mut()
+            .flat_map(|it| it.queues.values_mut());
+        feeds.for_each(|it| it.is_lasting = false);
+    }
+
+    fn was_collected(&self, node: &str, queue: QueueId, sent: u64) -> bool {
+        let since = self.collected.get(node).and_then(|it| it.get(&queue));
+        since.is_some_and(|it| *it <= sent)
     }
 
     /// Whether a queue gets its own copy of a message that arrives on this connection for its whole address.
@@ -105,15 +148,18 @@ impl Federated {
         message: &Message,
         wall: u64,
     ) -> bool {
-        self.0
-            .get(&from)
-            .is_some_and(|it| it.brings(queue, sent_at(message, wall), true))
+        let sent = sent_at(message, wall);
+        self.sites.get(&from).is_some_and(|site| {
+            site.brings(queue, sent, true)
+                || site.queues.get(&queue).is_some_and(|it| it.is_own)
+                    && self.was_collected(&site.node, queue, sent)
+        })
     }
 
     /// The [header](hind_model::message::properties::FEDERATED_FROM) for other nodes, if the connection federates addresses: the time
     /// of the message, and the site.
     pub fn header(&self, from: ConnectionId, message: &Message, wall: u64) -> Option<Vec<u8>> {
-        self.0
+        self.sites
             .get(&from)
             .map(|it| [&sent_at(message, wall).to_be_bytes(), it.node.as_bytes()].concat())
     }
@@ -121,9 +167,15 @@ impl Federated {
     /// Whether a queue gets a message with this header by a link of this node too.
     pub fn brings_too(&self, header: &[u8], queue: QueueId) -> bool {
         header.split_first_chunk().is_some_and(|(sent, node)| {
-            self.0.values().any(|it| {
-                it.node.as_bytes() == node && it.brings(queue, u64::from_be_bytes(*sent), false)
-            })
+            let (sent, node) = (
+                u64::from_be_bytes(*sent),
+                str::from_utf8(node).unwrap_or_default(),
+            );
+            self.was_collected(node, queue, sent)
+                || self
+                    .sites
+                    .values()
+                    .any(|it| *it.node == *node && it.brings(queue, sent, false))
         })
     }
 }

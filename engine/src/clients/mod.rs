@@ -4,7 +4,7 @@
 mod access;
 pub(crate) mod callers;
 pub(crate) mod denials;
-mod federated;
+pub(crate) mod federated;
 pub(crate) mod outgoing;
 pub(crate) mod replies;
 pub(crate) mod settlements;

@@ -21,7 +21,8 @@ use super::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, CONSUMER_CREATED, Lifetime, MOVES_SESSIONS,
     RESET, RESET_COMPLETE, TYPE,
 };
-use super::precedence::{STAGING, allows_moves};
+use super::precedence::allows_moves;
+use crate::client_session::STAGING;
 use crate::clients::Clients;
 use crate::paging::PageStore;
 use crate::queue::Queue;

@@ -17,9 +17,6 @@ use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::storage::record::QueueRecord;
 
-/// The start of the name of a staging queue, which holds the new messages of an arriving session behind its older ones.
-pub(crate) const STAGING: &str = "$.hind.internal.staging.";
-
 /// The precedence of a queue that a session has left in the move of this time.
 pub(crate) fn retired(time: u64) -> i64 {
     i64::MIN + arriving(time)

@@ -9,13 +9,15 @@ use hind_model::address::settings::AddressSettings;
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
+use hind_model::site::mirror::MirrorId;
 use hind_model::trace::Settlement;
 
 use crate::clients::Clients;
 use crate::fate::{DeadReason, Fate};
 use crate::incident::{Incident, REDELIVERIES};
 use crate::notice::Notice;
-use crate::queue_operation::remove::{remove_message, remove_messages};
+use crate::queue_operation::remove::remove_messages;
+use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::plugin_events::report_expiry;
 use crate::routing::undelivered::{Cause, copy_of, dead_copy_of, undelivered_settings};
@@ -272,8 +274,12 @@ fn move_undelivered(
     let (mut unit, mut copies, mut is_copied) = (Unit::new(), Vec::new(), false);
     for (origin, (target, name)) in origins.iter().zip(target.iter().cycle()) {
         let mut copy = undelivered_copy(&original, origin.as_deref(), reason, detail, wall);
-        if cause == Cause::Expired {
-            // Each site makes its own copy, and must know it by the same name.
+        if cause == Cause::Expired
+            && router
+                .store
+                .expires_at_each_site(MirrorId::of(&original).map_or("", |it| it.origin))
+        {
+            // Each site must know its own copy by the same name.
             router.store.keep_identity(&original, &mut copy);
             router.store.mirrors_mut().expiring = is_mirrored.then(|| from_address.clone());
         }
@@ -283,7 +289,14 @@ fn move_undelivered(
         router.store.mirrors_mut().expiring = None;
     }
     copies.iter().for_each(|it| it.records(&mut unit));
-    remove_message(router.store, queue_id, message, fate, &mut unit, turn);
+    Routed::remove_original(
+        router.store,
+        &copies,
+        (queue_id, message),
+        fate,
+        &mut unit,
+        turn,
+    );
     router.store.commit(from, &unit, true, turn);
     for routed in copies {
         routed.enqueue(router.store, router.pages, from, turn);

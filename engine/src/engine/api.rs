@@ -178,6 +178,12 @@ impl Engine {
         begin_merging(self.store.state(), tail, parks)
     }
 
+    /// Ends a merge after its last item.
+    #[doc(hidden)]
+    pub fn finish_merging(&mut self, target: &MergeTarget, turn: &mut Turn<'_>) {
+        target.finish(&mut self.store, turn);
+    }
+
     /// Allocates an id for the body of a large message that is being merged.
     pub fn body_to_merge(&mut self, turn: &mut Turn<'_>) -> LargeId {
         body_to_merge(&mut self.store, turn)

@@ -179,7 +179,9 @@ impl Engine {
         }
 
         self.sites.closed(client);
-        self.clients.federated.closed(client);
+        self.clients
+            .federated
+            .closed(client, |it| self.store.queue(it).is_some());
         self.mirrors.closed(&mut self.store, client);
         self.clients
             .forget_mirror_waits(&mut self.store, client, turn);

@@ -222,6 +222,10 @@ impl Engine {
                 self.close_session_for_client(client, session, turn);
             } else if let Some(command) = self.deferred.pop(client) {
                 self.execute(client, command, turn);
+                if has_disconnected && self.store.mirrors().is_on() {
+                    self.clients
+                        .forget_mirror_waits(&mut self.store, client, turn);
+                }
             } else if !has_disconnected || self.close_connection(client, turn) {
                 self.deferred.forget(client);
             }

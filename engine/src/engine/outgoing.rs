@@ -79,6 +79,16 @@ impl Engine {
     /// Takes the connections to other sites for the next [`Engine::start`] or [`Engine::reconfigure`].
     #[doc(hidden)]
     pub fn configure_sites(&mut self, settings: Arc<SiteSettings>) {
+        let stays = |old: &Arc<BrokerConnection>| {
+            old.policies.is_empty()
+                || settings
+                    .connections
+                    .iter()
+                    .any(|it| it.uri == old.uri && it.policies == old.policies)
+        };
+        if !self.sites.settings.connections.iter().all(stays) {
+            self.clients.federated.forget_lasting();
+        }
         self.sites.settings = settings;
     }
 

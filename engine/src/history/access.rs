@@ -36,10 +36,20 @@ impl DeniedQueues {
 
     /// One that may have got any message of the address for itself. The user then gets none.
     pub fn anycast(&self, store: &Store) -> Option<&Arc<str>> {
-        let routing = |name| Some(store.queues().named(split_fqqn(name).1?)?.routing());
-        self.0
-            .iter()
-            .find(|it| routing(it) == Some(RoutingType::Anycast))
+        self.0.iter().find(|fqqn| {
+            let (address, queue) = split_fqqn(fqqn);
+            match queue.and_then(|it| store.queues().named(it)) {
+                Some(queue) => queue.routing() == RoutingType::Anycast,
+                // The history outlives an auto-deleted queue and its address.
+                None => {
+                    queue == Some(address)
+                        || store
+                            .addresses()
+                            .named(address)
+                            .is_some_and(|it| it.record.anycast)
+                }
+            }
+        })
     }
 
     pub fn includes(&self, other: &Self) -> bool {

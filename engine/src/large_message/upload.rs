@@ -235,7 +235,9 @@ impl LargeMessages {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let sync = durable && store.settings().sync_large_messages;
+        // An address that has only a history keeps non-durable messages too.
+        let may_be_kept = durable || store.settings().address_settings.has_history();
+        let sync = may_be_kept && store.settings().sync_large_messages;
         let upload = upload_mut(clients, from, id);
         let Some(upload) = upload.filter(|upload| upload.stage == Stage::Growing) else {
             clients.answer(

@@ -260,7 +260,14 @@ impl Subject {
         let mut unit = Unit::new();
         routed.records(&mut unit);
         if let Some(fate) = fate {
-            remove_message(store, self.queue, self.message, fate, &mut unit, turn);
+            Routed::remove_original(
+                store,
+                std::slice::from_ref(&routed),
+                (self.queue, self.message),
+                fate,
+                &mut unit,
+                turn,
+            );
         }
         store.commit(Some(self.from), &unit, true, turn);
         routed.enqueue(store, pages, Some(self.from), turn);
@@ -357,6 +364,6 @@ fn route_if_admitted(
     let plan =
         (!drops(router.store, pages, address)).then(|| router.plan(copy.into(), arrival, turn));
     Ok(plan
-        .filter(|it| it.first.has_destination())
+        .filter(|it| it.first.has_destination() && !it.first.misses_address())
         .map(|it| router.place(it, turn)))
 }

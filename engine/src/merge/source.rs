@@ -5,9 +5,11 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
+use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use smallvec::SmallVec;
 
+use super::target::history_address;
 use super::{Item, branches, sessions};
 use crate::address::page::Stage;
 use crate::queue::Queue;
@@ -302,16 +304,23 @@ impl MergeSource {
         }
     }
 
-    /// Whether a message that only this broker has is sent with its queues.
-    fn is_queued(&self, id: MessageId, state: &State) -> bool {
-        let routes = state
-            .message_record(id)
-            .map(|it| it.routes)
-            .unwrap_or_default();
-        self.paged.contains(&id)
-            || routes
+    /// Whether a message that only this broker has enters the target's history with its queues.
+    fn is_queued(&self, message: &Message, state: &State) -> bool {
+        let (id, routes) = (
+            message.id,
+            state
+                .message_record(message.id)
+                .map(|it| it.routes)
+                .unwrap_or_default(),
+        );
+        let queues = Vec::from_iter(
+            routes
                 .iter()
-                .any(|it| !self.acknowledged.contains(&(it.queue, id)))
+                .map(|it| it.queue)
+                .filter(|it| !self.acknowledged.contains(&(*it, id))),
+        );
+        self.paged.contains(&id)
+            || !queues.is_empty() && history_address(state, message, (&queues, false)).is_some()
     }
 
     /// Queues a paged message that the target lacks: if it is still on a queue, or only in a history.
@@ -331,7 +340,7 @@ impl MergeSource {
                 offset: part.first + u64::from(index),
                 time: part.last_time,
             };
-            if !is_known && !self.is_queued(record.message.id, state) {
+            if !is_known && !self.is_queued(&record.message, state) {
                 let content = EntryContent::Own(MessageRecord {
                     routes: SmallVec::new(),
                     ..record
@@ -358,8 +367,10 @@ impl MergeSource {
                 }
             });
         let routes: SmallVec<[Route; 1]> = left.collect();
-        self.paged
-            .extend((!routes.is_empty()).then_some(record.message.id));
+        let queues = Vec::from_iter(routes.iter().map(|it| it.queue));
+        self.paged.extend(
+            history_address(state, &record.message, (&queues, true)).map(|_| record.message.id),
+        );
         if !routes.is_empty() && !is_known {
             let message = record.message;
             self.ready

@@ -16,7 +16,7 @@ use crate::cluster::Cluster;
 use crate::fate::Fate;
 use crate::queue::Place;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
-use crate::routed::{address_of, is_duplicate};
+use crate::routed::{address_of, duplicate_id};
 use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, InHistory, Outcome};
 use crate::routing::retain::retain;
@@ -78,6 +78,14 @@ impl MergeTarget {
         id > self.tail.highest_id
     }
 
+    /// Whether a producer has sent the message here too. An id from before the split is that of a message which the source has
+    /// only moved. Merged messages leave no id, because one may come in several items; the source's ids follow them.
+    fn is_duplicate(&self, state: &State, message: &Message) -> bool {
+        let sequence = duplicate_id(message)
+            .and_then(|id| state.duplicates().sequence(address_of(message), &id));
+        sequence.is_some_and(|it| self.is_new(it))
+    }
+
     /// The record that stores the progress of the merge.
     pub(super) fn progress(&self) -> Record {
         Record::Merged(MergedRecord {
@@ -96,6 +104,13 @@ impl MergeTarget {
     /// Counts a message that is skipped because the source no longer has its large body.
     pub fn skip_missing_body(&mut self) {
         self.counts.without_body += 1;
+    }
+
+    /// All items are applied.
+    pub(crate) fn finish(&self, store: &mut Store, turn: &mut Turn<'_>) {
+        if self.counts.without_body == 0 {
+            store.join_runs(self.tail.highest_id, turn);
+        }
     }
 
     /// Applies one item. `body` is the local id under which its large body, if any, has been stored.
@@ -195,7 +210,7 @@ impl MergeTarget {
             known.map(|it| it.record.id),
             known.is_none_or(|it| it.queues.is_empty()),
         );
-        let is_duplicate = is_duplicate(router.store.state(), &record.message);
+        let is_duplicate = self.is_duplicate(router.store.state(), &record.message);
         let routed = (!is_duplicate && (is_stream || !self.parks)).then(|| {
             let mut message = (*record.message).clone();
             router.store.keep_identity(&record.message, &mut message);
@@ -249,7 +264,7 @@ impl MergeTarget {
             })
             .collect();
         let progress = self.progress();
-        let is_duplicate = is_duplicate(router.store.state(), &record.message);
+        let is_duplicate = self.is_duplicate(router.store.state(), &record.message);
         if is_duplicate || routes.is_empty() {
             self.counts.duplicates += u64::from(is_duplicate);
             release_body(router.store, body);
@@ -544,7 +559,7 @@ pub(super) fn replace_body(body: &mut Body, with: Option<LargeId>) {
 
 /// The address whose history gets a merged message for these queues. A message comes once for each paging address that it has
 /// reached by a wildcard, and only one of these copies may count.
-fn history_address(
+pub(super) fn history_address(
     state: &State,
     message: &Message,
     (queues, is_paged): (&[QueueId], bool),
@@ -557,5 +572,14 @@ fn history_address(
             .get(*queue)
             .is_some_and(|it| it.address_id() == id)
     };
-    (queues.iter().any(is_own) || !is_paged && address.queues.is_empty()).then_some(id)
+    // A mirror's event and a copy for another node have that address too.
+    let is_wildcard = |queue: &QueueId| {
+        state
+            .queues()
+            .get(*queue)
+            .is_some_and(|it| state.settings().wildcard.is_wildcard(it.address_name()))
+    };
+    (queues.iter().any(is_own)
+        || !is_paged && address.queues.is_empty() && queues.iter().any(is_wildcard))
+    .then_some(id)
 }

@@ -289,8 +289,22 @@ pub(super) fn apply_session(
 ) -> Result<(), Refusal> {
     let state = SessionState::decode(body).ok_or(Refusal::Unknown("MQTT session of a mirror"))?;
     let own = router.store.client_sessions().of_client(&state.client_id);
+    // In a dual mirror, the other half may offer its copy of this one's session. A copy is no newer, and lasts longer.
+    let watch = router.store.mirrors();
+    let is_dual = watch
+        .via
+        .as_deref()
+        .is_some_and(|it| watch.back_to(it).is_some());
+    let offered = state
+        .lifetime
+        .filter(|it| is_dual && state.connected_at == 0 && it.0 != 0);
+    let is_copy = |own: &ClientSession| {
+        offered.is_some_and(|(left, expiry)| {
+            left < own.left || left == own.left && expiry.0 > own.expiry.0
+        })
+    };
     if own.is_some_and(|it| {
-        it.connection.is_some() || !it.kept || it.connected_at > state.connected_at
+        it.connection.is_some() || !it.kept || it.connected_at > state.connected_at || is_copy(it)
     }) {
         return Ok(());
     }

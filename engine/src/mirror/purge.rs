@@ -6,7 +6,7 @@ use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
 use crate::paging::Depager;
-use crate::queue::{Place, Queue};
+use crate::queue::Place;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
@@ -32,7 +32,7 @@ impl Purge {
         found: impl Iterator<Item = &'a Found>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(fate) = store.queue(queue).map(Queue::fate_in_purge) else {
+        let Some(&(_, fate)) = store.mirrors().purges.get(&queue) else {
             return;
         };
         let mut unit = Unit::new();
@@ -63,7 +63,7 @@ impl Purge {
 
     pub fn advance(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {
         while !store.is_exhausted() {
-            let Some((&queue, &last)) = store.mirrors().purges.first_key_value() else {
+            let Some((&queue, &(last, _))) = store.mirrors().purges.first_key_value() else {
                 return;
             };
             let (queue, last, reader) = self
@@ -88,7 +88,12 @@ impl Purge {
                     None => {
                         self.0 = None;
                         // Unless it was purged again meanwhile.
-                        if store.mirrors().purges.get(&queue) == Some(&last) {
+                        if store
+                            .mirrors()
+                            .purges
+                            .get(&queue)
+                            .is_some_and(|it| it.0 == last)
+                        {
                             store.mirrors_mut().purges.remove(&queue);
                             store.resume_queues(vec![queue]);
                         }

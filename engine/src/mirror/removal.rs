@@ -219,6 +219,20 @@ impl Removals {
     }
 }
 
+/// After a comparison with `source`: forgets some of its acknowledgements whose messages never came. `is_behind` tells whether only
+/// that source brings the messages of an origin.
+pub(super) fn forget_early(
+    store: &mut Store,
+    source: &str,
+    is_behind: impl Fn(&str) -> bool,
+    turn: &mut Turn<'_>,
+) {
+    let all = store.cluster_entries().of(Table::MirrorAcknowledgements);
+    let needless = all.after(0).take(store.portion()).filter(|entry| matches!(&*entry.row, Row::MirrorAcknowledgement(it) if it.message.0 == 0 && *it.via == *source && is_behind(&it.identity.0)));
+    let unit = Unit::from_iter(needless.map(|it| Record::SettingRemoved(it.id)));
+    store.commit(None, &unit, false, turn);
+}
+
 /// Marks in `chosen` the queues on which the message was acknowledged before it arrived, and returns them. One that has
 /// expired stays, and expires here.
 pub(super) fn take_early(

@@ -26,9 +26,16 @@ impl Queue {
         self.apply_options();
     }
 
-    /// Restores what [`Queue::begin_hand_over`] has suspended.
-    pub(crate) fn end_hand_over(&mut self) {
+    /// Restores what [`Queue::begin_hand_over`] has suspended. The caller sets the alarm for its schedules.
+    pub(crate) fn end_hand_over(&mut self, wall: u64) {
         self.is_handed_over = false;
+        let early = self
+            .entries()
+            .filter(|(_, it)| it.place == Place::Ready && it.scheduled > wall);
+        for id in Vec::from_iter(early.map(|(id, _)| id)) {
+            self.hold(id);
+            self.release(id, wall);
+        }
         // The hand-over's reads have not noted when messages expire.
         self.cursor.forget_expiry_scans();
         self.options = QueueOptions::from_record(&self.record.options);

@@ -46,15 +46,7 @@ impl Purges {
             queue.fate_in_purge(),
             count.saturating_sub(queue.len() as u64),
         );
-        let queue = store.queue(id);
-        if only_paged > 0
-            && store.mirrors().is_on()
-            && queue.is_some_and(|it| store.is_mirrored(it))
-        {
-            if store.mirrors_mut().purges.insert(id, last).is_none() {
-                store.suspend_queues(&[id]);
-            }
-        } else {
+        if only_paged == 0 || !store.purge_for_mirrors(id, last, fate) {
             let places = delivering.iter().filter_map(|(_, place)| *place).collect();
             purge_pages(store, id, PageId(u64::MAX), &places, turn);
             // Messages in memory are counted as they are removed.

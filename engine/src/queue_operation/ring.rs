@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deletes the pages that a ring queue no longer needs.
 
-use hind_model::id::{AddressId, PageId, QueueId};
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::ordered::OrderedSet;
 
 use super::purge::purge_pages;
@@ -27,6 +27,18 @@ pub(crate) fn trim_ring_pages(store: &mut Store, address: AddressId, turn: &mut 
             // The queue itself displaces the messages that are already depaged.
             let read = queue.entries();
             let kept: OrderedSet<_> = read.filter_map(|(_, entry)| entry.paged).collect();
+            let has_older = store
+                .pages()
+                .after(address, PageId(0))
+                .any(|(page, it)| page < before && it.left(id) > 0);
+            let last = MessageId(
+                store
+                    .page(before)
+                    .map_or(0, |it| it.first.0.saturating_sub(1)),
+            );
+            if !has_older || store.purge_for_mirrors(id, last, Fate::Replaced) {
+                continue;
+            }
             let count = store.message_count(id);
             purge_pages(store, id, before, &kept, turn);
             let replaced = count.saturating_sub(store.message_count(id));

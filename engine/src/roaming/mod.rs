@@ -30,8 +30,8 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::{Instant, Now};
 
 use crate::bindings::delete_queue;
+use crate::client_session::STAGING;
 use crate::cluster::Cluster;
-use crate::cluster::precedence::STAGING;
 use crate::mqtt_session::takeover::WaitingConnect;
 use crate::routing::Router;
 use crate::storage::record::{Row, Table};

@@ -458,9 +458,10 @@ impl Source {
 /// Makes a retired queue an ordinary one again, if it exists.
 fn release(id: QueueId, name: &Arc<str>, exchange: &mut Exchange<'_, '_>) {
     exchange.router.cluster.mqtt.retired.remove(&id);
-    if let Some(queue) = exchange.queue_mut(id) {
-        queue.end_hand_over();
-    }
+    exchange
+        .router
+        .store
+        .end_hand_over(id, exchange.turn.now.wall);
     // The session may be arriving again.
     if (exchange.router.cluster.mqtt.precedences.get(name)).is_some_and(|it| *it < 0) {
         exchange.set_precedence(name, 0);

@@ -13,12 +13,15 @@ use super::exchange::{Exchange, Retry, STALL};
 use super::offer::{Offer, ensure_queue};
 use super::stored::{Move, Stage};
 use crate::bindings::delete_queue;
+use crate::client_session::STAGING;
 use crate::cluster::member::{GRACE, Member};
-use crate::cluster::precedence::{STAGING, arriving};
+use crate::cluster::precedence::arriving;
 use crate::mqtt_session::attach::set_session_timers;
 use crate::mqtt_session::ending::mark_expired;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::routed::Routed;
+use crate::routing::cluster::forward::scheduled_time;
+use crate::routing::mirror::mirror_moved;
 use crate::storage::record::{ClientSessionRecord, Flight, QueueRecord, Record};
 use crate::turn::Unit;
 
@@ -245,7 +248,16 @@ impl Target {
         }
         while let Some(&(queue, staging)) = self.staging.last() {
             let route = |it: &mut Exchange<'_, '_>, message: &Message| {
-                Routed::to_binding(&mut it.router, message, queue, it.turn)
+                // Mirrors have had it under the name of its own queue.
+                let mut copy = message.clone();
+                it.router.store.keep_identity(message, &mut copy);
+                let scheduled = scheduled_time(message).filter(|at| *at > it.turn.now.wall);
+                Routed::moved(
+                    it.router.store,
+                    copy,
+                    (queue, scheduled.unwrap_or(0)),
+                    it.turn,
+                )
             };
             if exchange.queue(queue).is_some() && !exchange.drain(staging, route) {
                 return true;
@@ -324,7 +336,8 @@ impl Queued {
             qos,
             place: None,
         };
-        let routed = Routed::in_memory(message, queue, is_logged);
+        let mut routed = Routed::in_memory(message, queue, is_logged);
+        mirror_moved(router.store, router.pages, &mut routed, queue, turn);
         routed.records(&mut unit);
         unit.push(Record::PacketSent {
             session,
@@ -335,6 +348,9 @@ impl Queued {
         router
             .store
             .set_away((queue, flight.message), (session, packet));
+        for event in std::mem::take(&mut routed.diverted) {
+            event.enqueue(router.store, router.pages, Some(from), turn);
+        }
         match router
             .store
             .queue_mut(queue)

@@ -355,8 +355,11 @@ fn routing_of(
     id: QueueId,
 ) -> Option<RoutingType> {
     let local = store.queue(id);
-    // Other nodes do not know that a subscription takes no messages at present.
-    let local = local.filter(|it| it.is_open() || it.routing() == RoutingType::Anycast);
+    // Other nodes do not know that a subscription takes no messages at present. One that it already had on another node stays in it.
+    let is_moved = || message.properties.get(MOVED).is_some();
+    let local = local.filter(|it| {
+        it.is_open() || it.routing() == RoutingType::Anycast || !it.is_unroutable() && is_moved()
+    });
     let (address, routing) = local
         .map(|it| (it.address_name(), Some(it.routing())))
         .or_else(|| {

@@ -10,7 +10,7 @@ use hind_model::message::Message;
 use hind_model::site::mirror::{Action, Extension, MirrorEvent, MirrorId, QueueHint, Traits};
 
 use super::named::Named;
-use super::origin::Recorded;
+use super::origin::{Origin, Recorded};
 use super::plan::{Arrival, Hop, InHistory, is_read_as_stream};
 use crate::bindings::mirror::announce_binding;
 use crate::clients::Clients;
@@ -191,6 +191,21 @@ pub(super) fn mirror_message(
             copies.push(routed);
         }
     }
+}
+
+/// Adds the events for a message that the broker has moved onto one queue of this node without a plan.
+pub(crate) fn mirror_moved(
+    store: &mut Store,
+    pages: &mut PageStore,
+    routed: &mut Routed,
+    queue: QueueId,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = store.queue(queue).filter(|_| store.mirrors().is_on()) else {
+        return;
+    };
+    let hop = Hop::onto(queue, Arc::clone(&routed.message), Origin::Node);
+    mirror_message(store, pages, (&hop, false), &mut routed.diverted, turn);
 }
 
 /// The queues of a message that a mirror is to be told of now, and whether it has any that are mirrored.

@@ -57,15 +57,10 @@ impl Origin {
     /// Whether diverts apply to a message that names no queue ids. `is_fqqn`: its target is one queue.
     pub const fn passes_diverts(self, is_fqqn: bool) -> bool {
         match self {
-            Self::Client
-            | Self::Bridge
-            | Self::Federation
-            | Self::Node
-            | Self::Diverted
-            | Self::Replay => true,
+            Self::Client | Self::Bridge | Self::Federation | Self::Diverted | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
             Self::Broker => !is_fqqn,
-            Self::Mirror | Self::MirrorCopy | Self::Merge => false,
+            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
         }
     }
 
@@ -156,14 +151,14 @@ impl Origin {
     /// Whether its duplicate id enters the cache of its address.
     pub const fn leaves_duplicate_id(self) -> bool {
         match self {
-            Self::Diverted | Self::Mirror | Self::MirrorCopy => false,
+            Self::Diverted | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
             Self::Client
             | Self::Bridge
             | Self::Federation
             | Self::Node
             | Self::Replay
             | Self::DeadLetter => true,
-            Self::Moved | Self::Retry | Self::Broker | Self::Merge => true,
+            Self::Moved | Self::Retry | Self::Broker => true,
         }
     }
 

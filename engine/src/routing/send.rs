@@ -258,7 +258,18 @@ impl Router<'_> {
             Some(routing) => routing == RoutingType::Anycast,
             None => !address.record.multicast,
         };
+        let has_closed_queue = || {
+            address
+                .queues
+                .iter()
+                .filter_map(|it| state.queues().get(*it))
+                .any(|it| !it.is_open())
+        };
         match hop.outcome {
+            // A divert's copy is no substitute for a disabled queue.
+            Outcome::Placed if is_anycast && hop.misses_address() && has_closed_queue() => {
+                Err(Refusal::QueueMissing(Arc::clone(&hop.message.address)))
+            }
             Outcome::Dropped if is_anycast || hop.arrival.origin == Origin::Bridge => {
                 Err(Refusal::AddressFull(Arc::clone(&address.record.name)))
             }

@@ -79,9 +79,7 @@ impl Drain {
     }
 
     /// The step is done, or its connection is gone.
-    pub fn end(self, store: &mut Store) {
-        if let Some(queue) = store.queue_mut(self.queue) {
-            queue.end_hand_over();
-        }
+    pub fn end(self, store: &mut Store, wall: u64) {
+        store.end_hand_over(self.queue, wall);
     }
 }

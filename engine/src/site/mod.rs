@@ -53,7 +53,7 @@ impl Sites {
             self.orphans.expect(id, node, now);
         }
         let peer = self.peer(id);
-        peer.node = node;
+        (peer.node, peer.is_dialled) = (node, true);
         for policy in &connection.policies {
             peer.adopt(Arc::clone(policy));
         }

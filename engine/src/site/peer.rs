@@ -16,6 +16,7 @@ use super::demand::{Appetite, Demand, Wanted};
 use super::link::{LinkState, Next, Stage};
 use crate::address::divert::Diverts;
 use crate::clients::Clients;
+use crate::clients::federated::Feed;
 use crate::notice::Notice;
 use crate::notice::site::SiteEvent;
 use crate::store::Store;
@@ -34,6 +35,8 @@ pub(crate) struct Peer {
     connection: ConnectionId,
     /// The other site's node id.
     pub node: Option<Arc<str>>,
+    /// This broker has made the connection, so the policies are its own.
+    pub is_dialled: bool,
     pub(super) policies: Vec<Arc<Policy>>,
     /// For each policy, the messages that the targets of its links have stored.
     pub(super) moved: Vec<u64>,
@@ -54,6 +57,7 @@ impl Peer {
         Self {
             connection,
             node: None,
+            is_dialled: false,
             policies: Vec::new(),
             moved: Vec::new(),
             links: OrderedMap::new(),
@@ -182,7 +186,13 @@ impl Peer {
             clients.federated.set_link(
                 (self.connection, node),
                 queue,
-                link.map(|it| (it.id, it.local.queue.is_some())),
+                link.map(|it| Feed {
+                    link: it.id,
+                    is_own: it.local.queue.is_some(),
+                    is_lasting: self.is_dialled
+                        && it.policy.auto_delete.is_none()
+                        && store.queue(queue).is_some_and(|it| it.is_durable()),
+                }),
             );
         }
     }

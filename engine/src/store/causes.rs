@@ -58,11 +58,14 @@ impl Store {
         }
     }
 
+    /// As [`Self::last_position`]; `None` for a management query, which has no connection.
+    pub(crate) fn known_position(&self, client: ConnectionId) -> Option<Position> {
+        self.causes.get(&client).map(|it| it.position)
+    }
+
     /// The position that must be durable before the effects of the client's commands are visible.
     pub(crate) fn last_position(&self, client: ConnectionId) -> Position {
-        self.causes
-            .get(&client)
-            .map_or(Position(0), |it| it.position)
+        self.known_position(client).unwrap_or(Position(0))
     }
 
     /// Makes a client's next replies wait for the event that its command has caused.

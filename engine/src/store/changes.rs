@@ -198,6 +198,15 @@ impl Store {
     /// See [`Queues::count_fate`](super::state::Queues::count_fate).
     pub(crate) fn count_fate(&mut self, id: QueueId, fate: Fate, count: u64, wall: u64) {
         self.state.queues.count_fate(id, fate, count, wall);
+        // A purge of pages names none of its messages.
+        let mut sources = self
+            .mirrors
+            .sources
+            .iter_mut()
+            .filter(|_| count > 0 && fate != Fate::Acknowledged);
+        if let Some(source) = sources.find(|it| it.queue == id) {
+            source.has_lost_events = true;
+        }
     }
 
     /// See [`Queues::by_id_mut`](super::state::Queues::by_id_mut).

@@ -68,6 +68,20 @@ impl Store {
         self.change_mirrors_record(turn, |it| it.runs = vec![(first, first)]);
     }
 
+    /// After a merge: this broker has all that is left of its peer's ids above `common`, so those are no gap in its runs.
+    pub(crate) fn join_runs(&mut self, common: u64, turn: &mut Turn<'_>) {
+        self.skip_ids_of_peer(turn);
+        if self.has_runs() {
+            self.change_mirrors_record(turn, |record| {
+                let before = record.runs.partition_point(|it| it.0 <= common);
+                record.runs.truncate(before.max(1));
+            });
+        }
+        for source in &mut self.mirrors.sources {
+            source.comparisons.is_wanted = true;
+        }
+    }
+
     /// Ends the last run with this id, and begins another with the next free one.
     pub(super) fn break_run(&mut self, last: u64, turn: &mut Turn<'_>) {
         let next = self.next_id;

@@ -13,10 +13,12 @@ use hind_model::site::mirror::{Action, Extension, MirrorEvent, MirrorId, Traits}
 
 use super::Store;
 use super::facts::Subject;
+use super::mirror_moves::{Moves, Removal};
 use super::mirror_mqtt::{MqttChange, MqttItem};
 use super::mirror_spans::Spans;
 use super::mirror_transit::InTransit;
 use super::own_address::is_announced;
+use crate::client_session::STAGING;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
 use crate::queue::standby::Standby;
@@ -41,6 +43,7 @@ pub(crate) struct MirrorWatch {
     pub created: VecDeque<Announcement>,
     pub mqtt: OrderedMap<MqttItem, MqttChange>,
     pub in_transit: InTransit,
+    pub moves: Moves,
     /// Set while the source of a mirror decides the fate of its messages here.
     pub standby: Option<Arc<Standby>>,
 
@@ -48,8 +51,8 @@ pub(crate) struct MirrorWatch {
     pub has_lost_message: bool,
     /// Events that were written with their cause, and are held on the mirror's queue until they are released or paged.
     pub staged: VecDeque<(QueueId, MessageId)>,
-    /// The mirrored queues whose pages are being purged, each with the last message that is to be removed.
-    pub purges: OrderedMap<QueueId, MessageId>,
+    /// The mirrored queues whose pages are being purged, each with the last message that is to be removed, and why.
+    pub purges: OrderedMap<QueueId, (MessageId, Fate)>,
     pub spans: Spans,
     /// The latest event for a synchronous mirror, until the commit of its cause names the client.
     pub unclaimed: Option<MessageId>,
@@ -284,8 +287,55 @@ impl Store {
     /// Likewise for a queue.
     pub(crate) fn is_mirrored(&self, queue: &Queue) -> bool {
         let is_lasting = !queue.is_temporary() && queue.owner().is_none();
-        let is_own = queue.is_internal() || queue.is_unroutable();
+        // After a restart, only its name marks a staging queue at first.
+        let is_own =
+            queue.is_internal() || queue.is_unroutable() || queue.name().starts_with(STAGING);
         is_lasting && !is_own && self.is_mirrored_address(queue.address_id())
+    }
+
+    /// Begins to remove a queue's paged messages up to `last` one by one, if mirrors must be told of each. Returns whether they must.
+    pub(crate) fn purge_for_mirrors(
+        &mut self,
+        queue: QueueId,
+        last: MessageId,
+        fate: Fate,
+    ) -> bool {
+        if !self.mirrors.is_on() || !self.queue(queue).is_some_and(|it| self.is_mirrored(it)) {
+            return false;
+        }
+        match self.mirrors.purges.get_mut(&queue) {
+            Some(purge) if purge.0 < last => *purge = (last, fate),
+            Some(_) => {}
+            None => {
+                self.mirrors.purges.insert(queue, (last, fate));
+                self.suspend_queues(&[queue]);
+            }
+        }
+        true
+    }
+
+    /// Whether each site makes its own copy of an expired message of this origin, as Artemis does. Between Hinds the source
+    /// mirrors its copy instead, because load balancing would send each site's to another node.
+    pub(crate) fn expires_at_each_site(&self, origin: &str) -> bool {
+        let is_of_hind = origin.is_empty()
+            || *origin == *self.node_id
+            || self
+                .mirrors_record()
+                .is_some_and(|it| it.standing(origin).is_some());
+        let mut sources = self.mirrors.sources.iter();
+        !is_of_hind
+            || self.mirrors.via.is_some()
+            || sources.any(|it| !it.is_extended || !it.settings.acknowledgements)
+    }
+
+    /// Whether a mirror's target may have messages of this queue that are on their way to or from it.
+    pub(crate) fn has_moving_messages(&self, queue: QueueId) -> bool {
+        self.mirrors.moves.is_under_way(queue) || self.staging().contains_key(&queue)
+    }
+
+    /// Forgets the moves that will never end.
+    pub(crate) fn prune_moves(&mut self) {
+        self.mirrors.moves.prune(&self.state);
     }
 
     /// Marks a message that is about to get a new id, so that the other sites still recognise it.
@@ -365,6 +415,13 @@ pub(crate) fn mirror_removal_of(
         return;
     }
     store.mirrors.in_transit.depart((queue, message.id));
+    if let Some(it) = store.mirrors.moves.depart((queue, message.id)) {
+        let identity = MirrorId {
+            origin: &it.origin,
+            id: it.id,
+        };
+        mirror_departure(store, it.of, (identity, it.is_durable), it.fate, unit, turn);
+    }
     let (origin, id) = (MirrorId::of(message), message.id);
     let identity = origin.unwrap_or(MirrorId {
         origin: "",
@@ -399,6 +456,16 @@ pub(crate) fn mirror_departure(
     };
     let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
     let is_durable = is_durable && of.is_durable();
+    if let Some(copy) = store.mirrors.moves.copy {
+        let removal = Removal {
+            of: (queue, message),
+            origin: identity.origin.into(),
+            id: identity.id,
+            is_durable,
+            fate,
+        };
+        return store.mirrors.moves.defer(copy, removal);
+    }
     let via = store.mirrors.via.clone();
     for index in 0..store.mirrors.sources.len() {
         let source = &store.mirrors.sources[index];
@@ -407,7 +474,11 @@ pub(crate) fn mirror_departure(
             _ if fate == Fate::Damaged && source.is_extended => continue,
             Counter::Acknowledged => Action::Acknowledge,
             // Otherwise the backlog of the expiry address could bring a second copy.
-            Counter::Expired if source.backlog.is_none() => Action::Expire,
+            Counter::Expired
+                if source.backlog.is_none() && store.expires_at_each_site(identity.origin) =>
+            {
+                Action::Expire
+            }
             Counter::Expired | Counter::Killed => Action::Kill,
             Counter::Replaced if fate == Fate::Replaced && source.is_extended => Action::Kill,
             // Any other target replaces its own messages.

@@ -7,6 +7,7 @@ mod changes;
 pub(crate) mod facts;
 mod ids;
 mod memory;
+mod mirror_moves;
 pub(crate) mod mirror_mqtt;
 mod mirror_record;
 pub(crate) mod mirror_spans;

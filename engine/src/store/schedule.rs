@@ -16,6 +16,14 @@ impl Store {
         self.alarms.first().map(|(at, _)| *at)
     }
 
+    /// Ends the hand-over of a queue, whose remaining messages keep their schedules.
+    pub(crate) fn end_hand_over(&mut self, id: QueueId, wall: u64) {
+        if let Some(queue) = self.queue_mut(id) {
+            queue.end_hand_over(wall);
+        }
+        self.set_alarm(id);
+    }
+
     /// Sets the queue's timer to its next scheduled message.
     pub(crate) fn set_alarm(&mut self, id: QueueId) {
         let Some((former, next)) = self.state.queues.get_mut(id).and_then(Queue::update_alarm)

@@ -157,6 +157,9 @@ impl Repair {
                                 })
                                 .flat_map(|it| it.certain.0.clone()),
                         );
+                        if to.store.has_moving_messages(self.queue) {
+                            certain.0.clear();
+                        }
                         session.send(
                             to.store,
                             Some(&name),

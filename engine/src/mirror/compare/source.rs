@@ -117,6 +117,7 @@ impl Comparison {
             findings: Findings::default(),
         };
         session.send(store, None, &Request::Begin(filter), turn);
+        store.prune_moves();
         let mut certain = session.own_ids(store);
         certain
             .0
@@ -366,7 +367,7 @@ impl Comparison {
                 let Some(id) = id.filter(|_| creates || !verdict.is_absent) else {
                     return;
                 };
-                if verdict.is_absent || verdict.is_outdated {
+                if verdict.is_absent || verdict.is_outdated && defines(store, index, id) {
                     announce_binding(
                         store,
                         index,
@@ -386,4 +387,18 @@ impl Comparison {
             }
         }
     }
+}
+
+/// Whether this broker's definition of a queue replaces the target's. In a dual mirror only that of the half whose clients use the
+/// queue does: the other's may be from a backup, or have only the defaults of its address.
+fn defines(store: &Store, index: usize, queue: QueueId) -> bool {
+    let target = store.mirrors().sources[index].target.as_deref();
+    let is_dual = store
+        .mirrors_record()
+        .zip(target)
+        .is_some_and(|(record, it)| record.standing(it).is_some());
+    !is_dual
+        || store
+            .queue(queue)
+            .is_some_and(|it| it.has_unmirrored() || !it.has_no_consumers())
 }

@@ -19,6 +19,7 @@ use crate::bindings::mirror::definition;
 use crate::clients::Clients;
 use crate::mirror::mqtt;
 use crate::mirror::reader::Read;
+use crate::mirror::removal::forget_early;
 use crate::mirror::scan::{Portion, Scan};
 use crate::queue::Queue;
 use crate::storage::record::Standing;
@@ -293,6 +294,12 @@ impl Responder {
                 } => match to.store.queues().next_after(after) {
                     None => {
                         self.named.clear();
+                        forget_early(
+                            to.store,
+                            &self.source,
+                            |it| !self.scope.excluded.contains(&origin_hash(it)),
+                            turn,
+                        );
                         reconciled(reconciliation, MessageId(0))
                     }
                     Some(queue) => {

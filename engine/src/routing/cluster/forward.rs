@@ -15,6 +15,7 @@ use crate::cluster::registry::RoutingKey;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::mirror::await_forwarded;
+use crate::routing::mirror::mirror_moved;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
 use crate::turn::Turn;
@@ -134,7 +135,9 @@ impl Routed {
                 properties: without_routes(&message.properties, 0).finish(),
                 ..message.clone()
             };
-            return Self::moved(router.store, copy, (id, scheduled), turn);
+            let mut routed = Self::moved(router.store, copy, (id, scheduled), turn)?;
+            mirror_moved(router.store, router.pages, &mut routed, id, turn);
+            return Some(routed);
         };
         let ids = RemoteIds {
             is_moved: true,
@@ -170,6 +173,12 @@ fn route_copy(
     if let Some(site) = remote.site.as_ref().filter(|_| member.is_hind) {
         properties.push(FEDERATED_FROM, Value::Bytes(site));
     }
+    // A subscription may move with its MQTT session, so it must have the message before that is due.
+    let scheduled = if member.moves_sessions && remote.has_anycast == Some(false) {
+        0
+    } else {
+        scheduled
+    };
     let mut queue = member.queue;
     if router.store.queue(queue).is_none() {
         let name = member.queue_name.clone();

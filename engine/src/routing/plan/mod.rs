@@ -29,6 +29,7 @@ use super::undelivered::{Cause, dead_copy_of};
 use crate::address::divert::Divert;
 use crate::cluster::registry::RoutingKey;
 use crate::fate::DeadReason;
+use crate::queue::Queue;
 use crate::routed::{Chosen, SeenId};
 use crate::state::filters::Lookup;
 use crate::store::Store;
@@ -155,6 +156,32 @@ pub(crate) struct Planner<'a> {
 }
 
 impl Hop {
+    /// That of a message for exactly this queue.
+    pub fn onto(queue: &Queue, message: Arc<Message>, origin: Origin) -> Self {
+        let mut queues = Chosen::default();
+        queues.add(queue, &message);
+        Self {
+            scheduled: scheduled_time(&message).unwrap_or(0),
+            message,
+            arrival: Arrival::of(Target::address(queue.address_id()), origin),
+            outcome: Outcome::Placed,
+            queues,
+            nodes: Forwards::default(),
+            history: InHistory::No,
+            copies: Vec::new(),
+            is_exact: true,
+            is_taken: false,
+        }
+    }
+
+    /// Whether only the copies of diverts that are not exclusive have a destination, if anything has.
+    pub fn misses_address(&self) -> bool {
+        self.queues.is_empty()
+            && self.nodes.is_empty()
+            && self.history != InHistory::Stream
+            && !self.is_taken
+    }
+
     /// Whether anything takes the message or a copy of it.
     pub fn has_destination(&self) -> bool {
         let mut copies = self.copies.iter().filter_map(|it| it.hop.as_ref().ok());

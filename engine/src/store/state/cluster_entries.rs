@@ -122,3 +122,19 @@ impl Entries {
         }
     }
 }
+
+impl super::State {
+    /// Describes the entries of unfinished work, of which a broker at rest has none; for the simulator.
+    #[doc(hidden)]
+    pub fn pending_entries(&self) -> impl Iterator<Item = String> {
+        let tables = [
+            Table::ScaleDowns,
+            Table::SessionMoves,
+            Table::MirrorAcknowledgements,
+        ];
+        let rows = tables
+            .into_iter()
+            .flat_map(|it| self.cluster_entries.rows(it));
+        rows.map(|it| format!("{it:?}"))
+    }
+}

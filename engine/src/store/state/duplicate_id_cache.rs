@@ -37,6 +37,11 @@ impl DuplicateIdCaches {
             .is_some_and(|cache| cache.by_id.contains_key(id))
     }
 
+    /// The sequence under which the id was seen on the address.
+    pub(crate) fn sequence(&self, address: &str, id: &[u8]) -> Option<u64> {
+        self.by_address.get(address)?.by_id.get(id).copied()
+    }
+
     /// How many ids of the address are remembered.
     pub fn len(&self, address: &str) -> usize {
         let cache = self.by_address.get(address);

@@ -93,6 +93,7 @@ impl IncomingMerge {
                 Some(item) if !lost => engine.merge(&mut self.taking, item, body, turn),
                 Some(_) => self.taking.skip_missing_body(),
                 None => {
+                    engine.finish_merging(&self.taking, turn);
                     let taken = self.taking.counts();
                     effects.turnings.push(HaEvent::TookOver(taken));
                 }

@@ -64,15 +64,16 @@ fn the_queue_pages_and_loses_nothing_whatever_the_settings_of_all_addresses() {
 }
 
 #[test]
-fn a_scheduled_message_leaves_when_it_is_due() {
+fn a_scheduled_message_for_a_subscription_waits_at_its_node() {
     let mut nodes = subscribed(&AddressSettingsOverrides::default());
     let at = Value::Long(nodes[0].now.wall.cast_signed() + 5_000);
     let scheduled = with_property(message("news", "a"), SCHEDULED_DELIVERY, at);
     nodes[0].send(CLIENT, scheduled, Some(Multicast));
-    nodes.pass(4_999);
-    assert_eq!(nodes[1].held_on("daily"), "");
-    nodes.pass(1);
     nodes[1].consume(CLIENT, 1, "news::daily", None);
+    nodes.pass(4_999);
+    assert_eq!(nodes[1].held_on("daily"), "a");
+    assert!(nodes[1].drain(CLIENT, 1).is_empty());
+    nodes.pass(1);
     assert_eq!(nodes[1].drain(CLIENT, 1), ["a"]);
 }
 
