@@ -6,16 +6,18 @@ use std::time::{Duration, Instant};
 
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::seeds::{self, Seeds};
+use hind_conformance::simulator::swarm::Features;
 use hind_conformance::simulator::world::{self, Options};
 
-const USAGE: &str =
-    "usage: simulate --seed N | --seeds A..B | --count N | --hours H | --planted BUG A..B";
+const USAGE: &str = "usage: simulate --seed N [--features A,B] | --survey A..B | --seeds A..B | --count N | --hours H | --planted BUG A..B";
 
 /// The parsed command line.
 #[derive(Clone, Copy, Debug)]
 enum Task {
     /// One seed, every event printed.
-    One(u64),
+    One(u64, Option<Features>),
+    /// One line for each seed that fails, without shrinking.
+    Survey(u64, u64),
     /// Seeds from the first up to but not including the second, no new ones after the time.
     Many(u64, u64, Option<Duration>),
     /// Like `Many`, with a planted bug that the checks must find.
@@ -27,7 +29,8 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match parse(&arguments) {
-        Some(Task::One(seed)) => one(seed),
+        Some(Task::One(seed, features)) => one(seed, features),
+        Some(Task::Survey(first, end)) => survey(first, end),
         Some(Task::Many(first, end, time)) => many(first, end, time, None),
         Some(Task::Planted(planted, first, end)) => many(first, end, None, Some(planted)),
         None => {
@@ -39,7 +42,12 @@ fn main() -> ExitCode {
 
 fn parse(arguments: &[&str]) -> Option<Task> {
     match arguments {
-        ["--seed", seed] => Some(Task::One(seed.parse().ok()?)),
+        ["--seed", seed] => Some(Task::One(seed.parse().ok()?, None)),
+        ["--seed", seed, "--features", names] => {
+            let features = names.parse().inspect_err(|why| eprintln!("{why}")).ok()?;
+            Some(Task::One(seed.parse().ok()?, Some(features)))
+        }
+        ["--survey", range] => parse_range(range).map(|(first, end)| Task::Survey(first, end)),
         ["--seeds", range] => {
             let (first, end) = parse_range(range)?;
             Some(Task::Many(first, end, None))
@@ -72,9 +80,31 @@ fn fresh_seed() -> u64 {
 }
 
 #[allow(clippy::print_stdout)]
-fn one(seed: u64) -> ExitCode {
+fn survey(first: u64, end: u64) -> ExitCode {
+    let mut status = ExitCode::SUCCESS;
+    for seed in first..end {
+        let options = Options {
+            seed,
+            quiet: true,
+            ..Options::default()
+        };
+        if let Err(failure) = world::run(&options) {
+            println!(
+                "{seed} {:?} {}",
+                failure.features.unwrap_or_default(),
+                failure.violation
+            );
+            status = ExitCode::FAILURE;
+        }
+    }
+    status
+}
+
+#[allow(clippy::print_stdout)]
+fn one(seed: u64, features: Option<Features>) -> ExitCode {
     let options = Options {
         seed,
+        features,
         print: true,
         ..Options::default()
     };

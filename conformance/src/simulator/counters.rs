@@ -4,9 +4,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::swarm::Meetings;
+
 /// Event counts by name, in name order. Names are `group.thing`, for example `fault.torn`.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Counters(BTreeMap<&'static str, u64>);
+pub struct Counters {
+    events: BTreeMap<&'static str, u64>,
+    /// The features that have met.
+    pub meetings: Meetings,
+}
 
 impl Counters {
     /// Counts one.
@@ -16,17 +22,17 @@ impl Counters {
 
     /// Counts several.
     pub fn add(&mut self, name: &'static str, times: u64) {
-        *self.0.entry(name).or_default() += times;
+        *self.events.entry(name).or_default() += times;
     }
 
     /// How often it was hit.
     pub fn get(&self, name: &str) -> u64 {
-        self.0.get(name).copied().unwrap_or(0)
+        self.events.get(name).copied().unwrap_or(0)
     }
 
     /// The sum of a group.
     pub fn group(&self, group: &str) -> u64 {
-        self.0
+        self.events
             .iter()
             .filter(|(name, _)| name.split('.').next() == Some(group))
             .map(|(_, times)| times)
@@ -35,7 +41,8 @@ impl Counters {
 
     /// Adds those of another run.
     pub fn merge(&mut self, other: &Self) {
-        for (name, times) in &other.0 {
+        self.meetings.merge(&other.meetings);
+        for (name, times) in &other.events {
             self.add(name, *times);
         }
     }
@@ -43,9 +50,9 @@ impl Counters {
 
 impl fmt::Display for Counters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (name, times) in &self.0 {
+        for (name, times) in &self.events {
             writeln!(f, "{name:<32} {times:>12}")?;
         }
-        Ok(())
+        self.meetings.fmt(f)
     }
 }

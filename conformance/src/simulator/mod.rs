@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The simulated host: it runs the real broker in virtual time, with disks and networks that fail. A run has one broker
 //! or a replicated pair, which may have spares. The clients of the workload connect to the active broker, and those in
-//! [`hints`] look for it. Runs with several nodes are in [`cluster`].
+//! [`hints`] look for it. Runs with several nodes are in [`swarm`], where all features meet, and in [`cluster`].
 //!
 //! ```text
 //! seed ─▶ plan (what goes wrong when)          workload (what clients do next)
@@ -28,6 +28,7 @@ pub mod counters;
 pub mod disk;
 pub mod hints;
 pub mod history;
+mod hosts;
 pub mod limits;
 pub mod model;
 pub mod mqtt;
@@ -39,5 +40,6 @@ pub mod random;
 pub mod seeds;
 pub mod settings;
 pub mod stomp;
+pub mod swarm;
 pub mod trace;
 pub mod world;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::counters::Counters;
 use super::planted::Planted;
+use super::swarm;
 use super::world::{self, Options};
 
 /// The result of running a range of seeds.
@@ -90,10 +91,13 @@ pub fn run_one(seed: u64, planted: Option<Planted>) -> Result<Counters, String> 
         Ok(Ok(_)) => Err(format!(
             "seed {seed} failed, and then passed: something beside the seed decides"
         )),
+        Ok(Err(failure)) if seed >= swarm::FIRST_SEED => {
+            Err(format!("{failure}\n{}", swarm::shrink(&options, &failure)))
+        }
         Ok(Err(failure)) => Err(failure.to_string()),
         Err(_) => Err(format!(
             "seed {seed} panicked\nreplay: {}",
-            world::replay_command(seed)
+            world::replay_command(seed, None)
         )),
     }
 }

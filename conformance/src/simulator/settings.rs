@@ -24,6 +24,8 @@ pub const ROLE: &str = "everything";
 const LASTING: &str = QUEUES[RETRIED.0];
 /// From this size on the body of a message goes to a file of its own.
 pub const LARGE_FROM: u64 = 5_000;
+/// The `max-size-messages` of an address that is to become full.
+pub const FULL_FROM: u64 = 6;
 /// Bytes of a journal segment.
 pub const SEGMENT: usize = 64 * 1024;
 

@@ -6,6 +6,7 @@
 //! take hundreds. With `HIND_LONG_TESTS=1` it runs all seeds of `tested_seeds.txt`, and demands every event.
 
 mod histories;
+mod swarm;
 
 use std::ops::Range;
 use std::panic::catch_unwind;
@@ -425,14 +426,9 @@ fn clusters_under_faults_deliver_each_message_once_and_come_to_rest_for_all_seed
 }
 
 #[test]
-fn full_addresses_forgotten_nodes_and_roaming_clients_lose_nothing_for_all_seeds() {
-    let kinds = [
-        cluster::FIRST_FULL_SEED,
-        cluster::FIRST_FORGETTING_SEED,
-        cluster::FIRST_ROAMING_SEED,
-    ];
+fn forgotten_nodes_and_roaming_clients_lose_nothing_for_all_seeds() {
+    let kinds = [cluster::FIRST_FORGETTING_SEED, cluster::FIRST_ROAMING_SEED];
     let expected = [
-        "cluster.dropped_at_producer",
         "cluster.rerouted_after_forgetting",
         "cluster.session_resumed",
         "check.roaming_promises_kept",
@@ -463,25 +459,6 @@ fn federation_and_amqp_bridges_under_faults_lose_nothing_for_all_seeds() {
     ];
     assert_met(
         &pass_kinds(&[cluster::FIRST_FEDERATION_SEED], &expected),
-        &expected,
-    );
-}
-
-#[test]
-fn a_mirror_under_faults_comes_to_equal_its_source_for_all_seeds() {
-    let expected = [
-        "check.mirrors_equal",
-        "crossed.by_mirror",
-        "mirror.sent_by_repair",
-        "mirror.removed_by_repair",
-        "mirror.filter_changed",
-        "mirror.target_wiped",
-        "mirror.target_restored",
-        "mirror.source_wiped",
-        "mirror.source_restored",
-    ];
-    assert_met(
-        &pass_kinds(&[cluster::FIRST_MIRROR_SEED], &expected),
         &expected,
     );
 }
@@ -561,7 +538,12 @@ fn the_same_seed_is_the_same_run() {
     };
     assert_eq!(run(11), run(11));
     assert_ne!(run(11), run(12));
-    assert_eq!(run(cluster::FIRST_SEED), run(cluster::FIRST_SEED));
+    for seed in [
+        cluster::FIRST_SEED,
+        hind_conformance::simulator::swarm::FIRST_SEED,
+    ] {
+        assert_eq!(run(seed), run(seed));
+    }
 }
 
 /// One of these seeds `finds` the bug, and passes without it.
@@ -635,11 +617,6 @@ fn planted_bugs_in_forwarding_are_found() {
             "duplicates",
         ),
         (
-            Planted::DropsMovedMessages,
-            cluster::FIRST_FULL_SEED,
-            "no_loss",
-        ),
-        (
             Planted::MovesSessionWithoutMessages,
             cluster::FIRST_ROAMING_SEED,
             "no_loss",
@@ -648,16 +625,6 @@ fn planted_bugs_in_forwarding_are_found() {
             Planted::ConfirmsBeforeStoring,
             cluster::FIRST_FEDERATION_SEED,
             "no_loss",
-        ),
-        (
-            Planted::ConfirmsBeforeStoring,
-            cluster::FIRST_MIRROR_SEED,
-            "mirror",
-        ),
-        (
-            Planted::MirrorSkipsAcknowledgements,
-            cluster::FIRST_MIRROR_SEED,
-            "mirror",
         ),
     ] {
         assert_found(planted, first..first + PLANTED_BUDGET, |seed| {

@@ -223,7 +223,7 @@ fn log_in(by_name: bool, out: &mut BytesMut) {
 }
 
 /// A frame on a channel, with its payload.
-pub(super) fn frame<'p>(
+pub(in crate::simulator) fn frame<'p>(
     channel: u16,
     performative: &impl Composite<'p>,
     payload: &[u8],

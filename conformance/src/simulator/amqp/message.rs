@@ -11,9 +11,9 @@ use crate::simulator::check::Violation;
 use crate::simulator::context::Context;
 use crate::simulator::model::{Message, Model, QUEUES, Sending, TOPIC, Uid};
 
-const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
-const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
-const DATA: Descriptor<'static> = Descriptor::Code(0x75);
+pub(in crate::simulator) const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
+pub(in crate::simulator) const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
+pub(in crate::simulator) const DATA: Descriptor<'static> = Descriptor::Code(0x75);
 const VALUE: Descriptor<'static> = Descriptor::Code(0x77);
 const FOOTER: Descriptor<'static> = Descriptor::Code(0x78);
 /// An annotation that the broker does not interpret and must pass on.

@@ -14,11 +14,11 @@ pub mod client;
 mod disposition;
 pub mod idle;
 mod link;
-mod message;
+pub(super) mod message;
 mod receive;
 mod send;
 mod session;
-mod subscribe;
+pub(super) mod subscribe;
 mod transaction;
 pub mod workload;
 

@@ -17,7 +17,8 @@ use crate::simulator::context::Context;
 use crate::simulator::model::{AckMode, Kind, PlaceId, QUEUES, Shade, TOPIC};
 
 /// A selector of JMS [registered filters of Apache].
-const SELECTOR: Descriptor<'static> = Descriptor::Code(0x0000_468c_0000_0004);
+pub(in crate::simulator) const SELECTOR: Descriptor<'static> =
+    Descriptor::Code(0x0000_468c_0000_0004);
 /// The queue of a subscription that clients of all containers share.
 const SHARED: &str = "team:global";
 
@@ -31,7 +32,10 @@ struct Wanted {
     is_own: bool,
 }
 
-fn source<'a>(address: Option<&'a str>, capabilities: &[&'a str]) -> Box<Source<'a>> {
+pub(in crate::simulator) fn source<'a>(
+    address: Option<&'a str>,
+    capabilities: &[&'a str],
+) -> Box<Source<'a>> {
     Box::new(Source {
         address: address.map(Value::String),
         capabilities: Symbols(capabilities.to_vec()),
@@ -47,7 +51,7 @@ fn target<'a>(address: Option<&'a str>, capabilities: &[&'a str]) -> Target<'a> 
     }
 }
 
-fn attach(name: &str, handle: u32, role: Role) -> Attach<'_> {
+pub(in crate::simulator) fn attach(name: &str, handle: u32, role: Role) -> Attach<'_> {
     Attach {
         name,
         handle,

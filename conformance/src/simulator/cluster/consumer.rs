@@ -13,11 +13,10 @@ use hind_model::event::{Delivery, Event, Refusal};
 use hind_model::id::{ConnectionId, DeliveryId, DownloadId, Ticket};
 use hind_model::message::Value;
 
-use super::hosts::Hosts;
+use super::Hosts;
 use super::model::{self, Arrival, Model};
 use super::places::{self, AUTO, COLOURS, SORTED, Stage};
 use super::session::{self, CONSUMER, SESSION};
-use super::sites::Sites;
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 
@@ -35,12 +34,6 @@ pub(super) enum Duty {
     Drain,
     /// Stay away.
     Leave,
-}
-
-impl Duty {
-    pub fn draining_if(is_wanted: bool) -> Self {
-        if is_wanted { Self::Drain } else { Self::Leave }
-    }
 }
 
 #[derive(Debug)]
@@ -98,7 +91,7 @@ impl Consumer {
                 self.disconnect(hosts);
                 let place = &mut model.places[self.place];
                 // The queues of a federated address share a link, which may end with a deleted one.
-                let is_federated = matches!(hosts.layout.sites, Some(Sites::Federated { .. }));
+                let is_federated = hosts.layout.sites.is_some();
                 let is_on_one_node =
                     place.is_subscription() && place.node != hosts.layout.leaver && !is_federated;
                 if is_on_one_node && place.stage == Stage::Known && hosts.random.chance(8) {
@@ -334,7 +327,6 @@ fn count_crossing(hosts: &mut Hosts, model: &Model, arrival: Arrival, is_large: 
     let is_two_hops = layout.is_chain() && sent.node.abs_diff(arrival.node) == 2;
     hosts.counters.hit(match sent.address {
         places::BRIDGE_OUT => "crossed.by_bridge",
-        _ if layout.mirror_drain().is_some() => "crossed.by_mirror",
         _ if is_two_hops => "crossed.two_hops",
         places::TOPIC => "crossed.to_subscription",
         places::GROUPED => "crossed.to_group",

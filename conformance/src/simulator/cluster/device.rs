@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hind_model::id::ConnectionId;
 
+use super::Hosts;
 use super::consumer::Duty;
-use super::hosts::Hosts;
 use crate::simulator::clock::MILLISECOND;
+use crate::simulator::hosts::acceptors::Protocol;
 use crate::simulator::mqtt::packet::{
     self, Connect, Decoder, Packet, Publish, Step, Subscribe, Version,
 };
@@ -81,7 +82,7 @@ impl Device {
         if self.duty == Duty::Roam && hosts.random.chance(if self.is_accepted { 8 } else { 1 }) {
             // Otherwise the broker still has the connection when the client turns up elsewhere.
             if !self.is_accepted || hosts.random.chance(70) {
-                hosts.close_mqtt(id);
+                hosts.close_client(id);
             }
             self.disconnect();
             return hosts.random.pick(&[1, 1, 50, 400]) * MILLISECOND;
@@ -96,14 +97,16 @@ impl Device {
             self.publish(self.published, false);
         }
         if !self.output.is_empty() {
-            hosts.write_mqtt(id, &std::mem::take(&mut self.output));
+            hosts.write(id, &std::mem::take(&mut self.output));
         }
         hosts.random.pick(&[1, 5, 60]) * MILLISECOND
     }
 
     fn connect(&mut self, hosts: &mut Hosts) {
         self.node = hosts.random.index(hosts.layout.nodes());
-        self.connection = hosts.connect_mqtt(self.node);
+        self.connection = hosts
+            .active(self.node)
+            .map(|it| hosts.connect_client(it, Protocol::Mqtt));
         let connect = Connect {
             client: format!("{PREFIX}{}", self.number),
             clean: self.duty == Duty::Leave,
@@ -115,7 +118,7 @@ impl Device {
         };
         if let Some(id) = self.connection {
             self.note(hosts, format_args!("connects"));
-            hosts.write_mqtt(id, &connect.encode(self.version));
+            hosts.write(id, &connect.encode(self.version));
         }
     }
 

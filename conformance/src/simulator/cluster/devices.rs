@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use super::Hosts;
 use super::consumer::Duty;
 use super::device::{Device, PREFIX, Reading};
-use super::hosts::Hosts;
 use super::view;
 use crate::simulator::check::Violation;
 

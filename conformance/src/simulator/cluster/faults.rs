@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The faults of a simulated cluster. Each waits briefly for messages to be in flight between two nodes, and hits one of them.
 
-use super::hosts::Hosts;
+use super::Hosts;
 use super::layout::Layout;
 use super::model::Model;
 use super::view;
@@ -89,7 +89,9 @@ impl Faults {
         let sent = model.messages.len();
         if self.forget_at.pop_if(|at| *at <= hosts.now).is_some() {
             let node = hosts.random.index(hosts.layout.nodes());
-            hosts.forget_lost_node(node);
+            if let Some(lost) = hosts.layout.forgotten {
+                hosts.forget(node, lost);
+            }
         }
         self.hit_hand_over(hosts);
         let Some(&(_, fault)) = self.planned.last().filter(|(at, _)| *at <= sent) else {

@@ -10,7 +10,7 @@ use hind_model::event::Event;
 use hind_model::id::Ticket;
 use hind_model::message::{Kind, Message};
 
-use super::hosts::Hosts;
+use super::Hosts;
 use super::layout::Layout;
 use super::{session, view};
 use crate::simulator::clock::MILLISECOND;

@@ -8,9 +8,10 @@ use hind_model::ha::cluster::MessageLoadBalancing;
 
 use super::sites::{self, Sites};
 use super::{
-    FIRST_FEDERATION_SEED, FIRST_FORGETTING_SEED, FIRST_FULL_SEED, FIRST_MIRROR_SEED,
-    FIRST_ROAMING_SEED, FIRST_SCALE_DOWN_SEED,
+    FIRST_FEDERATION_SEED, FIRST_FORGETTING_SEED, FIRST_ROAMING_SEED, FIRST_SCALE_DOWN_SEED,
 };
+use super::{Hosts, settings, view};
+use crate::simulator::hosts::{Broker, Configuration, Deployment};
 use crate::simulator::random::Random;
 
 /// Which nodes connect to which.
@@ -24,31 +25,6 @@ pub(super) enum Shape {
     Chain,
     /// The same, with connections to the previous node, too.
     TwoWayChain,
-}
-
-/// One broker of the cluster.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Broker {
-    pub node: usize,
-    pub is_backup: bool,
-}
-
-impl Broker {
-    pub fn host(self) -> String {
-        format!("{}{}", if self.is_backup { "b" } else { "p" }, self.node)
-    }
-
-    pub fn address(self) -> String {
-        format!("{}:61616", self.host())
-    }
-
-    /// The other broker of its pair.
-    pub fn peer(self) -> Self {
-        Self {
-            is_backup: !self.is_backup,
-            ..self
-        }
-    }
 }
 
 /// Limits so small that a short run reaches them.
@@ -79,8 +55,6 @@ pub(super) struct Layout {
     pub leaver: Option<usize>,
     /// The single broker that the others are told to forget while it is down. It returns, so that its messages can be counted.
     pub forgotten: Option<usize>,
-    /// The target of the Core bridge has the limit and the policy of `tight`, and more messages go to both.
-    pub is_crowded: bool,
     pub has_devices: bool,
     /// Set if the nodes are separate sites.
     pub sites: Option<Sites>,
@@ -97,14 +71,12 @@ impl Layout {
 
     /// Three to five nodes with random features, and those of the seed's kind.
     pub fn of_seed(seed: u64, random: &mut Random) -> Self {
-        use AddressFullPolicy::{Block, Drop, Fail, Page};
         let mut layout = Self::drawn(random);
-        if seed >= FIRST_FULL_SEED && layout.is_chain() {
+        if seed >= FIRST_FORGETTING_SEED && layout.is_chain() {
             layout.shape = Shape::Mesh;
         }
         let has_leaver = match seed {
-            FIRST_MIRROR_SEED.. => return layout.into_sites(Sites::mirrored(random)),
-            FIRST_FEDERATION_SEED.. => return layout.into_sites(Sites::federated(random)),
+            FIRST_FEDERATION_SEED.. => return layout.into_sites(Sites::drawn(random)),
             FIRST_SCALE_DOWN_SEED.. => true,
             FIRST_ROAMING_SEED.. => {
                 layout.has_devices = true;
@@ -113,13 +85,6 @@ impl Layout {
             FIRST_FORGETTING_SEED.. => {
                 layout.forgotten = Some(layout.single_out());
                 false
-            }
-            FIRST_FULL_SEED.. => {
-                (layout.is_crowded, layout.has_bridge) = (true, true);
-                if let Some(limits) = &mut layout.limits {
-                    limits.full_policy = random.pick(&[Drop, Drop, Fail, Block, Page]);
-                }
-                random.chance(50)
             }
             _ => false,
         };
@@ -164,7 +129,6 @@ impl Layout {
             has_grouping: false,
             leaver: None,
             forgotten: None,
-            is_crowded: false,
             has_devices: false,
             sites: None,
             allows_failback: random.chance(50),
@@ -187,16 +151,11 @@ impl Layout {
             shape: Shape::Mesh,
             balancing: MessageLoadBalancing::OnDemand,
             redistribution_delay: Some(Duration::ZERO),
-            has_bridge: sites.drained_at().is_none(),
+            has_bridge: true,
             has_grouping: false,
             sites: Some(sites),
             ..self
         }
-    }
-
-    /// For mirrors: the node whose consumers empty the queues.
-    pub fn mirror_drain(&self) -> Option<usize> {
-        self.sites?.drained_at()
     }
 
     /// Prepares the second node for leaving, and returns it. A group would move with its messages.
@@ -216,7 +175,6 @@ impl Layout {
             has_grouping: false,
             leaver: None,
             forgotten: None,
-            is_crowded: false,
             has_devices: false,
             sites: None,
             allows_failback: false,
@@ -228,15 +186,6 @@ impl Layout {
 
     pub fn nodes(&self) -> usize {
         self.pairs.len()
-    }
-
-    /// All brokers, by node.
-    pub fn brokers(&self) -> impl Iterator<Item = Broker> {
-        let sides = |(node, is_pair): (usize, &bool)| {
-            let sides = [false, true].into_iter().take(1 + usize::from(*is_pair));
-            sides.map(move |is_backup| Broker { node, is_backup })
-        };
-        self.pairs.iter().enumerate().flat_map(sides)
     }
 
     pub fn is_chain(&self) -> bool {
@@ -273,5 +222,26 @@ impl Layout {
     /// Whether a producer can rely on its duplicate ids for the whole run.
     pub fn keeps_all_ids(&self) -> bool {
         (self.limits).is_none_or(|limits| limits.id_cache_size == Self::AMPLE_CACHE)
+    }
+}
+
+impl Deployment for Layout {
+    fn sizes(&self) -> Vec<usize> {
+        self.pairs.iter().map(|it| 1 + usize::from(*it)).collect()
+    }
+
+    fn configuration(&mut self, broker: Broker) -> Configuration {
+        Configuration {
+            node: settings::node(self, broker),
+            sites: sites::settings(self, broker.node),
+        }
+    }
+
+    fn has_small_budgets(&self) -> bool {
+        self.limits.is_some()
+    }
+
+    fn routes_in_flight(hosts: &Hosts) -> Vec<(usize, usize)> {
+        view::routes_in_flight(hosts)
     }
 }

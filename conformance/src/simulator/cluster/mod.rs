@@ -17,13 +17,9 @@ mod device;
 mod devices;
 mod faults;
 pub mod growth;
-mod hosts;
 mod layout;
-mod mishaps;
 mod model;
 mod places;
-mod planted;
-mod process;
 mod producer;
 mod run;
 mod session;
@@ -33,11 +29,10 @@ mod view;
 
 pub(super) use run::run;
 
+type Hosts = super::hosts::Hosts<layout::Layout>;
+
 /// The first seed that simulates a cluster.
 pub const FIRST_SEED: u64 = 60_000_000;
-
-/// The first seed of a cluster that moves messages to full addresses of every policy.
-pub const FIRST_FULL_SEED: u64 = 62_000_000;
 
 /// The first seed of a cluster that is told to forget a node.
 pub const FIRST_FORGETTING_SEED: u64 = 63_000_000;
@@ -50,9 +45,6 @@ pub const FIRST_SCALE_DOWN_SEED: u64 = 65_000_000;
 
 /// The first seed of sites that are joined by federation and an AMQP bridge.
 pub const FIRST_FEDERATION_SEED: u64 = 66_000_000;
-
-/// The first seed of sites that are joined by mirrors.
-pub const FIRST_MIRROR_SEED: u64 = 67_000_000;
 
 /// Whether this seed simulates a cluster.
 pub fn is_in(seed: u64) -> bool {

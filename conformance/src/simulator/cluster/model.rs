@@ -11,7 +11,6 @@ use hind_model::id::MessageId;
 
 use super::layout::Layout;
 use super::places::{Place, Stage};
-use super::sites::Sites;
 use crate::simulator::check::Violation;
 
 /// What the producer knows of a message.
@@ -39,8 +38,6 @@ pub(super) struct Sent {
     /// Its connection ended during the commit of its transaction, which has several messages.
     pub is_commit_interrupted: bool,
     pub fate: Fate,
-    /// How many messages its broker had dropped when it was sent.
-    pub dropped_before: Option<u64>,
     /// How many processes had ended when it was sent.
     pub processes_ended: u64,
 }
@@ -102,7 +99,7 @@ impl Model {
             messages: Vec::new(),
             processes_ended: 0,
             repeatable: 0,
-            is_federated: matches!(layout.sites, Some(Sites::Federated { .. })),
+            is_federated: layout.sites.is_some(),
             receipts: BTreeMap::new(),
             sequences: BTreeMap::new(),
             groups: BTreeMap::new(),

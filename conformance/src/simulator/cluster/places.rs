@@ -57,14 +57,9 @@ pub(super) struct Place {
 }
 
 impl Place {
-    /// Whether a node has the queue, or can get it by a scale-down or a mirror.
+    /// Whether a node has the queue, or can get it by a scale-down.
     pub fn may_be_on(&self, node: usize, layout: &Layout) -> bool {
-        match layout.mirror_drain() {
-            Some(drained) => node == 0 || node == drained,
-            None => {
-                self.node.is_none_or(|it| it == node) || node == 0 && self.node == layout.leaver
-            }
-        }
+        self.node.is_none_or(|it| it == node) || node == 0 && self.node == layout.leaver
     }
 
     /// Whether a client creates and deletes it.
@@ -120,7 +115,7 @@ pub(super) fn drawn(layout: &Layout, random: &mut Random) -> Vec<Place> {
             source: TOPIC,
             // The subscriptions of a forgotten node end.
             node: Some(random.index(layout.nodes()))
-                .filter(|it| Some(*it) != layout.forgotten && layout.mirror_drain().is_none())
+                .filter(|it| Some(*it) != layout.forgotten)
                 .or(Some(0)),
             colour: random.chance(30).then(|| random.pick(&COLOURS)),
             stage: Stage::Planned,

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::address::settings::AddressFullPolicy;
 use hind_model::command::{Command, Send, TransactionCommand};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket, TransactionId, UploadId};
@@ -14,7 +13,7 @@ use hind_model::message::properties::{DUPLICATE_ID, GROUP_ID};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use hind_model::protocol::UploadWindow;
 
-use super::hosts::Hosts;
+use super::Hosts;
 use super::model::{self, Fate, Model, Sent};
 use super::places::{AUTO, BRIDGE_OUT, COLOURS, GROUPED, ORDERS, SORTED, TIGHT, TOPIC};
 use super::session::{self, SESSION};
@@ -94,7 +93,6 @@ impl Producer {
 
     /// Makes a new message.
     fn draw(&self, hosts: &mut Hosts, model: &mut Model, may_be_resent: bool) -> usize {
-        let dropped_before = hosts.dropped(self.connection);
         let (layout, random) = (&hosts.layout, &mut hosts.random);
         let bridged = if layout.has_bridge && self.node == 0 {
             6
@@ -103,15 +101,14 @@ impl Producer {
         };
         let address = random.weighted(&[
             (5, ORDERS),
-            (if layout.is_crowded { 10 } else { 2 }, TIGHT),
+            (2, TIGHT),
             (2, SORTED),
             (2, AUTO),
             (4, TOPIC),
             (bridged, BRIDGE_OUT),
             (3 * u64::from(layout.has_grouping), GROUPED),
         ]);
-        // A restart takes the other messages from only one side of a mirror.
-        let is_durable = random.chance(90) || layout.mirror_drain().is_some();
+        let is_durable = random.chance(90);
         // An address that is deleted forgets its duplicate ids.
         let may_be_resent =
             may_be_resent && is_durable && address != AUTO && layout.keeps_all_ids();
@@ -131,7 +128,6 @@ impl Producer {
             is_resent: false,
             is_commit_interrupted: false,
             fate: Fate::InDoubt,
-            dropped_before,
             processes_ended: model.processes_ended,
         };
         let what = format_args!("sends {} to {address}", model.messages.len());
@@ -237,17 +233,7 @@ impl Producer {
                 .trace
                 .line(hosts.now, format_args!("to {}", self.node), what);
             let sent = &mut model.messages[uid];
-            let drops = hosts
-                .layout
-                .limits
-                .is_some_and(|it| it.full_policy == AddressFullPolicy::Drop);
-            // Only the producer's own broker may drop a message, and only before it confirms it.
-            if drops
-                && sent.address == TIGHT
-                && (sent.is_resent || hosts.dropped(self.connection) != sent.dropped_before)
-            {
-                hosts.counters.hit("cluster.dropped_at_producer");
-            } else if fate == Fate::Confirmed || !sent.is_resent {
+            if fate == Fate::Confirmed || !sent.is_resent {
                 // Otherwise the first attempt may have succeeded.
                 sent.fate = fate;
             }

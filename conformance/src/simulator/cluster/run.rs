@@ -4,22 +4,19 @@
 
 use std::collections::BTreeSet;
 
+use super::Hosts;
 use super::consumer::{Consumer, Duty};
 use super::devices::Devices;
 use super::faults::Faults;
-use super::hosts::Hosts;
 use super::layout::Layout;
-use super::mishaps::Mishaps;
 use super::model::Model;
 use super::places::{self, ORDERS, Stage};
 use super::producer::Producer;
-use super::sites::{self, COMPARE_PERIOD, Content, Sites};
 use super::view;
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
 use crate::simulator::random::Random;
-use crate::simulator::trace::Trace;
 use crate::simulator::world::{Failure, Options, Report};
 
 /// How many messages the producers of a run send.
@@ -49,7 +46,6 @@ struct Run {
     timers: BTreeSet<(u64, Timer)>,
     /// `None` once the faults have stopped.
     faults: Option<Faults>,
-    mishaps: Mishaps,
     steps: u64,
 }
 
@@ -57,21 +53,8 @@ struct Run {
 pub(in crate::simulator) fn run(options: &Options) -> Result<Report, Failure> {
     let mut run = Run::new(options);
     let result = run.phases();
-    let Run { hosts, model, .. } = run;
-    match result {
-        Ok(()) => Ok(Report {
-            operations: model.messages.len() as u64,
-            time: hosts.now,
-            trace_hash: hosts.trace.hash(),
-            trace_lines: hosts.trace.lines(),
-            counters: hosts.counters,
-        }),
-        Err(violation) => Err(Failure {
-            seed: options.seed,
-            violation,
-            trace: hosts.trace.last().map(str::to_owned).collect(),
-        }),
-    }
+    run.hosts
+        .report(options, result.map(|()| run.model.messages.len() as u64))
 }
 
 impl Run {
@@ -80,11 +63,7 @@ impl Run {
         let layout = Layout::of_seed(options.seed, &mut random);
         let model = Model::new(&layout, places::drawn(&layout, &mut random));
         let faults = Faults::drawn(MESSAGES, &layout, &mut random);
-        let mishaps = Mishaps::drawn(MESSAGES, &layout, &mut random);
-        let mut trace = match options.quiet {
-            true => Trace::quiet(),
-            false => Trace::new(options.print, options.keep),
-        };
+        let mut trace = options.trace();
         trace.line(0, format_args!("world"), format_args!("{layout:?}"));
         let mut consumers = Vec::new();
         for (index, place) in model.places.iter().enumerate() {
@@ -92,11 +71,7 @@ impl Run {
             let nodes = (0..layout.nodes()).filter(|node| place.may_be_on(*node, &layout));
             consumers.extend(nodes.map(|node| Consumer::new(index, node)));
         }
-        let sending = layout.mirror_drain().map_or(layout.nodes(), |_| 1);
-        for consumer in consumers.iter_mut().filter(|it| it.node >= sending) {
-            consumer.duty = Duty::Leave;
-        }
-        let producers = (0..=layout.nodes()).map(|it| Producer::new(it, it % sending));
+        let producers = (0..=layout.nodes()).map(|it| Producer::new(it, it % layout.nodes()));
         Self {
             producers: producers.collect(),
             consumers,
@@ -105,24 +80,12 @@ impl Run {
             model,
             timers: BTreeSet::new(),
             faults: Some(faults),
-            mishaps,
             steps: 0,
         }
     }
 
     fn phases(&mut self) -> Result<(), Violation> {
         self.work()?;
-        self.compare_mirrors()?;
-        if matches!(
-            self.hosts.layout.sites,
-            Some(Sites::Mirrored {
-                has_mishaps: true,
-                ..
-            })
-        ) && self.hosts.random.chance(35)
-        {
-            return self.lose_source();
-        }
         self.drain()?;
         let promises = self.model.check_arrivals()?;
         self.model.check_order()?;
@@ -131,7 +94,6 @@ impl Run {
         self.assign(|_| Duty::Leave);
         self.await_rest("all consumers have left")?;
         self.restart_empty()?;
-        sites::needless_repair(&self.hosts).map_or(Ok(()), Err)?;
         let counters = &mut self.hosts.counters;
         counters.add("check.promises_kept", promises);
         counters.add("check.roaming_promises_kept", readings);
@@ -183,71 +145,13 @@ impl Run {
         Ok(())
     }
 
-    /// Without producers and consumers, each mirror must come to hold the messages of its source.
-    fn compare_mirrors(&mut self) -> Result<(), Violation> {
-        if self.hosts.layout.mirror_drain().is_none() {
-            return Ok(());
-        }
-        self.assign(|_| Duty::Leave);
-        self.await_quiet("the mirrors equal their source", |run| {
-            sites::lag(&run.hosts).or_else(|| sites::unequal_mirror(&run.hosts, &run.model.places))
-        })?;
-        self.hosts.counters.hit("check.mirrors_equal");
-        // A queue whose creation was not confirmed must be drained too.
-        let source = self.hosts.node(0).map(|it| it.engine().state());
-        for place in (self.model.places.iter_mut()).filter(|it| it.stage == Stage::Planned) {
-            if source.is_some_and(|it| it.queues.named(&place.queue).is_some()) {
-                place.stage = Stage::Created;
-            }
-        }
-        Ok(())
-    }
-
-    /// The source loses its data or is restored. Its target must keep every message, and in a dual mirror give them back.
-    fn lose_source(&mut self) -> Result<(), Violation> {
-        let contents = |run: &Self| {
-            Vec::from_iter(
-                run.model
-                    .places
-                    .iter()
-                    .map(|it| Content::of(&run.hosts, 1, &it.queue).unwrap_or_default()),
-            )
-        };
-        let before = contents(self);
-        self.mishaps.lose(0, &mut self.hosts);
-        self.await_quiet("the source is back", |run| sites::lag(&run.hosts))?;
-        let until = self.hosts.now + 4 * COMPARE_PERIOD * MILLISECOND;
-        self.run_until(|run| {
-            (run.hosts.now < until)
-                .then(|| Violation::new("liveness", "time stands still".to_owned()))
-        })?;
-        for ((place, before), after) in self.model.places.iter().zip(before).zip(contents(self)) {
-            if !after.includes(&before) {
-                let what = format!(
-                    "the target had {before:?} on {}, and has {after:?}",
-                    place.queue
-                );
-                return Err(Violation::new("no_loss", what));
-            }
-        }
-        if self.hosts.layout.mirror_drain() == Some(1) {
-            self.await_quiet("the source is refilled", |run| {
-                sites::unequal_mirror(&run.hosts, &run.model.places)
-            })?;
-        }
-        self.hosts.counters.hit("run.seeds");
-        Ok(())
-    }
-
     /// Empties all queues. Where messages are redistributed, one node's consumer must get all of a queue.
     fn drain(&mut self) -> Result<(), Violation> {
         let layout = &self.hosts.layout;
         let only = (layout.redistributes() && !layout.is_chain())
             .then(|| self.hosts.random.index(layout.nodes()));
         let orders = self.model.places.iter().position(|it| &*it.queue == ORDERS);
-        let mirror = layout.mirror_drain();
         self.assign(|it| match only {
-            _ if let Some(node) = mirror => Duty::draining_if(it.node == node),
             Some(node) if Some(it.place) == orders && it.node != node => Duty::Leave,
             _ => Duty::Drain,
         });
@@ -263,8 +167,7 @@ impl Run {
         for machine in 0..self.hosts.machines.len() {
             self.hosts.crash(machine, Crash::PowerLoss);
         }
-        let mirror = self.hosts.layout.mirror_drain();
-        self.assign(|it| Duty::draining_if(mirror.is_none_or(|node| node == it.node)));
+        self.assign(|_| Duty::Drain);
         self.await_rest("the cluster has restarted")
     }
 
@@ -280,15 +183,6 @@ impl Run {
 
     /// Runs until the cluster has been at rest for a while.
     fn await_rest(&mut self, goal: &str) -> Result<(), Violation> {
-        self.await_quiet(goal, Self::unrest)
-    }
-
-    /// Runs until there has been no `unrest` for a while.
-    fn await_quiet(
-        &mut self,
-        goal: &str,
-        unrest: fn(&Self) -> Option<Violation>,
-    ) -> Result<(), Violation> {
         const QUIET: u64 = 200 * MILLISECOND;
         let what = format_args!("waits until {goal}");
         self.hosts
@@ -296,7 +190,7 @@ impl Run {
             .line(self.hosts.now, format_args!("world"), what);
         let mut since = self.hosts.now;
         self.run_until(|run| {
-            let unrest = unrest(run);
+            let unrest = run.unrest();
             if unrest.is_some() {
                 since = run.hosts.now;
             }
@@ -376,8 +270,6 @@ impl Run {
         }
         if let Some(faults) = &mut self.faults {
             faults.inject(&mut self.model, &mut self.hosts);
-            self.mishaps
-                .inject(self.model.messages.len(), &mut self.hosts);
         }
         self.pass_events()
     }

@@ -13,8 +13,8 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId, Ticket};
 use hind_model::message::Message;
 use hind_model::security::user::Credentials;
 
-use super::hosts::Hosts;
-use super::settings;
+use super::Hosts;
+use crate::simulator::hosts::acceptors;
 
 /// The only session of a connection.
 pub(super) const SESSION: SessionId = SessionId(1);
@@ -25,7 +25,7 @@ pub(super) const CONSUMER: ConsumerId = ConsumerId(1);
 pub(super) fn open(hosts: &mut Hosts, node: usize) -> Option<ConnectionId> {
     let id = hosts.connect(node)?;
     let open = SessionCommand::Open {
-        identity: settings::identity(&Credentials::default()),
+        identity: acceptors::identity(&Credentials::default()),
         client_id: None,
     };
     hosts.submit(id, vec![Command::Session(SESSION, open)]);

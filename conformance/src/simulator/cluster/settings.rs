@@ -1,45 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The configuration of each broker of a simulated cluster.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::address::settings::{AddressSettingsOverrides, Factor};
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::ha::NodeSettings;
 use hind_model::ha::cluster::{ClusterConnection, ClusterUser, Peers};
 use hind_model::ha::connector::Connector;
-use hind_model::ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
-use hind_model::ha::{NodeSettings, PairSettings};
-use hind_model::outgoing::{Retry, Timeouts};
 use hind_model::security::permissions::{Permission, Permissions};
-use hind_model::security::user::{Credentials, Identity};
 use hind_model::settings::{
     AddressDeployment, BridgeDeployment, ClusterSettings, Clustered, DivertRouting, EngineSettings,
     GroupingHandler, JournalSettings, Matches, QueueDeployment, ScaleDown, ScaleDownTrigger,
 };
 
-use super::layout::{Broker, Layout, Limits};
+use super::layout::{Layout, Limits};
 use super::places::{
     AUTO, BRIDGE_IN, BRIDGE_OUT, GROUPED, ORDERS, SHARED, SORTED, TIGHT, TIGHT_MAX, TOPIC,
 };
+use crate::simulator::hosts::acceptors::{RETRY, TIMEOUTS, credentials};
+use crate::simulator::hosts::{Broker, Deployment};
 use crate::simulator::settings::{LARGE_FROM, ROLE, SEGMENT};
-
-/// Short enough for a partition to outlast them.
-pub(super) const TIMEOUTS: Timeouts = Timeouts {
-    check_period: Duration::from_millis(500),
-    connection_ttl: Some(Duration::from_millis(1_500)),
-    call_timeout: Duration::from_secs(1),
-};
-
-pub(super) const RETRY: Retry = Retry {
-    interval: Duration::from_millis(50),
-    multiplier: Factor::from_millionths(2_000_000),
-    max_interval: Duration::from_millis(400),
-    initial_attempts: None,
-    reconnect_attempts: None,
-};
 
 /// The settings of one broker.
 pub(super) fn node(layout: &Layout, broker: Broker) -> Clustered<NodeSettings> {
@@ -60,7 +43,7 @@ pub(super) fn node(layout: &Layout, broker: Broker) -> Clustered<NodeSettings> {
     let base = NodeSettings {
         engine,
         journal,
-        pair: is_pair.then(|| pair(layout, broker)),
+        pair: is_pair.then(|| broker.pair(layout.allows_failback)),
         address: (!is_pair).then(|| broker.address().into()),
         ..NodeSettings::default()
     };
@@ -69,60 +52,6 @@ pub(super) fn node(layout: &Layout, broker: Broker) -> Clustered<NodeSettings> {
         None => cluster(layout, broker),
     };
     Clustered { base, cluster }
-}
-
-/// The options of every broker's Core acceptor.
-pub(super) fn core() -> hind_core::Options {
-    hind_core::Options {
-        cluster_user: Some(credentials("member")),
-        ..hind_core::Options::default()
-    }
-}
-
-/// The options of every AMQP connection between two sites.
-pub(super) fn amqp() -> hind_amqp::Options {
-    hind_amqp::Options {
-        credits: 40,
-        low_credits: 10,
-        large_message_bytes_min: Some(LARGE_FROM),
-        frame_size_max: 2_048,
-        idle_time_out: TIMEOUTS.connection_ttl,
-        ..hind_amqp::Options::default()
-    }
-}
-
-/// The result of a login with these credentials.
-pub(super) fn identity(login: &Credentials) -> Identity {
-    let is_member = *login == credentials("member");
-    let roles = (!is_member).then(|| ROLE.to_owned());
-    Identity {
-        user: login.user.as_deref().unwrap_or("client").into(),
-        roles: Arc::new(roles.into_iter().collect()),
-        is_member,
-        seat: None,
-    }
-}
-
-pub(super) fn credentials(user: &str) -> Credentials {
-    Credentials {
-        user: Some(user.to_owned()),
-        password: Some("secret".to_owned()),
-    }
-}
-
-fn pair(layout: &Layout, broker: Broker) -> PairSettings {
-    PairSettings {
-        primary: !broker.is_backup,
-        coordination: None,
-        group: format!("node{}", broker.node).into(),
-        address: broker.address().into(),
-        peer_address: Some(broker.peer().address().into()),
-        allow_failback: layout.allows_failback,
-        saved_max: Some(2),
-        isolation: Some(IsolationPolicy::Safe),
-        arbiter_loss: ArbiterLoss::Stop,
-        merge: MergePolicy::Auto,
-    }
 }
 
 fn connector(broker: Broker) -> Connector {
@@ -268,14 +197,13 @@ fn address_settings(layout: &Layout, limits: &Limits) -> Matches<AddressSettings
         redistribution_delay: Some(None),
         ..consumed.clone()
     };
-    let bridged = if layout.is_crowded { &tight } else { &consumed }.clone();
     let others = [ORDERS, SORTED, AUTO, "prices.#", "readings.#"].map(|it| (it, consumed.clone()));
     let mut settings = Matches::new(WildcardSyntax::default(), None);
     for (pattern, overrides) in [
         ("#", all),
         (TIGHT, tight),
         (GROUPED, grouped),
-        (BRIDGE_IN, bridged),
+        (BRIDGE_IN, consumed),
     ]
     .into_iter()
     .chain(others)

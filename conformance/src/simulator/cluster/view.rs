@@ -6,17 +6,13 @@ use std::sync::Arc;
 
 use hind_ha::Node;
 
+use super::Hosts;
 use super::consumer::Consumer;
 use super::device;
-use super::hosts::Hosts;
 use super::places::{BRIDGE_OUT, Place};
 use super::sites;
 use crate::simulator::check::Violation;
-
-/// Whether this is the name of a store-and-forward queue.
-pub(super) fn is_forwarding(name: &str) -> bool {
-    name.starts_with("$.artemis.internal.sf.")
-}
+use crate::simulator::hosts::is_forwarding;
 
 /// The active brokers, with their nodes.
 pub(super) fn brokers(hosts: &Hosts) -> impl Iterator<Item = (usize, &Node)> {
@@ -95,8 +91,7 @@ pub(super) fn bindings(broker: &Node) -> BTreeMap<Arc<str>, usize> {
 /// Whether each node that reaches a subscription has stored its binding.
 pub(super) fn is_known_everywhere(hosts: &Hosts, place: &Place) -> bool {
     if hosts.layout.sites.is_some() {
-        return hosts.layout.mirror_drain().is_some()
-            || sites::is_federated_everywhere(hosts, place);
+        return sites::is_federated_everywhere(hosts, place);
     }
     let Some((owner, broker)) = place.node.and_then(|it| Some((it, hosts.node(it)?))) else {
         return false;

@@ -217,10 +217,7 @@ impl World {
             looks: 0,
             model: Model::new(limits, replicated),
             counters: Counters::default(),
-            trace: match options.quiet {
-                true => Trace::quiet(),
-                false => Trace::new(options.print, options.keep),
-            },
+            trace: options.trace(),
             random,
         }
     }

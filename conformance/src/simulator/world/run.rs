@@ -15,6 +15,8 @@ use crate::simulator::network::Direction;
 use crate::simulator::plan::{FAULTS, OPERATIONS, PlannedFault};
 use crate::simulator::planted::Planted;
 use crate::simulator::stomp::{Stage, heart_beat};
+use crate::simulator::swarm::{self, Features};
+use crate::simulator::trace::Trace;
 
 /// The seed of a run, its trace options and its planted bug.
 #[derive(Clone, Copy, Default, Debug)]
@@ -31,6 +33,17 @@ pub struct Options {
     pub unlimited: bool,
     /// Run with this bug.
     pub planted: Option<Planted>,
+    /// Run the [`swarm`] with these, instead of those that the seed draws.
+    pub features: Option<Features>,
+}
+
+impl Options {
+    pub(in crate::simulator) fn trace(&self) -> Trace {
+        match self.quiet {
+            true => Trace::quiet(),
+            false => Trace::new(self.print, self.keep),
+        }
+    }
 }
 
 /// The statistics of a run that passed.
@@ -53,6 +66,8 @@ pub struct Report {
 pub struct Failure {
     /// Its seed.
     pub seed: u64,
+    /// Its [`Options::features`].
+    pub features: Option<Features>,
     /// The guarantee that it violated.
     pub violation: Violation,
     /// The last events, oldest first.
@@ -65,19 +80,22 @@ impl fmt::Display for Failure {
             writeln!(f, "{line}")?;
         }
         writeln!(f, "seed {} failed: {}", self.seed, self.violation)?;
-        write!(f, "replay: {}", replay_command(self.seed))
+        write!(f, "replay: {}", replay_command(self.seed, self.features))
     }
 }
 
 /// The one command that shows a seed again, event by event.
-pub fn replay_command(seed: u64) -> String {
+pub fn replay_command(seed: u64, features: Option<Features>) -> String {
     // A failed debug assertion reproduces only in a debug build.
     let profile = if cfg!(debug_assertions) {
         ""
     } else {
         "--release "
     };
-    format!("cargo run {profile}-p hind-conformance --bin simulate -- --seed {seed}")
+    let features = features
+        .map(|it| format!(" --features '{it:?}'"))
+        .unwrap_or_default();
+    format!("cargo run {profile}-p hind-conformance --bin simulate -- --seed {seed}{features}")
 }
 
 /// Runs a seed.
@@ -85,7 +103,9 @@ pub fn replay_command(seed: u64) -> String {
 /// # Errors
 /// The broker violated a guarantee.
 pub fn run(options: &Options) -> Result<Report, Failure> {
-    if cluster::is_in(options.seed) {
+    if options.seed >= swarm::FIRST_SEED || options.features.is_some() {
+        return swarm::run(options);
+    } else if cluster::is_in(options.seed) {
         return cluster::run(options);
     }
     let mut world = World::new(options);
@@ -99,6 +119,7 @@ pub fn run(options: &Options) -> Result<Report, Failure> {
         }),
         Err(violation) => Err(Failure {
             seed: options.seed,
+            features: None,
             violation,
             trace: world.trace.last().map(str::to_owned).collect(),
         }),

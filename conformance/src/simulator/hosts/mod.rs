@@ -1,25 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machines of a simulated cluster and the networks between them, driven by one queue of events in virtual time.
+//! The machines of a run with several nodes, and the networks between them, driven by one queue of events in virtual time.
 
+pub(super) mod acceptors;
 mod clients;
+mod deployment;
 mod links;
 mod machine;
+mod planted;
+mod process;
 mod replication;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_engine::management::query::Answered;
 use hind_ha::Node;
 use hind_ha::input::Input;
 use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 
+pub(super) use self::deployment::{Broker, Configuration, Deployment};
 use self::links::{Links, Side};
 pub(super) use self::machine::Machine;
+use self::process::Process;
 use self::replication::PeerNetwork;
-use super::layout::Layout;
-use super::process::Process;
 use crate::simulator::check::Violation;
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::Disk;
@@ -27,6 +33,7 @@ use crate::simulator::planted::Planted;
 use crate::simulator::random::Random;
 use crate::simulator::settings::SEGMENT;
 use crate::simulator::trace::Trace;
+use crate::simulator::world::{Failure, Options, Report};
 
 /// One process of a machine. Events for an earlier one are dropped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,17 +73,21 @@ enum HostEvent {
 
 /// All machines. Clients call it directly, and find the brokers' events in [`Hosts::inbox`].
 #[derive(Debug)]
-pub(super) struct Hosts {
+pub(super) struct Hosts<D> {
     /// Virtual time, in nanoseconds.
     pub now: u64,
-    pub layout: Layout,
+    pub layout: D,
     pub machines: Vec<Machine>,
     /// Events for clients; `None` ends a connection.
     pub inbox: VecDeque<(ConnectionId, Option<Event>)>,
-    /// Bytes for MQTT clients, which precede the end of their connection in [`Hosts::inbox`].
+    /// Bytes for clients, which precede the end of their connection in [`Hosts::inbox`].
     pub packets: VecDeque<(ConnectionId, Bytes)>,
+    /// The answers to [`Hosts::invoke`].
+    pub answers: VecDeque<Answered>,
     /// The machine that has last written to a scale-down connection.
     pub handing_over: Option<usize>,
+    /// The addresses that have paged or blocked.
+    pub filled: BTreeSet<Arc<str>>,
     pub random: Random,
     pub counters: Counters,
     pub trace: Trace,
@@ -86,16 +97,15 @@ pub(super) struct Hosts {
     /// The machine of each client's connection.
     clients: BTreeMap<ConnectionId, usize>,
     links: Links,
-    /// The replication link of each node.
-    peer_networks: Vec<PeerNetwork>,
+    peer_network: PeerNetwork,
     /// For each two machines, the time until which traffic from the first to the second is held.
     held_until: BTreeMap<(usize, usize), u64>,
     planted: Option<Planted>,
 }
 
-impl Hosts {
+impl<D: Deployment> Hosts<D> {
     /// Machines with empty disks, whose brokers are not started.
-    pub fn new(layout: Layout, mut random: Random, trace: Trace, planted: Option<Planted>) -> Self {
+    pub fn new(layout: D, mut random: Random, trace: Trace, planted: Option<Planted>) -> Self {
         let machine = |broker| Machine::new(broker, Disk::new(SEGMENT, random.fork()));
         let machines = layout.brokers().map(machine).collect();
         let mut hosts = Self {
@@ -103,7 +113,9 @@ impl Hosts {
             machines,
             inbox: VecDeque::new(),
             packets: VecDeque::new(),
+            answers: VecDeque::new(),
             handing_over: None,
+            filled: BTreeSet::new(),
             random,
             counters: Counters::default(),
             trace,
@@ -111,13 +123,13 @@ impl Hosts {
             sequence: 0,
             clients: BTreeMap::new(),
             links: Links::default(),
-            peer_networks: vec![PeerNetwork::default(); layout.nodes()],
+            peer_network: PeerNetwork::default(),
             held_until: BTreeMap::new(),
             planted,
             layout,
         };
-        for node in 0..hosts.layout.nodes() {
-            if hosts.layout.pairs[node] {
+        for (node, size) in hosts.layout.sizes().into_iter().enumerate() {
+            if size > 1 {
                 hosts.later(0, HostEvent::Pair(node));
             }
         }
@@ -184,6 +196,11 @@ impl Hosts {
         *held = until.max(*held);
     }
 
+    /// Whether any traffic is held.
+    pub fn is_partitioned(&self) -> bool {
+        self.held_until.values().any(|it| *it > self.now)
+    }
+
     /// When something that is sent now leaves for its target.
     fn departure(&self, from: usize, to: usize) -> u64 {
         let held = self.held_until.get(&(from, to));
@@ -204,11 +221,37 @@ impl Hosts {
         self.events.insert((time, number), event);
     }
 
+    /// The result of a run that has sent so many messages, or has failed.
+    pub fn report(
+        self,
+        options: &Options,
+        result: Result<u64, Violation>,
+    ) -> Result<Report, Failure> {
+        match result {
+            Ok(operations) => Ok(Report {
+                operations,
+                time: self.now,
+                trace_hash: self.trace.hash(),
+                trace_lines: self.trace.lines(),
+                counters: self.counters,
+            }),
+            Err(violation) => Err(Failure {
+                seed: options.seed,
+                features: options.features,
+                violation,
+                trace: self.trace.last().map(str::to_owned).collect(),
+            }),
+        }
+    }
+
     /// Adds a line about a machine to the trace.
     pub fn note(&mut self, machine: usize, what: std::fmt::Arguments<'_>) {
         let broker = self.machines[machine].broker;
-        let side = if broker.is_backup { 'b' } else { 'p' };
-        let actor = format_args!("{side}{}", broker.node);
-        self.trace.line(self.now, actor, what);
+        self.trace.line(self.now, format_args!("{broker}"), what);
     }
+}
+
+/// Whether this is the name of a store-and-forward queue.
+pub(super) fn is_forwarding(name: &str) -> bool {
+    name.starts_with("$.artemis.internal.sf.")
 }

@@ -12,12 +12,11 @@ use hind_ha::input::{Input, Operation};
 use hind_model::outgoing::Request;
 use hind_model::time::Now;
 
-use super::{HostEvent, Hosts, Incarnation};
+use super::process::{Action, Process};
+use super::{Broker, is_forwarding};
+use super::{Deployment, HostEvent, Hosts, Incarnation};
 use crate::simulator::check::turn_work;
 use crate::simulator::clock::{self, MILLISECOND};
-use crate::simulator::cluster::layout::Broker;
-use crate::simulator::cluster::process::{Action, Process};
-use crate::simulator::cluster::{settings, sites, view};
 use crate::simulator::disk::{Crash, Disk};
 use crate::simulator::settings::SEGMENT;
 
@@ -26,7 +25,7 @@ const TURN: u64 = 2_000;
 
 /// A machine with its disk, and the broker's process on it.
 #[derive(Debug)]
-pub(in crate::simulator::cluster) struct Machine {
+pub(in crate::simulator) struct Machine {
     pub broker: Broker,
     pub disk: Disk,
     pub process: Option<Process>,
@@ -34,6 +33,8 @@ pub(in crate::simulator::cluster) struct Machine {
     pub actions_left: Option<(u64, Crash)>,
     /// How long the broker stays down after its next end, in nanoseconds.
     pub downtime: u64,
+    /// The broker is not started.
+    pub is_switched_off: bool,
     /// Since when the broker accepts connections.
     pub(super) open_since: Option<u64>,
     /// The time from which the operating system answers, with or without a broker.
@@ -52,6 +53,7 @@ impl Machine {
             process: None,
             actions_left: None,
             downtime: MILLISECOND,
+            is_switched_off: false,
             open_since: None,
             answers_from: 0,
             node_id: None,
@@ -60,13 +62,13 @@ impl Machine {
         }
     }
 
-    pub(super) fn serves(&self) -> bool {
+    pub fn serves(&self) -> bool {
         let process = self.process.as_ref().filter(|_| self.open_since.is_some());
         process.is_some_and(|it| it.node().activation().serves())
     }
 }
 
-impl Hosts {
+impl<D: Deployment> Hosts<D> {
     pub(super) fn incarnation(&self, machine: usize) -> Incarnation {
         Incarnation {
             machine,
@@ -75,14 +77,19 @@ impl Hosts {
     }
 
     pub(super) fn start(&mut self, at: usize) {
+        if self.machines[at].is_switched_off || self.machines[at].process.is_some() {
+            return;
+        }
         let seed = u128::from(self.random.number()) << 64 | u128::from(self.random.number());
-        let budget = (self.layout.limits).map_or(BUDGET, |_| turn_work::budget(seed));
+        let budget = match self.layout.has_small_budgets() {
+            true => turn_work::budget(seed),
+            false => BUDGET,
+        };
         let incarnation = self.next_number();
         let machine = &mut self.machines[at];
-        let settings = settings::node(&self.layout, machine.broker);
-        let sites = sites::settings(&self.layout, machine.broker.node);
+        let configuration = self.layout.configuration(machine.broker);
         machine.process = Some(Process::new(
-            (settings, sites),
+            configuration,
             Seed(seed),
             budget,
             self.planted,
@@ -110,7 +117,7 @@ impl Hosts {
         }
     }
 
-    fn machines_of(&self, node: usize) -> Vec<usize> {
+    pub fn machines_of(&self, node: usize) -> Vec<usize> {
         Vec::from_iter((0..self.machines.len()).filter(|it| self.machines[*it].broker.node == node))
     }
 
@@ -143,12 +150,22 @@ impl Hosts {
         }
     }
 
+    /// Kills the passive brokers of a node, and gives them empty disks.
+    pub fn wipe_passive(&mut self, node: usize) {
+        for at in self.machines_of(node) {
+            if !self.machines[at].serves() {
+                self.crash(at, Crash::Kill);
+                self.machines[at].disk = Disk::new(SEGMENT, self.random.fork());
+            }
+        }
+    }
+
     /// Counts a fault of a machine, and whether it hits messages on their way to or from it.
     pub fn count_fault(&mut self, at: usize, counter: &'static str) {
         self.counters.hit(counter);
         self.note(at, format_args!("{counter}"));
         let node = self.machines[at].broker.node;
-        let routes = view::routes_in_flight(self);
+        let routes = D::routes_in_flight(self);
         if self.active(node) == Some(at) {
             let from = routes.iter().any(|(from, _)| *from == node);
             let to = routes.iter().any(|(_, to)| *to == node);
@@ -263,6 +280,7 @@ impl Hosts {
             Action::Bytes(id, bytes) => self.send(id, bytes),
             Action::Close(id) => self.close(id),
             Action::Client(id, event) => self.inbox.push_back((id, Some(event))),
+            Action::Answer(answer) => self.answers.push_back(answer),
             Action::Host(command) => self.command(of, command),
             Action::Peer(request) => self.ask_peer(of, request),
             Action::Notice(notice) => self.notice(of.machine, &notice),
@@ -306,8 +324,13 @@ impl Hosts {
 
     fn notice(&mut self, at: usize, notice: &Notice) {
         self.note(at, format_args!("{notice:?}"));
+        if let Notice::PagingStarted { address, .. } | Notice::AddressBlocked { address, .. } =
+            notice
+        {
+            self.filled.insert(address.clone());
+        }
         match notice {
-            Notice::PagingStarted { address, .. } if view::is_forwarding(address) => {
+            Notice::PagingStarted { address, .. } if is_forwarding(address) => {
                 self.counters.hit("cluster.forwarding_queue_paged");
             }
             // The host closes the acceptors.

@@ -8,10 +8,12 @@ use hind_model::id::{ConnectionId, Ticket};
 use hind_model::json::Json;
 use hind_model::management::{Caller, Query, Resource};
 use hind_model::security::user::Identity;
+use hind_model::settings::Clustered;
 
-use super::Hosts;
+use super::acceptors::Protocol;
+use super::{Configuration, Deployment, Hosts};
 
-impl Hosts {
+impl<D: Deployment> Hosts<D> {
     /// Connects a client to the active broker of a node.
     pub fn connect(&mut self, node: usize) -> Option<ConnectionId> {
         let machine = self.active(node)?;
@@ -34,19 +36,18 @@ impl Hosts {
         }
     }
 
-    /// Connects a client to the MQTT machine of a node's active broker.
-    pub fn connect_mqtt(&mut self, node: usize) -> Option<ConnectionId> {
-        let machine = self.active(node)?;
+    /// Connects a client to a protocol machine of a broker.
+    pub fn connect_client(&mut self, machine: usize, protocol: Protocol) -> ConnectionId {
         let id = ConnectionId(2 * self.next_number());
         self.clients.insert(id, machine);
         self.call(self.incarnation(machine), |process, now| {
-            process.accept_mqtt(now, id)
+            process.accept(now, id, protocol)
         });
-        Some(id)
+        id
     }
 
-    /// Passes an MQTT client's bytes to its broker, unless the connection has ended.
-    pub fn write_mqtt(&mut self, id: ConnectionId, bytes: &[u8]) {
+    /// Passes a client's bytes to its broker, unless the connection has ended.
+    pub fn write(&mut self, id: ConnectionId, bytes: &[u8]) {
         if let Some(&machine) = self.clients.get(&id) {
             self.call(self.incarnation(machine), |process, now| {
                 process.bytes(now, id, bytes)
@@ -54,7 +55,7 @@ impl Hosts {
         }
     }
 
-    pub fn close_mqtt(&mut self, id: ConnectionId) {
+    pub fn close_client(&mut self, id: ConnectionId) {
         if let Some(&machine) = self.clients.get(&id) {
             self.call(self.incarnation(machine), |process, now| {
                 process.lost(now, id)
@@ -71,11 +72,8 @@ impl Hosts {
     }
 
     /// Calls `forgetNode` on a node, if that is active.
-    pub fn forget_lost_node(&mut self, node: usize) {
-        let lost = self
-            .machines
-            .iter()
-            .find(|it| Some(it.broker.node) == self.layout.forgotten);
+    pub fn forget(&mut self, node: usize, lost: usize) {
+        let lost = self.machines.iter().find(|it| it.broker.node == lost);
         if let Some(id) = lost.and_then(|it| it.node_id.clone()) {
             self.invoke(node, Resource::broker(), "forgetNode", vec![id.into()]);
         }
@@ -88,12 +86,11 @@ impl Hosts {
         resource: Resource,
         operation: &str,
         parameters: Vec<Json>,
-    ) {
-        let Some(machine) = self.active(node) else {
-            return;
-        };
+    ) -> Option<Ticket> {
+        let machine = self.active(node)?;
+        let ticket = Ticket(self.next_number());
         let request = QueryRequest {
-            ticket: Ticket(self.next_number()),
+            ticket,
             caller: Caller {
                 identity: Identity::default(),
                 remote: ([127, 0, 0, 1], 1).into(),
@@ -103,5 +100,22 @@ impl Hosts {
         };
         self.note(machine, format_args!("{:?}", request.query));
         self.input(self.incarnation(machine), Input::Query(Box::new(request)));
+        Some(ticket)
+    }
+
+    /// Lets all running brokers read their configuration again.
+    pub fn reload(&mut self) {
+        for machine in 0..self.machines.len() {
+            let Configuration { node, sites } =
+                self.layout.configuration(self.machines[machine].broker);
+            let settings = Clustered {
+                base: node.base.engine.into(),
+                cluster: node.cluster,
+            };
+            self.input(
+                self.incarnation(machine),
+                Input::SiteConfiguration(Box::new(settings), sites.into()),
+            );
+        }
     }
 }

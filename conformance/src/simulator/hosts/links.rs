@@ -7,10 +7,11 @@ use bytes::Bytes;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{Dial, Task};
 
-use super::{HostEvent, Hosts, Incarnation};
+use super::acceptors::Protocol;
+use super::planted;
+use super::process::protocol_of;
+use super::{Deployment, HostEvent, Hosts, Incarnation};
 use crate::simulator::clock::MILLISECOND;
-use crate::simulator::cluster::planted;
-use crate::simulator::cluster::process::is_amqp;
 use crate::simulator::disk::Crash;
 use crate::simulator::model::ConnectionNumber;
 use crate::simulator::network::{Direction, Link};
@@ -56,7 +57,7 @@ struct Wire {
     /// The process at each side, while it has the link open.
     ends: [Option<Incarnation>; 2],
     is_scale_down: bool,
-    is_amqp: bool,
+    protocol: Protocol,
 }
 
 /// The links that at least one side has open.
@@ -66,7 +67,7 @@ pub(super) struct Links {
     bytes: u64,
 }
 
-impl Hosts {
+impl<D: Deployment> Hosts<D> {
     /// The number of links that both sides have open.
     pub fn open_links(&self) -> usize {
         let wires = self.links.wires.values();
@@ -106,7 +107,7 @@ impl Hosts {
             machines: [from.machine, to],
             ends: [Some(from), None],
             is_scale_down: matches!(dial.task, Task::ScaleDown(_)),
-            is_amqp: is_amqp(&dial),
+            protocol: protocol_of(&dial),
         };
         self.links.wires.insert(link, wire);
         let timeout = dial.timeouts.call_timeout.as_nanos() as u64;
@@ -121,7 +122,7 @@ impl Hosts {
         let Some(wire) = self.links.wires.get(&link).filter(|it| !it.stream.is_cut()) else {
             return;
         };
-        let (mut at, is_amqp) = (wire.machines[Side::Acceptor as usize], wire.is_amqp);
+        let (mut at, protocol) = (wire.machines[Side::Acceptor as usize], wire.protocol);
         let machine = &self.machines[at];
         if machine.answers_from > self.now {
             return;
@@ -144,7 +145,7 @@ impl Hosts {
         }
         self.signal(link, Side::Dialler, HostEvent::Connected(link));
         let id = Side::Acceptor.connection(link);
-        self.call(acceptor, |process, now| process.accept(now, id, is_amqp));
+        self.call(acceptor, |process, now| process.accept(now, id, protocol));
     }
 
     pub(super) fn connected(&mut self, link: u64) {

@@ -8,28 +8,30 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::management::facts::ConnectionFacts;
+use hind_engine::management::query::Answered;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::Input;
 use hind_ha::pair::HaEvent;
 use hind_ha::peer::PeerRequest;
-use hind_ha::{ClusteredSettings, Node, Seed};
+use hind_ha::{Node, Seed};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{Dial, OutgoingId, Task};
 use hind_model::protocol::{Close, Connection, Outbound};
-use hind_model::site::{SiteSettings, Wire};
+use hind_model::site::Wire;
 use hind_model::time::Now;
 use hind_model::topology::Topology;
 
-use super::{planted, settings};
+use super::acceptors::{self, Protocol};
+use super::{Configuration, planted};
 use crate::simulator::check::turn_work;
 use crate::simulator::planted::Planted;
 
 /// What a process requests from its host.
 #[derive(Debug)]
-pub(super) enum Action {
+pub enum Action {
     Disk(Request),
     /// Sends bytes to another broker.
     Bytes(ConnectionId, Bytes),
@@ -37,13 +39,14 @@ pub(super) enum Action {
     Close(ConnectionId),
     /// Passes an event to a client.
     Client(ConnectionId, Event),
+    Answer(Answered),
     Host(HostCommand),
     Peer(PeerRequest),
     Notice(Notice),
     HaEvent(HaEvent),
 }
 
-/// A connection to or from another broker, or from an MQTT client.
+/// A connection to or from another broker, or from a client.
 #[derive(Debug)]
 struct Socket {
     machine: Box<dyn Connection>,
@@ -56,10 +59,9 @@ struct Socket {
 
 /// One incarnation of a broker.
 #[derive(Debug)]
-pub(super) struct Process {
+pub struct Process {
     node: Node,
     work_budget: u64,
-    core: Arc<hind_core::Options>,
     topology: Option<Arc<Topology>>,
     sockets: BTreeMap<ConnectionId, Socket>,
     /// The attempts that are not connected yet.
@@ -74,17 +76,16 @@ pub(super) struct Process {
 
 impl Process {
     pub fn new(
-        (settings, sites): (ClusteredSettings, SiteSettings),
+        configuration: Configuration,
         seed: Seed,
         work_budget: u64,
         planted: Option<Planted>,
     ) -> Self {
         Self {
-            node: Node::clustered(settings, seed)
-                .with_sites(Arc::new(sites))
+            node: Node::clustered(configuration.node, seed)
+                .with_sites(Arc::new(configuration.sites))
                 .with_work_budget(work_budget),
             work_budget,
-            core: Arc::new(settings::core()),
             topology: None,
             sockets: BTreeMap::new(),
             dials: BTreeMap::new(),
@@ -105,29 +106,12 @@ impl Process {
         self.run_turns(now);
     }
 
-    /// Accepts a connection of another broker.
-    pub fn accept(&mut self, now: Now, id: ConnectionId, is_amqp: bool) {
+    /// Accepts a connection of a client or another broker.
+    pub fn accept(&mut self, now: Now, id: ConnectionId, protocol: Protocol) {
         let node_id = self.node.identity().map(|it| it.node_id.to_string());
-        let node_id = node_id.unwrap_or_default().into();
-        if is_amqp {
-            let machine = hind_amqp::Connection::new(Arc::new(settings::amqp()), node_id, id.0);
-            self.join(
-                (id, "AMQP"),
-                Box::new(machine.with_tunnelling(hind_core::tunnelling())),
-                None,
-            );
-        } else {
-            let machine = hind_core::Connection::new(Arc::clone(&self.core), node_id, now);
-            self.join((id, "CORE"), Box::new(machine), None);
-        }
+        let machine = protocol.machine(id, node_id.unwrap_or_default().into(), now);
+        self.join(id, protocol, machine, None);
         self.pass_topology(now, id);
-        self.run_turns(now);
-    }
-
-    /// Accepts a connection of an MQTT client.
-    pub fn accept_mqtt(&mut self, now: Now, id: ConnectionId) {
-        let machine = hind_mqtt::Connection::new(Arc::default(), id, id.0);
-        self.join((id, "MQTT"), Box::new(machine), None);
         self.run_turns(now);
     }
 
@@ -142,8 +126,8 @@ impl Process {
             return;
         };
         let (attempt, mut out) = (dial.id, Outbound::default());
-        if is_amqp(&dial) {
-            let (options, sasl) = (Arc::new(settings::amqp()), Default::default());
+        if protocol_of(&dial) == Protocol::Amqp {
+            let (options, sasl) = (Arc::new(acceptors::amqp()), Default::default());
             let machine =
                 hind_amqp::outgoing::connection(&dial, options, sasl, id.0, now, &mut out);
             // Half of the connections convert their messages to AMQP.
@@ -151,11 +135,14 @@ impl Process {
                 true => machine.with_tunnelling(hind_core::tunnelling()),
                 false => machine,
             };
-            self.join((id, "AMQP"), machine, Some(attempt));
+            self.join(id, Protocol::Amqp, machine, Some(attempt));
         } else {
-            let options = hind_core::outgoing::Options::default();
+            let options = hind_core::outgoing::Options {
+                embedding: Some(hind_amqp::embedding()),
+                ..Default::default()
+            };
             let machine = hind_core::outgoing::connection(&dial, &options, now, &mut out);
-            self.join((id, "CORE"), machine, Some(attempt));
+            self.join(id, Protocol::Core, machine, Some(attempt));
         }
         self.apply(now, id, out);
         self.pass_topology(now, id);
@@ -249,7 +236,8 @@ impl Process {
 
     fn join(
         &mut self,
-        (id, protocol): (ConnectionId, &'static str),
+        id: ConnectionId,
+        protocol: Protocol,
         machine: Box<dyn Connection>,
         attempt: Option<OutgoingId>,
     ) {
@@ -261,7 +249,7 @@ impl Process {
         };
         self.sockets.insert(id, socket);
         self.inputs
-            .extend([Input::Connected(id), introduction(id, protocol)]);
+            .extend([Input::Connected(id), introduction(id, protocol.name())]);
     }
 
     fn pass_topology(&mut self, now: Now, id: ConnectionId) {
@@ -284,7 +272,7 @@ impl Process {
         self.drive(now, id, |socket, out| {
             if !socket.input.is_empty() && !socket.machine.paused() {
                 let read = socket.machine.receive(now, &mut socket.input, out);
-                assert_eq!(read, Ok(()), "one broker has violated another's protocol");
+                assert_eq!(read, Ok(()), "a peer has violated the protocol");
             }
         });
     }
@@ -325,7 +313,7 @@ impl Process {
             self.event(now, id, Event::Done(ticket));
         }
         if let Some(login) = out.login {
-            let identity = settings::identity(&login.credentials);
+            let identity = acceptors::identity(&login.credentials);
             self.event(now, id, Event::LoggedIn(login.ticket, identity));
         }
         match out.close {
@@ -351,6 +339,8 @@ impl Process {
             }
             self.node.take_throttles().for_each(drop);
             self.dispatch(now, effects);
+            self.actions
+                .extend(self.node.take_answers().map(Action::Answer));
         }
     }
 
@@ -375,9 +365,11 @@ impl Process {
     }
 }
 
-/// Whether an attempt speaks AMQP, and not Core.
-pub(super) fn is_amqp(dial: &Dial) -> bool {
-    matches!(&dial.task, Task::Site(it) if it.connection.wire == Wire::Amqp)
+pub(super) fn protocol_of(dial: &Dial) -> Protocol {
+    match &dial.task {
+        Task::Site(it) if it.connection.wire == Wire::Amqp => Protocol::Amqp,
+        _ => Protocol::Core,
+    }
 }
 
 fn introduction(id: ConnectionId, protocol: &'static str) -> Input {

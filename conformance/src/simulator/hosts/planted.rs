@@ -7,17 +7,18 @@ use hind_ha::Node;
 use hind_model::command::{Command, ConsumerCommand, Deliveries, Outcome, Settle};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::Ticket;
+use hind_model::message::properties::ROUTE_TO;
 use hind_model::outgoing::{Dial, Task};
 use hind_model::site::mirror::MirrorEvent;
 
-use super::layout::Broker;
-use super::places::{TIGHT, TIGHT_MAX};
+use super::Broker;
 use crate::simulator::planted::Planted;
+use crate::simulator::settings::FULL_FROM;
 
 /// Applies [`Planted::ChangesDuplicateIdAtFailover`] to an attempt of this broker.
 pub(super) fn change_dial(planted: Option<Planted>, broker: Broker, dial: &mut Dial) {
     if planted == Some(Planted::ChangesDuplicateIdAtFailover)
-        && broker.is_backup
+        && broker.rank > 0
         && let Task::Forward(forward) = &mut dial.task
     {
         forward.node_id.0[0] ^= 1;
@@ -74,16 +75,16 @@ pub(super) fn change_command(planted: Option<Planted>, node: &Node, command: &mu
         return;
     };
     let (state, message) = (node.engine().state(), Arc::make_mut(&mut send.message));
-    let is_full = || {
-        state
-            .queues
-            .named(TIGHT)
-            .is_some_and(|it| state.message_count(it.id()) >= TIGHT_MAX)
-    };
+    let is_full = state
+        .queues
+        .named(&message.address)
+        .is_some_and(|it| state.message_count(it.id()) >= FULL_FROM);
+    let is_moved = message
+        .properties
+        .iter()
+        .any(|(name, _)| name.starts_with(ROUTE_TO));
     match planted {
-        Planted::DropsMovedMessages if *message.address == *TIGHT && is_full() => {
-            message.expiration = 1
-        }
+        Planted::DropsMovedMessages if is_full && is_moved => message.expiration = 1,
         Planted::MovesSessionWithoutMessages if message.durable => {
             message.properties = message.properties.without(&["_HIND_Session"]).finish();
         }

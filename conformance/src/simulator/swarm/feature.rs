@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The features, operations and faults from which a run is drawn.
+
+use std::fmt;
+use std::ops::{BitAnd, BitOr, BitOrAssign};
+use std::str::FromStr;
+
+use crate::simulator::random::Random;
+
+/// What a feature applies to.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Scope {
+    /// The brokers or the clients, for the whole run.
+    Deployment,
+    /// Some of the addresses.
+    Address,
+    /// It happens to brokers now and then.
+    Event,
+}
+
+macro_rules! features {
+    ($($name:ident: $scope:ident, [$($needed:ident)?], $words:literal;)*) => {
+        /// A feature of the broker, an operator's action or a fault.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum Feature {
+            $(#[doc = $words] $name),*
+        }
+
+        /// Each feature with its scope, the feature that it needs, and its description.
+        const TABLE: &[(Feature, Scope, &[Feature], &str)] =
+            &[$((Feature::$name, Scope::$scope, &[$(Feature::$needed)?], $words)),*];
+    };
+}
+
+features! {
+    Pair: Deployment, [], "replicated pairs";
+    Spare: Deployment, [Pair], "a second backup";
+    Cluster: Deployment, [], "a cluster";
+    RemoteCluster: Deployment, [], "a cluster at the other end of the links";
+    Mirror: Deployment, [], "a mirror";
+    DualMirror: Deployment, [Mirror], "a mirror back to the source";
+    SyncMirror: Deployment, [Mirror], "a synchronous mirror";
+    ChainedMirror: Deployment, [Mirror], "a mirror of the mirror";
+    CoreFederation: Deployment, [], "federation over Core";
+    SmallBudget: Deployment, [], "small work budgets";
+    Amqp: Deployment, [], "AMQP clients";
+    Stomp: Deployment, [], "STOMP clients";
+    OpenWire: Deployment, [], "OpenWire clients";
+    Transactions: Deployment, [], "transactions";
+    Xa: Deployment, [], "XA";
+    Topic: Address, [], "a topic";
+    StreamOnly: Address, [History], "an address without queues";
+    Wildcard: Address, [Topic], "a wildcard subscription";
+    Mqtt: Address, [Topic], "MQTT publishers and sessions";
+    Filter: Address, [], "a queue with a filter";
+    Selectors: Address, [], "consumers with selectors";
+    History: Address, [], "a history";
+    Divert: Address, [], "a divert";
+    ExclusiveDivert: Address, [Divert], "an exclusive divert";
+    Paging: Address, [], "paging";
+    Block: Address, [], "the policy BLOCK";
+    Fail: Address, [], "the policy FAIL";
+    Drop: Address, [], "the policy DROP";
+    Ring: Address, [], "a ring queue";
+    LastValue: Address, [], "a last-value queue";
+    Groups: Address, [], "message groups";
+    Expiry: Address, [], "expiry";
+    Delay: Address, [], "scheduled messages";
+    DeadLetters: Address, [], "dead letters";
+    AutoCreate: Address, [], "auto-creation and auto-deletion";
+    Large: Address, [], "large messages";
+    NonDurable: Address, [], "non-durable messages";
+    DuplicateIds: Address, [], "duplicate ids";
+    Permissions: Address, [], "a user who is denied a queue";
+    Redistribution: Address, [Cluster], "redistribution";
+    CoreBridge: Address, [], "a Core bridge";
+    AmqpBridge: Address, [], "an AMQP bridge";
+    QueueFederation: Address, [], "queue federation";
+    AddressFederation: Address, [Topic], "address federation";
+    ChangeFilter: Address, [Filter], "a changed filter";
+    Disable: Address, [], "a disabled queue";
+    Pause: Address, [], "a paused queue";
+    Purge: Address, [], "a purge";
+    Recreate: Address, [], "a deleted and recreated queue";
+    Move: Address, [], "moved messages";
+    Retry: Address, [DeadLetters], "retried dead letters";
+    Kill: Event, [], "killed brokers";
+    PowerLoss: Event, [], "power losses";
+    Stop: Event, [], "orderly stops";
+    Reset: Event, [], "reset links";
+    Partition: Event, [], "partitions";
+    SlowDisk: Event, [], "a slow disk";
+    SplitBrain: Event, [Pair], "a split brain and its merge";
+    Reload: Event, [], "reloads";
+    ScaleDown: Event, [Cluster], "a scale-down";
+    WipeBackup: Event, [Pair], "a wiped backup";
+    WipeTarget: Event, [Mirror], "a mirror's target that is wiped or restored";
+    PurgeMirror: Event, [Mirror], "a purge of a mirror's events or of its target";
+    MirrorFilter: Event, [Mirror], "a mirror's filter that is narrowed and widened";
+    LoseSource: Event, [Mirror], "a mirror's source that is wiped or restored";
+    TakeOver: Event, [Mirror], "a failover to the mirror's target";
+}
+
+/// A set of features. Its text is their names with commas between them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct Features(u128);
+
+impl Feature {
+    pub(super) fn scope(self) -> Scope {
+        TABLE[self as usize].1
+    }
+}
+
+impl Features {
+    /// Every feature.
+    pub const ALL: Self = Self((1 << TABLE.len()) - 1);
+    /// Those that connect the main site to a remote one.
+    pub(super) const LINKS: Self = Self::of(&[
+        Feature::CoreBridge,
+        Feature::AmqpBridge,
+        Feature::QueueFederation,
+        Feature::AddressFederation,
+    ]);
+
+    pub(super) const fn of(features: &[Feature]) -> Self {
+        match features {
+            [] => Self(0),
+            [first, rest @ ..] => Self(1 << *first as u32 | Self::of(rest).0),
+        }
+    }
+
+    /// Mostly a few, because a feature can hide the faults of others.
+    pub(super) fn drawn(random: &mut Random) -> Self {
+        use Feature::*;
+        let count = random.pick(&[3, 5, 7, 7, 10, 14]);
+        let mut drawn = Self::from_iter((0..count).map(|_| TABLE[random.index(TABLE.len())].0));
+        if random.chance(60) {
+            drawn |= random.pick(&[Kill, PowerLoss, Stop, Reset]);
+        }
+        if random.chance(50) {
+            drawn |= random.pick(&[Disable, Disable, Pause, Move, Retry]);
+        }
+        if drawn.any(&[CoreFederation, RemoteCluster]) {
+            drawn |= random.pick(&[QueueFederation, AddressFederation]);
+        }
+        drawn = drawn.completed();
+        // Features that no address can have together meet on the way from one address to the next.
+        if !drawn.fits_one_address() && random.chance(60) {
+            drawn |= Divert;
+        }
+        drawn
+    }
+
+    /// With those that they need.
+    pub(super) fn completed(self) -> Self {
+        self.iter()
+            .fold(self, |all, it| all | Self::of(TABLE[it as usize].2))
+    }
+
+    /// Without this one, and those that need it.
+    pub(super) fn without(self, feature: Feature) -> Self {
+        self.iter()
+            .filter(|it| !Self::from(*it).completed().has(feature))
+            .collect()
+    }
+
+    pub(super) fn fits_one_address(self) -> bool {
+        use Feature::*;
+        let at_most_one = |of: &[Feature]| (self & Self::of(of)).0.count_ones() <= 1;
+        let of_queues = [
+            Topic,
+            Filter,
+            Selectors,
+            Paging,
+            Block,
+            Fail,
+            Drop,
+            Ring,
+            LastValue,
+            DeadLetters,
+            AutoCreate,
+            Permissions,
+            Redistribution,
+            CoreBridge,
+            AmqpBridge,
+            QueueFederation,
+            Disable,
+            Pause,
+            Purge,
+            Recreate,
+            Move,
+        ];
+        at_most_one(&[Paging, Block, Fail, Drop])
+            && at_most_one(&[CoreBridge, AmqpBridge, QueueFederation])
+            && !(self.has(Topic) && self.any(&[QueueFederation, AmqpBridge]))
+            && !(self.has(AutoCreate) && self.any(&[Topic, Filter]))
+            && !(self.has(StreamOnly) && self.any(&of_queues))
+    }
+
+    pub(super) fn has(self, feature: Feature) -> bool {
+        self.0 >> feature as u32 & 1 == 1
+    }
+
+    pub(super) fn any(self, features: &[Feature]) -> bool {
+        self.0 & Self::of(features).0 != 0
+    }
+
+    pub(super) fn has_link(self) -> bool {
+        self.0 & Self::LINKS.0 != 0
+    }
+
+    pub(super) fn iter(self) -> impl DoubleEndedIterator<Item = Feature> {
+        TABLE.iter().map(|it| it.0).filter(move |it| self.has(*it))
+    }
+
+    pub(super) fn in_words(self) -> String {
+        Vec::from_iter(self.iter().map(|it| TABLE[it as usize].3)).join("; ")
+    }
+}
+
+impl From<Feature> for Features {
+    fn from(feature: Feature) -> Self {
+        Self::of(&[feature])
+    }
+}
+
+impl FromIterator<Feature> for Features {
+    fn from_iter<I: IntoIterator<Item = Feature>>(features: I) -> Self {
+        features.into_iter().fold(Self(0), BitOr::bitor)
+    }
+}
+
+impl<T: Into<Features>> BitOr<T> for Features {
+    type Output = Self;
+
+    fn bitor(self, other: T) -> Self {
+        Self(self.0 | other.into().0)
+    }
+}
+
+impl<T: Into<Features>> BitOrAssign<T> for Features {
+    fn bitor_assign(&mut self, other: T) {
+        self.0 |= other.into().0;
+    }
+}
+
+impl BitAnd for Features {
+    type Output = Self;
+
+    fn bitand(self, other: Self) -> Self {
+        Self(self.0 & other.0)
+    }
+}
+
+impl fmt::Debug for Features {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Vec::from_iter(self.iter().map(|it| format!("{it:?}"))).join(","))
+    }
+}
+
+impl FromStr for Features {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let named = |name: &str| {
+            let found = Self::ALL
+                .iter()
+                .find(|it| format!("{it:?}").eq_ignore_ascii_case(name));
+            found.ok_or_else(|| format!("{name} is none of the features {:?}", Self::ALL))
+        };
+        let names = text.split(',').filter(|it| !it.is_empty());
+        names
+            .map(named)
+            .collect::<Result<Self, _>>()
+            .map(Self::completed)
+    }
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Looks into the brokers: whether they have settled, whether mirrors are equal, and what is left at rest.
+
+use std::collections::BTreeSet;
+
+use hind_engine::management::facts::Backup;
+use hind_engine::state::State;
+use hind_engine::storage::file::{File, is_history};
+use hind_model::message::Value;
+use hind_model::site::mirror::is_mirror_queue;
+
+use super::Hosts;
+use super::feature::Feature;
+use super::message::uid_of;
+use super::oracle::{Kind, Place};
+use super::world::stuck;
+use crate::simulator::check::Violation;
+use crate::simulator::disk::bulk::Name;
+use crate::simulator::hosts::is_forwarding;
+
+/// The nodes that are not switched off.
+pub fn nodes(hosts: &Hosts) -> impl Iterator<Item = usize> {
+    hosts
+        .machines
+        .iter()
+        .filter(|it| it.broker.rank == 0 && !it.is_switched_off)
+        .map(|it| it.broker.node)
+}
+
+pub fn state(hosts: &Hosts, node: usize) -> Option<&State> {
+    Some(hosts.node(node)?.engine().state())
+}
+
+/// The number of messages on a queue, if it exists.
+pub fn count(hosts: &Hosts, node: usize, queue: &str) -> Option<u64> {
+    let state = state(hosts, node)?;
+    Some(state.message_count(state.queues.named(queue)?.id()))
+}
+
+/// A node without one active broker and a backup in sync, or a message between two nodes of a cluster or a mirror.
+pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
+    let unhealthy = nodes(hosts).find(|node| {
+        let machines = || hosts.machines.iter().filter(|it| it.broker.node == *node);
+        let pair = hosts.node(*node).and_then(|it| it.status().pair);
+        hosts.is_partitioned()
+            || machines().any(|it| it.process.is_none())
+            || machines().filter(|it| it.serves()).count() != 1
+            || pair.is_some_and(|it| it.replica != Backup::InSync)
+    });
+    let unhealthy = unhealthy.map(|node| stuck(format!("node {node} has not recovered")));
+    unhealthy.or_else(|| {
+        backlog(hosts, |_, name| {
+            is_forwarding(name) || is_mirror_queue(name)
+        })
+    })
+}
+
+/// One of the selected queues that has messages.
+pub fn backlog(hosts: &Hosts, selects: impl Fn(usize, &str) -> bool) -> Option<Violation> {
+    nodes(hosts).find_map(|node| {
+        let state = state(hosts, node)?;
+        let queue = state
+            .queues
+            .iter()
+            .find(|it| selects(node, it.name()) && state.message_count(it.id()) > 0)?;
+        let (name, delivering) = (queue.name(), queue.delivering.all.messages);
+        Some(Violation::new(
+            "stuck",
+            format!(
+                "{name} of node {node} keeps {:?}, {delivering} in delivery",
+                Content::of(state, name)
+            ),
+        ))
+    })
+}
+
+/// The number of a queue's messages, and the sorted uids of those in memory.
+#[derive(PartialEq, Eq, Debug, Default)]
+struct Content(u64, Vec<usize>);
+
+impl Content {
+    fn of(state: &State, queue: &str) -> Self {
+        let Some(queue) = state.queues.named(queue) else {
+            return Self::default();
+        };
+        let uids = queue
+            .entries()
+            .filter_map(|(_, it)| match it.message.carries("uid") {
+                Some(Value::Text(uid)) => uid.parse().ok(),
+                _ => uid_of(it.message.body.inline()?),
+            });
+        let mut uids = Vec::from_iter(uids);
+        uids.sort_unstable();
+        Self(state.message_count(queue.id()), uids)
+    }
+
+    /// Whether it may have all messages of another. Only the drain of the queue shows which ones are in its pages.
+    fn includes(&self, other: &Self) -> bool {
+        let lacking = other
+            .1
+            .iter()
+            .filter(|it| self.1.binary_search(it).is_err());
+        self.0 >= other.0 && lacking.count() as u64 <= self.0 - self.1.len() as u64
+    }
+}
+
+/// A queue that has other messages at a mirror's target than at its source.
+pub fn unequal_mirror(hosts: &Hosts) -> Option<Violation> {
+    hosts.layout.scenario.mirrors().find_map(|(source, target)| {
+        let states = [state(hosts, source)?, state(hosts, target)?];
+        let names = states.iter().flat_map(|it| it.queues.iter()).map(|it| it.name());
+        BTreeSet::from_iter(names.filter(|it| !it.starts_with('$'))).into_iter().find_map(|name| {
+            let [one, other] = states.map(|it| Content::of(it, name));
+            let is_equal = one.includes(&other) && other.includes(&one);
+            (!is_equal).then(|| Violation::new("mirror", format!("{name} has {one:?} on node {source}, and {other:?} on node {target}")))
+        })
+    })
+}
+
+/// A queue, a table entry or a file that outlives all messages.
+pub fn leftover(hosts: &Hosts) -> Option<Violation> {
+    let in_state = nodes(hosts).find_map(|node| {
+        let state = state(hosts, node)?;
+        // Each other node of a cluster has a queue for this one's notifications.
+        let scenario = &hosts.layout.scenario;
+        let others = scenario.nodes_of(scenario.nodes[node].site).len() - 1;
+        let (notifications, queues): (Vec<_>, Vec<_>) = state
+            .queues
+            .iter()
+            .partition(|it| it.name().starts_with("notif."));
+        let queue = queues
+            .iter()
+            .find(|it| !is_lasting(hosts, node, it.name()))
+            .or(notifications.get(others));
+        let in_histories =
+            BTreeSet::from_iter(state.pages.of_histories().flat_map(|(_, it)| it.large()));
+        let what = queue
+            .map(|it| format!("the queue {}", it.name()))
+            .or_else(|| state.prepared.lines().pop())
+            .or_else(|| state.pending_entries().next())
+            .or_else(|| {
+                state
+                    .pages
+                    .iter()
+                    .find(|it| !is_history(it.0))
+                    .map(|it| format!("page {}", it.0))
+            })
+            .or_else(|| {
+                state
+                    .large_bodies()
+                    .difference(&in_histories)
+                    .next()
+                    .map(|it| format!("{it:?}"))
+            })?;
+        Some(format!("node {node} keeps {what}"))
+    });
+    let on_disk = || {
+        nodes(hosts).find_map(|node| {
+            let (state, disk) = (
+                state(hosts, node)?,
+                &hosts.machines[hosts.active(node)?].disk.bulk,
+            );
+            let (name, _) = disk.files().find(|(name, _)| {
+                !disk.is_aside(*name)
+                    && match *name {
+                        Name::Page(id) => state.pages.get(id).is_none(),
+                        Name::Body(id) => !state.needs(File::Body(id)),
+                    }
+            })?;
+            Some(format!("node {node} keeps the file {name:?}"))
+        })
+    };
+    in_state
+        .or_else(on_disk)
+        .map(|what| Violation::new("leftover", what))
+}
+
+/// Whether a queue is configured, or belongs to a link or an MQTT session.
+fn is_lasting(hosts: &Hosts, node: usize, queue: &str) -> bool {
+    let scenario = &hosts.layout.scenario;
+    let is_of_address = scenario.addresses.iter().any(|address| {
+        Place::all_of(address, scenario).any(|place| match place.kind {
+            Kind::Session => queue.starts_with(&address.part("device")),
+            Kind::Moved => queue == address.part("moved"),
+            Kind::Far(_) if queue.starts_with("federat") => queue.contains(&address.name()),
+            // A queue that was never used is not auto-deleted, and neither is one that a link consumes from or fills.
+            Kind::First
+                if address.has(Feature::AutoCreate)
+                    && !address.features.has_link()
+                    && !scenario.has(Feature::Mirror) =>
+            {
+                false
+            }
+            _ => place.queue(node, scenario).is_some_and(|it| it == queue),
+        })
+    });
+    is_of_address || is_forwarding(queue) || is_mirror_queue(queue)
+}

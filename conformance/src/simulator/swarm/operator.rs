@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What operators do while clients work, and how they undo it at the end of the round.
+
+use std::collections::BTreeMap;
+
+use hind_model::id::Ticket;
+use hind_model::json::Json;
+use hind_model::management::{self, Resource};
+use hind_model::site::mirror::queue_name;
+
+use super::diagnosis::expect_cause;
+use super::feature::Feature::{self, *};
+use super::inspection;
+use super::message::COLOURS;
+use super::oracle::{Kind, Place};
+use super::scenario::Site;
+use super::world::World;
+use crate::simulator::check::Violation;
+use crate::simulator::disk::Disk;
+
+pub const OPERATIONS: [Feature; 11] = [
+    ChangeFilter,
+    Disable,
+    Pause,
+    Purge,
+    Recreate,
+    Move,
+    Retry,
+    Reload,
+    WipeTarget,
+    PurgeMirror,
+    MirrorFilter,
+];
+
+/// An operation on a queue.
+#[derive(Debug)]
+struct Call {
+    feature: Feature,
+    place: Place,
+    node: usize,
+    queue: String,
+    ticket: Option<Ticket>,
+}
+
+#[derive(Debug, Default)]
+pub struct Operator {
+    /// Those of this round.
+    calls: Vec<Call>,
+    /// Copies of each node's disks.
+    backups: BTreeMap<usize, Vec<Disk>>,
+}
+
+fn queue(name: &str) -> Resource {
+    Resource::new(management::Kind::Queue, name)
+}
+
+impl Operator {
+    /// Carries out one of [`OPERATIONS`].
+    pub fn act(&mut self, feature: Feature, world: &mut World) {
+        world.note(format_args!("{feature:?}"));
+        let (scenario, random) = (&mut world.hosts.layout.scenario, &mut world.hosts.random);
+        match feature {
+            Reload => {
+                scenario.revision += 1;
+                world.hosts.reload();
+            }
+            MirrorFilter => {
+                scenario.mirror_filter = random.pick(&["!a0", "!a0.", "a1"]);
+                world.hosts.reload();
+            }
+            WipeTarget => {
+                let site = if scenario.has(ChainedMirror) && random.chance(40) {
+                    Site::Chained
+                } else {
+                    Site::Standby
+                };
+                self.lose(site, world);
+            }
+            PurgeMirror => purge_mirror(world),
+            _ => return self.act_on_queue(feature, world),
+        }
+        world.oracle.effective |= feature;
+    }
+
+    fn act_on_queue(&mut self, feature: Feature, world: &mut World) {
+        let (scenario, random) = (&mut world.hosts.layout.scenario, &mut world.hosts.random);
+        let mut addresses = scenario.addresses.iter().filter(|it| it.has(feature));
+        let Some(&address) = (if random.chance(70) {
+            addresses.next()
+        } else {
+            addresses.next_back()
+        }) else {
+            return;
+        };
+        let kind = if feature == Retry {
+            Kind::Dead
+        } else {
+            Kind::First
+        };
+        let place = Place {
+            address: address.number,
+            kind,
+        };
+        if feature == ChangeFilter {
+            scenario.addresses[address.number].rejected =
+                Some(COLOURS[usize::from(address.rejected == Some(COLOURS[0]))]);
+            world.oracle.change_filter(place);
+            world.oracle.note(address.number, feature);
+            return world.hosts.reload();
+        }
+        let is_remote = matches!(feature, Disable | Pause | Retry)
+            && address.remote_queue().is_some()
+            && random.chance(70);
+        let nodes = scenario.nodes_of(if is_remote { Site::Remote } else { Site::Main });
+        let node = nodes.start + random.index(nodes.len());
+        let name = place
+            .queue(node, scenario)
+            .expect("the address has a queue");
+        let (resource, operation, parameters) = match feature {
+            Disable => (queue(&name), "disable", Vec::new()),
+            Pause => (queue(&name), "pause", vec![random.chance(50).into()]),
+            Purge => (queue(&name), "removeAllMessages", Vec::new()),
+            Move => (
+                queue(&name),
+                "moveMessages",
+                vec![
+                    random.pick(&["", "colour = 'green'"]).into(),
+                    address.part("moved").into(),
+                ],
+            ),
+            Retry => (queue(&name), "retryMessages", Vec::new()),
+            Recreate => (
+                Resource::broker(),
+                "destroyQueue",
+                vec![name.as_str().into(), true.into()],
+            ),
+            _ => unreachable!("{feature:?} is no operation"),
+        };
+        let ticket = world.hosts.invoke(node, resource, operation, parameters);
+        self.calls.push(Call {
+            feature,
+            place,
+            node,
+            queue: name,
+            ticket,
+        });
+    }
+
+    /// Undoes the operations of a round once the brokers have settled, and tells the oracle what they may have destroyed.
+    pub fn conclude(&mut self, world: &mut World) -> Result<(), Violation> {
+        let mut must_reload =
+            !std::mem::take(&mut world.hosts.layout.scenario.mirror_filter).is_empty();
+        for call in std::mem::take(&mut self.calls) {
+            let answer = call.ticket.and_then(|it| world.answers.remove(&it)?.ok());
+            if answer.is_some_and(|it| it.as_number() != Some(0)) {
+                world.oracle.note(call.place.address, call.feature);
+            }
+            // A link keeps the messages for a disabled queue at its source.
+            let is_remote = world.scenario().nodes[call.node].site == Site::Remote;
+            match call.feature {
+                Purge | Recreate => world.oracle.excuse(0, |it| it == call.place),
+                Disable if !is_remote => world
+                    .oracle
+                    .excuse(world.oracle.round, |it| it == call.place),
+                _ => {}
+            }
+            let (again, cause, undo) = match call.feature {
+                Disable => ("disable", "disabled", "enable"),
+                Pause => ("pause", "paused", "resume"),
+                feature => {
+                    must_reload |= feature == Recreate;
+                    continue;
+                }
+            };
+            // A restart may have undone it. The calls fail if the queue has been deleted.
+            world
+                .call(call.node, queue(&call.queue), again, Vec::new())?
+                .ok();
+            let exists = inspection::count(&world.hosts, call.node, &call.queue).is_some();
+            if exists || !world.scenario().has(AutoCreate) && !world.scenario().has(Cluster) {
+                expect_cause(
+                    world,
+                    call.node,
+                    &call.queue,
+                    &[if exists { cause } else { "missing" }],
+                )?;
+            }
+            world
+                .call(call.node, queue(&call.queue), undo, Vec::new())?
+                .ok();
+        }
+        if must_reload {
+            world.hosts.reload();
+        }
+        Ok(())
+    }
+
+    /// Copies the disks of all nodes.
+    pub fn back_up(&mut self, world: &World) {
+        self.backups = (0..world.scenario().nodes.len())
+            .map(|it| (it, world.hosts.copy_disks(it)))
+            .collect();
+    }
+
+    /// A site loses its data, and starts with its copy if it has one. Returns whether it has.
+    pub fn lose(&mut self, site: Site, world: &mut World) -> bool {
+        let nodes = world.scenario().nodes_of(site);
+        let is_restored = self.backups.contains_key(&nodes.start);
+        let counter = match (site, is_restored) {
+            (Site::Main, false) => "mirror.source_wiped",
+            (Site::Main, true) => "mirror.source_restored",
+            (_, false) => "mirror.target_wiped",
+            (_, true) => "mirror.target_restored",
+        };
+        world.hosts.counters.hit(counter);
+        world.note(format_args!("{counter}"));
+        for node in nodes {
+            world
+                .hosts
+                .replace_disks(node, self.backups.remove(&node).unwrap_or_default());
+        }
+        is_restored
+    }
+}
+
+/// Purges the events of a mirror, or purges or deletes a queue of its target. A dual mirror would pass the latter on.
+fn purge_mirror(world: &mut World) {
+    let (scenario, random) = (&world.hosts.layout.scenario, &mut world.hosts.random);
+    let (source, target) = random.pick(&Vec::from_iter(scenario.mirrors()));
+    let name = scenario.addresses[0].first_queue();
+    match random.index(if scenario.has(DualMirror) { 1 } else { 3 }) {
+        0 => world.hosts.invoke(
+            source,
+            queue(&queue_name("mirror")),
+            "removeAllMessages",
+            Vec::new(),
+        ),
+        1 => world
+            .hosts
+            .invoke(target, queue(&name), "removeAllMessages", Vec::new()),
+        _ => world.hosts.invoke(
+            target,
+            Resource::broker(),
+            "destroyQueue",
+            vec![name.into(), Json::from(true)],
+        ),
+    };
+}

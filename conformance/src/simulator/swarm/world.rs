@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The brokers, clients and oracle of a run, and the loop that advances them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hind_model::id::{ConnectionId, Ticket};
+use hind_model::json::Json;
+use hind_model::management::{Answer, Resource};
+
+use super::Hosts;
+use super::connection::Connection;
+use super::consumer::{Consumer, Duty};
+use super::oracle::Oracle;
+use super::producer::Producer;
+use super::scenario::{Scenario, Site};
+use super::wire::Reply;
+use crate::simulator::check::Violation;
+use crate::simulator::clock::MILLISECOND;
+
+/// A wait that takes longer in virtual time is stuck.
+const WAIT_MAX: u64 = 90_000 * MILLISECOND;
+/// A run with more steps is in a busy loop.
+const STEPS_MAX: u64 = 1_500_000;
+/// How often a wait looks at the brokers.
+const POLL: u64 = 50 * MILLISECOND;
+const PRODUCERS: usize = 3;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Client {
+    Producer(usize),
+    Consumer(usize),
+}
+
+#[derive(Debug)]
+pub struct World {
+    pub hosts: Hosts,
+    pub oracle: Oracle,
+    pub producers: Vec<Producer>,
+    pub consumers: Vec<Consumer>,
+    /// The connection of the XA transaction manager.
+    pub recovery: Option<Connection>,
+    /// The results of management operations.
+    pub answers: BTreeMap<Ticket, Result<Json, String>>,
+    /// When a consumer has last got a message.
+    pub delivered_at: u64,
+    pub steps: u64,
+    timers: BTreeSet<(u64, Client)>,
+}
+
+pub fn stuck(what: impl Into<String>) -> Violation {
+    Violation::new("liveness", what.into())
+}
+
+impl World {
+    pub fn new(hosts: Hosts) -> Self {
+        let scenario = &hosts.layout.scenario;
+        let nodes = scenario.nodes_of(Site::Main).len();
+        Self {
+            oracle: Oracle::new(scenario),
+            producers: (0..PRODUCERS)
+                .map(|it| Producer::new(it, it % nodes))
+                .collect(),
+            consumers: Consumer::all(scenario, "reader"),
+            recovery: None,
+            answers: BTreeMap::new(),
+            delivered_at: 0,
+            steps: 0,
+            timers: BTreeSet::new(),
+            hosts,
+        }
+    }
+
+    pub fn scenario(&self) -> &Scenario {
+        &self.hosts.layout.scenario
+    }
+
+    pub fn note(&mut self, what: std::fmt::Arguments<'_>) {
+        self.hosts
+            .trace
+            .line(self.hosts.now, format_args!("world"), what);
+    }
+
+    /// Disconnects all clients. Each producer is to send `quota` messages, and each consumer gets a new duty.
+    pub fn assign(&mut self, quota: usize, duty: impl Fn(&Scenario, &Consumer) -> Duty) {
+        self.timers.clear();
+        let now = self.hosts.now;
+        for (index, producer) in self.producers.iter_mut().enumerate() {
+            producer.disconnect(&mut self.hosts, &mut self.oracle);
+            producer.quota = quota;
+            self.timers
+                .extend((quota > 0).then_some((now, Client::Producer(index))));
+        }
+        for (index, consumer) in self.consumers.iter_mut().enumerate() {
+            consumer.disconnect(&mut self.hosts);
+            consumer.duty = duty(&self.hosts.layout.scenario, consumer);
+            self.timers
+                .extend((consumer.duty != Duty::Leave).then_some((now, Client::Consumer(index))));
+        }
+    }
+
+    /// Calls a management operation of an active node, and waits for its result.
+    pub fn call(
+        &mut self,
+        node: usize,
+        resource: Resource,
+        operation: &str,
+        parameters: Vec<Json>,
+    ) -> Result<Result<Json, String>, Violation> {
+        let unanswered = || stuck(format!("node {node} does not answer {operation}"));
+        let ticket = self
+            .hosts
+            .invoke(node, resource, operation, parameters)
+            .ok_or_else(unanswered)?;
+        let limit = self.hosts.now + WAIT_MAX;
+        self.pass_output()?;
+        while !self.answers.contains_key(&ticket) && self.hosts.now < limit {
+            self.step(limit)?;
+        }
+        self.answers.remove(&ticket).ok_or_else(unanswered)
+    }
+
+    /// Runs until there has been no `obstacle` for some milliseconds. One that stays is a violation.
+    pub fn wait(
+        &mut self,
+        goal: &str,
+        quiet_ms: u64,
+        obstacle: impl Fn(&Self) -> Option<Violation>,
+    ) -> Result<(), Violation> {
+        self.note(format_args!("waits until {goal}"));
+        let (limit, mut since) = (self.hosts.now + WAIT_MAX, None);
+        loop {
+            match obstacle(self) {
+                Some(it) if self.hosts.now > limit => {
+                    return Err(Violation::new(
+                        it.check,
+                        format!("{}, in the wait until {goal}", it.what),
+                    ));
+                }
+                Some(_) => since = None,
+                None if self.hosts.now
+                    >= *since.get_or_insert(self.hosts.now) + quiet_ms * MILLISECOND =>
+                {
+                    return Ok(());
+                }
+                None => {}
+            }
+            self.run_for(POLL)?;
+        }
+    }
+
+    pub fn run_for(&mut self, nanoseconds: u64) -> Result<(), Violation> {
+        let limit = self.hosts.now + nanoseconds;
+        while self.hosts.now < limit {
+            self.step(limit)?;
+        }
+        Ok(())
+    }
+
+    /// Runs the next event or timer, if one is due by `limit`.
+    pub fn step(&mut self, limit: u64) -> Result<(), Violation> {
+        self.steps += 1;
+        if self.steps > STEPS_MAX {
+            return Err(Violation::new(
+                "idle",
+                "a broker never goes idle".to_owned(),
+            ));
+        }
+        self.pass_output()?;
+        let timer = self.timers.first().copied().filter(|(at, _)| *at <= limit);
+        if !self.hosts.step(timer.map_or(limit, |(at, _)| at))?
+            && let Some((_, client)) = timer.and_then(|it| self.timers.take(&it))
+        {
+            let after = match client {
+                Client::Producer(it) => self.producers[it].step(&mut self.hosts, &mut self.oracle),
+                Client::Consumer(it) => self.consumers[it].step(&mut self.hosts),
+            };
+            self.timers.insert((self.hosts.now + after, client));
+        }
+        self.pass_output()
+    }
+
+    fn pass_output(&mut self) -> Result<(), Violation> {
+        loop {
+            if let Some((id, bytes)) = self.hosts.packets.pop_front() {
+                self.pass(id, Some(&bytes))?;
+            } else if let Some((id, event)) = self.hosts.inbox.pop_front() {
+                // An event is for a protocol machine that has ended.
+                if event.is_none() {
+                    self.pass(id, None)?;
+                }
+            } else if let Some((ticket, answer)) = self.hosts.answers.pop_front() {
+                self.note(format_args!("gets the answer {answer:?}"));
+                self.answers.insert(
+                    ticket,
+                    match answer {
+                        Ok(Answer::Value(value)) => Ok(value),
+                        other => Err(format!("{other:?}")),
+                    },
+                );
+            } else {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Passes bytes, or the end of a connection, to its client.
+    fn pass(&mut self, id: ConnectionId, bytes: Option<&[u8]>) -> Result<(), Violation> {
+        let (hosts, oracle) = (&mut self.hosts, &mut self.oracle);
+        let read = |connection: &mut Option<Connection>, hosts: &mut Hosts| match (
+            connection.as_mut().filter(|it| it.id == id),
+            bytes,
+        ) {
+            (None, _) => Ok(Vec::new()),
+            (Some(it), Some(bytes)) => it.read(bytes, hosts),
+            (Some(_), None) => Ok(vec![Reply::Failed("the connection has ended".to_owned())]),
+        };
+        for producer in &mut self.producers {
+            for reply in read(&mut producer.connection, hosts)? {
+                producer.handle(reply, hosts, oracle)?;
+            }
+        }
+        for consumer in &mut self.consumers {
+            for reply in read(&mut consumer.connection, hosts)? {
+                if let Reply::Delivery(..) = reply {
+                    self.delivered_at = hosts.now;
+                }
+                consumer.handle(reply, hosts, oracle)?;
+            }
+        }
+        match read(&mut self.recovery, hosts)?.pop() {
+            Some(Reply::Failed(why)) => Err(Violation::new(
+                "refusal",
+                format!("XA recovery fails: {why}"),
+            )),
+            _ => Ok(()),
+        }
+    }
+}
