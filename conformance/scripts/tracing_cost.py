@@ -11,7 +11,7 @@ import random
 import statistics
 
 from instructions import Counted, totals
-from measure.bystander import cpu_seconds
+from measure.process import cpu_seconds
 from measure.report import header, row
 
 from support.broker import Broker, wait_until
