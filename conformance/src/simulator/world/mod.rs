@@ -290,7 +290,8 @@ impl World {
         machines.sort_by_key(|machine| machine.number);
         let brokers = Brokers {
             machines,
-            is_settled: self.is_settled(),
+            // A spare behind a partition still redirects to the broker that was active before.
+            is_settled: self.is_settled() && !self.peer_network.holds_traffic(self.now),
             may_fork: self.may_fork(),
             now: self.now,
         };

@@ -17,6 +17,8 @@ use crate::simulator::planted::{self, Planted};
 
 /// The timeout for probing an address.
 const PROBE_TIMEOUT: u64 = 500 * MILLISECOND;
+/// The longest time that a message takes without a partition.
+const DELAY_MAX: u64 = 200_000;
 
 /// The network between the machines.
 #[derive(Debug, Default)]
@@ -45,6 +47,14 @@ impl PeerNetwork {
     /// The open link between two machines.
     pub fn link(&self, one: usize, other: usize) -> Option<LinkId> {
         self.paths[one][other].link
+    }
+
+    /// Whether a partition holds traffic, or traffic that it held has not arrived yet.
+    pub fn holds_traffic(&self, now: u64) -> bool {
+        self.paths.as_flattened().iter().any(|path| {
+            let is_late = path.last.iter().any(|at| *at > now + DELAY_MAX);
+            path.held_until > now || is_late
+        })
     }
 
     /// Heals all partitions.
@@ -135,7 +145,7 @@ impl World {
             );
         }
         let incarnation = self.numbered(to).incarnation;
-        let delay = self.random.between(5_000, 200_000);
+        let delay = self.random.between(5_000, DELAY_MAX);
         let path = &mut self.peer_network.paths[from][to];
         let last = &mut path.last[usize::from(is_beat)];
         *last = (self.now.max(path.held_until) + delay).max(*last);
