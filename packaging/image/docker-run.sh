@@ -15,12 +15,34 @@ fail() {
     exit 1
 }
 
+# Translates the variables of ArkMQ's image, which Quarkus's Dev Services set. This image's own win if they differ from their defaults.
+adopt_amq_variables() {
+    local option
+    if [[ ${AMQ_USER:-}${AMQ_PASSWORD:-} && ${ARTEMIS_USER:-}:${ARTEMIS_PASSWORD:-} == artemis:artemis ]]; then
+        ARTEMIS_USER=${AMQ_USER:-artemis} ARTEMIS_PASSWORD=${AMQ_PASSWORD:-artemis}
+        # quarkus-artemis gives the application no login. Only a broker for tests, which syncs nothing to disk, is opened for it.
+        if [[ ${AMQ_EXTRA_ARGS:-} == *--no-fsync* && "$AMQ_EXTRA_ARGS ${EXTRA_ARGS:-}" != *--require-login* ]]; then
+            echo "AMQ_EXTRA_ARGS has --no-fsync, as in Dev Services, so clients need no login. Add --require-login to demand one."
+            ANONYMOUS_LOGIN=true
+        fi
+    fi
+    if [[ ${AMQ_EXTRA_ARGS:-} && ${EXTRA_ARGS:-} == "--http-host 0.0.0.0 --relax-jolokia" ]]; then
+        EXTRA_ARGS=$AMQ_EXTRA_ARGS
+        if [[ $EXTRA_ARGS == *--allow-anonymous* ]]; then ANONYMOUS_LOGIN=true; fi
+        # `create` refuses an option that is given twice.
+        for option in "--http-host 0.0.0.0" --relax-jolokia; do
+            if [[ $EXTRA_ARGS != *"${option% *}"* ]]; then EXTRA_ARGS+=" $option"; fi
+        done
+    fi
+}
+
 # Writes a complete instance into the staging folder, with the paths that it will have in this one.
 stage() {
     local login=--require-login anonymous=${ANONYMOUS_LOGIN:-} extra file
     if [[ ${anonymous,,} == true ]]; then login=--allow-anonymous; fi
+    if [[ ${EXTRA_ARGS:-} == *"$login"* ]]; then login=; fi
     IFS=$' \t\n' read -rd '' -a extra < <(printf %s "${EXTRA_ARGS:-}") || true
-    hind create --user "${ARTEMIS_USER:?}" --password "${ARTEMIS_PASSWORD:?}" --silent "$login" "${extra[@]}" "$PWD/$staging" |
+    hind create --user "${ARTEMIS_USER:?}" --password "${ARTEMIS_PASSWORD:?}" --silent ${login:+"$login"} "${extra[@]}" "$PWD/$staging" |
         sed "s|/$staging||g"
     find "$staging" -type f -exec sed -i "s|/$staging||g" {} +
     for file in etc-override/*; do
@@ -45,6 +67,7 @@ create() {
     local file
     [[ -w . ]] || fail "Cannot create the instance: uid $UID may not write to $PWD. Mount a volume there, or change its owner."
     rm -rf "$staging"
+    adopt_amq_variables
     stage
     # A read-only etc is used as it is.
     if [[ -d etc && ! -w etc ]]; then
