@@ -18,6 +18,7 @@ use crate::codec::{MessageId, ProducerId};
 const TEXT_VIEW_SINCE: u8 = 10;
 /// Older Java clients cannot track a sequence number above this.
 const SEQUENCE_MAX: u64 = i32::MAX as u64;
+const FNV_PRIME: i64 = 0x100_0000_01b3;
 
 /// The producer and the sequence number as the Java client prints them, if the id has a producer.
 pub(super) fn key(id: &MessageId) -> Option<String> {
@@ -100,6 +101,22 @@ pub(crate) fn set_of_stream(id: &mut MessageId, message: &Message, reader: &Arc<
         session_id: -1,
     });
     id.producer_sequence_id = offset % SEQUENCE_MAX.cast_signed();
+}
+
+/// Makes the id of a message distinct for the consumers of `source`, and keeps its text.
+///
+/// A connection has one duplicate filter for each queue that its messages name. Those of a virtual topic name the topic, so the
+/// client would discard a message from one of its queues after receiving it from another.
+pub(super) fn qualify(id: &mut MessageId, source: &str, version: u8) {
+    if version < TEXT_VIEW_SINCE {
+        return;
+    }
+    id.text_view = id.text_view.take().or_else(|| key(id).map(Arc::from));
+    if let Some(producer) = &mut id.producer_id {
+        // A digest, because the id's length is limited. It must be the same on every broker.
+        let mix = |digest: i64, byte| (digest ^ i64::from(byte)).wrapping_mul(FNV_PRIME);
+        producer.session_id ^= source.bytes().fold(FNV_PRIME, mix);
+    }
 }
 
 /// The sender's id for the message. That of AMQP names its type, so that a reply can repeat it as its correlation id.

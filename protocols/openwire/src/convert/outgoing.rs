@@ -2,6 +2,7 @@
 //! Converts the engine's message for an OpenWire consumer.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use hind_model::address::name::split_fqqn;
 use hind_model::event::Delivery;
 use hind_model::message::properties::{
     CORRELATION_ID, GROUP_ID, GROUP_SEQUENCE, INGRESS_TIMESTAMP, LAST_VALUE, NATIVE_MESSAGE_ID,
@@ -135,14 +136,33 @@ pub(crate) fn envelope(
     let encode = || fields(&mut BytesMut::new());
     let shared = scratch.encodings.shared(message, receiver.version, encode);
     let mut to = shared.cloned().unwrap_or_else(|| fields(scratch.bytes()));
-    let destination =
-        destination::of_message(&message.address, receiver.destination, receiver.address);
-    to.destination = Some(destination);
+    let destination = original_topic(message, &to, receiver).unwrap_or_else(|| {
+        destination::of_message(&message.address, receiver.destination, receiver.address)
+    });
     to.redelivery_counter = i32::try_from(delivery.attempts).unwrap_or(i32::MAX);
     if let Some(id) = &mut to.message_id {
         id.broker_sequence_id = receiver.sequence;
+        if destination.kind == DestinationKind::Queue && destination != *receiver.destination {
+            message_id::qualify(id, receiver.address, receiver.version);
+        }
     }
+    to.destination = Some(destination);
     to
+}
+
+/// The topic of a message that was copied from another broker into the queue of this subscriber.
+fn original_topic(
+    message: &Message,
+    to: &codec::Message,
+    receiver: &Receiver<'_>,
+) -> Option<Destination> {
+    let original = to.original_destination.as_ref()?;
+    let is_topic =
+        |it: &Destination| it.kind == DestinationKind::Topic && !destination::is_composite(it);
+    let is_copied = is_topic(original)
+        && is_topic(receiver.destination)
+        && split_fqqn(&message.address).1.is_some();
+    is_copied.then(|| original.clone())
 }
 
 /// The fields that are the same for all consumers with the receiver's version.

@@ -81,6 +81,10 @@ fn stored(from: &codec::Message) -> Message {
 }
 
 fn delivered(message: Message, version: u8) -> codec::Message {
+    delivered_to(&queue("q"), message, version)
+}
+
+fn delivered_to(destination: &Destination, message: Message, version: u8) -> codec::Message {
     let delivery = Delivery {
         consumer: ConsumerId(1),
         delivery: DeliveryId(1),
@@ -89,8 +93,8 @@ fn delivered(message: Message, version: u8) -> codec::Message {
         attempts: 0,
     };
     let receiver = Receiver {
-        destination: &queue("q"),
-        address: "q",
+        destination,
+        address: &destination.name,
         sequence: 0,
         version,
         options: &Options::default(),
@@ -400,4 +404,44 @@ fn changed_properties_are_refused_or_reach_a_consumer_as_a_valid_map() {
         }
     }
     assert!((1..2000).contains(&accepted), "{accepted}");
+}
+
+#[test]
+fn each_queue_of_an_address_gives_a_message_its_own_id_with_the_same_text() {
+    let from = sent(MessageKind::Plain, None);
+    let id = |name, version| {
+        delivered_to(&queue(name), stored(&from), version)
+            .message_id
+            .expect("an id")
+    };
+    assert_eq!(id("q::a", 12), id("q::a", 12));
+    assert_eq!(id("q::a", 12).text_view.as_deref(), Some(ID));
+    for other in ["q::b", "#", "q"] {
+        assert_ne!(id("q::a", 12).producer_id, id(other, 12).producer_id);
+    }
+    assert_eq!(Some(id("q", 12)), from.message_id);
+    assert_eq!(Some(id("q::a", 9)), from.message_id);
+}
+
+#[test]
+fn a_message_that_was_copied_into_a_subscription_names_its_original_topic() {
+    let topic = |name| Destination {
+        kind: DestinationKind::Topic,
+        ..queue(name)
+    };
+    for (address, original, expected) in [
+        ("a.#::s", topic("a.b"), "a.b"),
+        ("a.#::s", topic("a.b,a.c"), "a.#::s"),
+        ("a.#::s", queue("a.b"), "a.#::s"),
+        ("a.c", topic("a.b"), "a.c"),
+    ] {
+        let mut from = sent(MessageKind::Plain, None);
+        from.original_destination = Some(original);
+        let mut message = stored(&from);
+        message.address = address.into();
+        assert_eq!(
+            delivered_to(&topic("a.#"), message, 12).destination,
+            Some(topic(expected))
+        );
+    }
 }
