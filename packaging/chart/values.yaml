@@ -69,7 +69,7 @@ broker:
   loadBalancing: ON_DEMAND
   # Further elements of <core>, such as <diverts>.
   xml: ""
-  # The text of broker.properties, which overrides broker.xml.
+  # The text of broker.properties, which overrides broker.xml. A line that begins with `broker-N.` applies only to node N, counted from 0.
   properties: ""
   # File name -> text. These go into the instance's etc folder, and replace the chart's files of the same name.
   files: {}
@@ -78,6 +78,8 @@ persistence:
   size: 8Gi
   # Null selects the default class.
   storageClass: null
+  # The name of a deleted resource of the ArkMQ operator. The pods get the names of its pods, and use its claims. It cannot change later.
+  arkmqResource: ""
 
 service:
   type: ClusterIP

@@ -65,6 +65,7 @@ write_broker_xml
 for file in "$config"/etc.*; do
     cat "$file" >"$etc/${file#"$config"/etc.}"
 done
+if [[ -f $config/pod.$POD_NAME.properties ]]; then cat "$config/pod.$POD_NAME.properties" >>"$etc/broker.properties"; fi
 if [[ ${1:-} == check ]]; then exec hind check config "$ARTEMIS_INSTANCE"; fi
 if [[ -v HIND_POD_NAME ]]; then
     # Pods 0 and 1 are a pair, 2 and 3, and so on.

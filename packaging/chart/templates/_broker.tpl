@@ -48,7 +48,8 @@
 <cluster-user>hind:cluster</cluster-user>
 <cluster-password>@CLUSTER_PASSWORD@</cluster-password>
 <cluster-connections>
-  <cluster-connection name="hind">
+  {{- /* The names of the imported store-and-forward queues contain that of the operator's cluster connection. */}}
+  <cluster-connection name="{{ if $values.persistence.arkmqResource }}my-cluster{{ else }}hind{{ end }}">
     <connector-ref>{{ $own }}</connector-ref>
     <message-load-balancing>{{ $values.broker.loadBalancing }}</message-load-balancing>
     <max-hops>1</max-hops>
@@ -142,11 +143,16 @@
 {{- $pods := include "hind.pods" . | fromJsonArray -}}
 {{- range $index, $pod := $pods -}}
 {{- $_ := set $data (printf "pod.%s.xml" $pod) (include "hind.brokerXml" (dict "root" $ "pods" $pods "index" $index)) -}}
+{{- $prefix := printf "broker-%d." (div $index (ternary 2 1 $.Values.replicated)) -}}
+{{- range splitList "\n" ($.Values.broker.properties | default "") }}{{ if hasPrefix $prefix . -}}
+{{- $key := printf "pod.%s.properties" $pod -}}
+{{- $_ := set $data $key (print (get $data $key) "\n" (trimPrefix $prefix .)) -}}
+{{- end }}{{ end -}}
 {{- end -}}
 {{- range include "hind.podsWithLostClaims" . | fromJsonArray -}}
 {{- $_ := set $data (print "await-peer." .) (printf "%s/%d" (include "hind.domain" $) (int $.Values.ports.core)) -}}
 {{- end -}}
-{{- with .Values.broker.properties }}{{ $_ := set $data "etc.broker.properties" . }}{{ end -}}
+{{- with .Values.broker.properties }}{{ $_ := set $data "etc.broker.properties" (regexReplaceAll "(?m)^broker-[0-9]+[.].*" . "") }}{{ end -}}
 {{- range $name, $text := .Values.broker.files }}{{ $_ := set $data (print "etc." $name) $text }}{{ end -}}
 {{- toYaml $data -}}
 {{- end -}}

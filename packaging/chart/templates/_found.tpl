@@ -18,10 +18,13 @@ Looks up the release's objects once, and stores them in `.Found`: StatefulSet, P
 {{- end -}}
 {{- end -}}
 
-{{/* Empty unless `object` has the release's labels. Takes `root` and `object`. */}}
+{{/* Empty unless `object` has the release's labels, or is a claim that the ArkMQ operator has left to it. Takes `root` and `object`. */}}
 {{- define "hind.isOwn" -}}
 {{- $labels := dig "metadata" "labels" dict .object -}}
 {{- if and (eq (get $labels "app.kubernetes.io/name") "hind") (eq (get $labels "app.kubernetes.io/instance") .root.Release.Name) }}true{{ end -}}
+{{- with .root.Values.persistence.arkmqResource -}}
+  {{- if and (eq $.object.kind "PersistentVolumeClaim") (regexMatch (printf "^%s-%s-ss-[0-9]+$" . .) $.object.metadata.name) }}true{{ end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* Empty unless this pod exists, is ready and is not being deleted. */}}
@@ -64,8 +67,9 @@ Looks up the release's objects once, and stores them in `.Found`: StatefulSet, P
 {{- define "hind.unusedClaims" -}}
 {{- include "hind.find" . -}}
 {{- $unused := list -}}
-{{- range $name, $_ := .Found.PersistentVolumeClaim }}{{ if hasPrefix "data-" $name }}{{ $unused = append $unused $name }}{{ end }}{{ end -}}
-{{- range include "hind.pods" . | fromJsonArray }}{{ $unused = without $unused (print "data-" .) }}{{ end -}}
+{{- $prefix := print (include "hind.dataVolume" .) "-" -}}
+{{- range $name, $_ := .Found.PersistentVolumeClaim }}{{ if hasPrefix $prefix $name }}{{ $unused = append $unused $name }}{{ end }}{{ end -}}
+{{- range include "hind.pods" . | fromJsonArray }}{{ $unused = without $unused (print $prefix .) }}{{ end -}}
 {{- toJson $unused -}}
 {{- end -}}
 

@@ -5,11 +5,18 @@
 {{- $name := ternary .Release.Name (printf "%s-hind" .Release.Name) (contains "hind" .Release.Name) -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride -}}
+{{- else if .Values.persistence.arkmqResource -}}
+{{- .Values.persistence.arkmqResource }}-ss
 {{- else if regexMatch "^[a-z][-a-z0-9]{0,51}$" $name -}}
 {{- $name -}}
 {{- else -}}
 {{- printf "hind-%s-%s" (.Release.Name | replace "." "-" | trunc 38) (sha256sum .Release.Name | trunc 8) -}}
 {{- end -}}
+{{- end -}}
+
+{{/* The data volume. A claim's name is this, a hyphen and the name of its pod. */}}
+{{- define "hind.dataVolume" -}}
+{{- .Values.persistence.arkmqResource | default "data" -}}
 {{- end -}}
 
 {{/* The StatefulSet of a pair after the first, also of at most 52 characters. Takes `root` and `node`. */}}

@@ -57,7 +57,7 @@ securityContext: {{ toJson .Values.securityContext }}
 {{/* The mounts from which start.sh writes the instance. */}}
 {{- define "hind.instanceMounts" -}}
 - {name: instance, mountPath: /var/lib/artemis-instance}
-- {name: data, mountPath: /var/lib/artemis-instance/data}
+- {name: {{ include "hind.dataVolume" . | toYaml }}, mountPath: /var/lib/artemis-instance/data}
 - {name: credentials, mountPath: /etc/hind/credentials, readOnly: true}
 {{- if .Values.tls.secretName }}
 - {name: tls, mountPath: /etc/hind/tls, readOnly: true}

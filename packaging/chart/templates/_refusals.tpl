@@ -4,6 +4,7 @@
 {{- define "hind.refusals" -}}
 {{- include "hind.find" . -}}
 {{- include "hind.refuseConflictingValues" . -}}
+{{- include "hind.refuseBadTakeover" . -}}
 {{- include "hind.refuseStrandedMessages" . -}}
 {{- include "hind.refuseOutage" . -}}
 {{- end -}}
@@ -21,6 +22,33 @@
 {{- end -}}
 {{- if and (eq .Values.antiAffinity "pairs") (eq (include "hind.layout" .) "shared") -}}
   {{- fail "antiAffinity=pairs needs statefulSetPerPair, but these pairs share one StatefulSet. Use antiAffinity=required, with a worker for each pod." -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "hind.refuseBadTakeover" -}}
+{{- range .Found.StatefulSet }}{{ range .spec.volumeClaimTemplates -}}
+  {{- if ne .metadata.name (include "hind.dataVolume" $) -}}
+    {{- fail "persistence.arkmqResource cannot change in an upgrade, because the brokers would get other claims. Restore its value." -}}
+  {{- end -}}
+{{- end }}{{ end -}}
+{{- with .Values.persistence.arkmqResource -}}
+  {{- $name := include "hind.name" $ -}}
+  {{- if or $.Values.replicated $.Values.fullnameOverride -}}
+    {{- fail "persistence.arkmqResource excludes replicated and fullnameOverride, because each claim belongs to one node and one pod name. Remove them." -}}
+  {{- end -}}
+  {{- range concat (list (dict "name" "config") (dict "name" "credentials") (dict "name" "hind-nodes")) (include "hind.instanceVolumes" $ | fromYamlArray) -}}
+    {{- if eq .name (include "hind.dataVolume" $) -}}
+      {{- fail (printf "persistence.arkmqResource: the pods have another volume named %s, so they cannot mount its claims. Install without it and transfer the messages." .name) -}}
+    {{- end -}}
+  {{- end -}}
+  {{- if and $.Found.live (not $.Found.StatefulSet) -}}
+    {{- if lookup "apps/v1" "StatefulSet" $.Release.Namespace $name -}}
+      {{- fail (printf "The StatefulSet %s still uses the claims. Delete the operator's resource %s first." $name .) -}}
+    {{- end -}}
+    {{- if not (hasKey $.Found.PersistentVolumeClaim (printf "%s-%s-0" . $name)) -}}
+      {{- fail (printf "persistence.arkmqResource: there is no claim %s-%s-0, so the broker would start empty. Check the resource's name and the namespace." . $name) -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}
 {{- end -}}
 

@@ -77,7 +77,7 @@ spec:
       configMap: {name: {{ $name }}-nodes, optional: true}
     {{- if $withInstance }}
     {{- include "hind.instanceVolumes" $ | nindent 4 }}
-    - name: data
+    - name: {{ include "hind.dataVolume" $ | toYaml }}
       emptyDir: {}
     {{- if $.Values.auth.existingSecret }}
     {{- include "hind.credentialsVolume" $ | nindent 4 }}

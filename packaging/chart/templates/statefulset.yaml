@@ -37,7 +37,7 @@ spec:
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
-        name: data
+        name: {{ include "hind.dataVolume" $ | toYaml }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- if kindIs "string" $.Values.persistence.storageClass }}
