@@ -8,11 +8,13 @@ import socket
 from contextlib import ExitStack
 
 import pytest
+from proton import Message
 
 from clustering.test_outgoing import bridge, target_at
 from clustering.test_scale_down import member_flags
-from sites.linked import SECONDS, Site, addresses
+from sites.linked import SECONDS, Site, addresses, connected
 from sites.test_core_federation import POLICIES, federated, stream
+from support import qpid_proton
 from support.broker import Broker, changes, core_settings, free_offsets
 from support.newest_artemis import NewestArtemis
 from support.replicated_pair import wait_for_log
@@ -115,3 +117,21 @@ def test_a_bridge_and_core_federation_work_in_both_directions(start):
             with target.consumer(queue) as consumer:
                 assert received(consumer) == BODIES, queue
             source.await_consumers(queue, 0)
+
+
+@pytest.mark.parametrize("kind", [Broker, NewestArtemis])
+def test_federated_addresses_are_grouped_on_their_wildcard_in_both_directions(start, kind):
+    policies = "".join(f'<{side}-address-policy name="{side}" max-hops="1" allow-wildcard-groupings="true">'
+                       f'<include address-match="{side}.#"/></{side}-address-policy>' for side in ["local", "remote"])
+    ours, theirs = free_offsets(2)
+    far = start(kind, theirs)
+    near = start(Broker, ours, connected(far.broker.port("amqp"), f"<federation>{policies}</federation>"))
+    # Artemis does not escape a quote in its filter.
+    for source, target, group, other in [(far, near, "local", "it's"), (near, far, "remote", "two")]:
+        with target.consumer(f"{group}.one", "MULTICAST") as first, target.consumer(f"{group}.{other}", "MULTICAST") as second:
+            source.await_queues(f"{group}.#", 2)
+            assert source.manage(f"address.{group}.one", "getQueueNames") is None
+            for name in ["unwanted", "one", other, "one"]:
+                with qpid_proton.Client(source.broker) as client:
+                    client.send(f"{group}.{name}", Message(body=name))
+            assert (first.bodies(2), second.bodies(1)) == (["one", "one"], [other])

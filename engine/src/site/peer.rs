@@ -221,6 +221,9 @@ impl Peer {
         let id = LinkId(self.count);
         let link = Link {
             id,
+            grouping: policy
+                .grouping(&store.settings().wildcard, &wanted.local.address)
+                .map(Arc::from),
             policy,
             local: wanted.local.clone(),
             wildcard: Some(store.settings().wildcard)

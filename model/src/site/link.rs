@@ -41,6 +41,8 @@ pub struct Link {
     pub local: Resource,
     /// Set if the local address has wildcards. Each message then keeps its own address, and goes to the local queue alone.
     pub wildcard: Option<WildcardSyntax>,
+    /// See [`Policy::grouping`].
+    pub grouping: Option<Arc<str>>,
     pub routing: RoutingType,
     /// The consumer's selector, without the condition for `max-hops`; empty if it has none.
     pub selector: Arc<str>,

@@ -35,6 +35,8 @@ pub struct Policy {
     pub remote_capabilities: Vec<String>,
     /// A queue behind a divert counts as demand on the divert's address.
     pub divert_bindings: bool,
+    /// `allow-wildcard-groupings`; see [`Policy::grouping`].
+    pub wildcard_groupings: bool,
     /// A bridge of an address keeps the messages that are sent while its link is down.
     pub durable_subscriptions: bool,
     /// How often a message of a federated address may have been federated before; `None`: no limit.
@@ -132,6 +134,7 @@ impl Policy {
             remote_suffix: String::new(),
             remote_capabilities: Vec::new(),
             divert_bindings: false,
+            wildcard_groupings: false,
             durable_subscriptions: false,
             max_hops: None,
             auto_delete: None,
@@ -143,11 +146,30 @@ impl Policy {
 
     /// Whether it selects this address, or this queue of it.
     pub fn selects(&self, syntax: &WildcardSyntax, address: &str, queue: Option<&str>) -> bool {
+        let fits = |it: &Match| it.fits(syntax, address, queue);
+        self.includes.iter().any(fits) && !self.excludes.iter().any(fits)
+    }
+
+    /// The wildcard address on which the other site is to keep the queue for this address, if the policy allows that.
+    pub fn grouping(&self, syntax: &WildcardSyntax, address: &str) -> Option<&str> {
+        // No message has a wildcard as its own address, so the filter of such a queue would match none.
+        if !self.wildcard_groupings || syntax.is_wildcard(address) {
+            return None;
+        }
+        let first = self
+            .includes
+            .iter()
+            .find(|it| it.fits(syntax, address, None))?;
+        syntax.is_wildcard(&first.address).then_some(&first.address)
+    }
+}
+
+impl Match {
+    /// Whether it matches this address, or this queue of it.
+    pub fn fits(&self, syntax: &WildcardSyntax, address: &str, queue: Option<&str>) -> bool {
         let fits = |pattern: &str, name| {
             pattern.is_empty() || pattern == name || syntax.matches(pattern, name)
         };
-        let matches =
-            |it: &Match| fits(&it.address, address) && queue.is_none_or(|of| fits(&it.queue, of));
-        self.includes.iter().any(matches) && !self.excludes.iter().any(matches)
+        fits(&self.address, address) && queue.is_none_or(|name| fits(&self.queue, name))
     }
 }

@@ -216,6 +216,7 @@ fn read_address(policy: &mut Policy, reader: &mut Reader<'_>) {
         policy.durable_subscriptions = reader.bool("use-durable-subscriptions", false);
         return;
     }
+    policy.wildcard_groupings = reader.bool("allow-wildcard-groupings", false);
     policy.max_hops = reader.limit("max-hops", None).filter(|hops| *hops > 0);
     let conditions = AutoDelete {
         delay: reader.millis("auto-delete-delay", Duration::ZERO),

@@ -95,7 +95,8 @@ impl Names<'_> {
                         false => format!(".filterId.{queue}"),
                     });
                 format!(
-                    "{address}{QUALIFIER}federation.{group}.policy.{name}.address.{address}{}.node.{}",
+                    "{}{QUALIFIER}federation.{group}.policy.{name}.address.{address}{}.node.{}",
+                    self.link.grouping.as_ref().unwrap_or(address),
                     own.unwrap_or_default(),
                     self.node_id
                 )
@@ -168,8 +169,24 @@ impl Names<'_> {
         }
     }
 
-    /// The link's selector, with the condition for `max-hops`.
+    /// The link's selector. A queue on a wildcard address must take only the messages of the link's own address.
     fn selector(&self) -> String {
+        let rest = self.selector_with_hops();
+        if self.link.grouping.is_none() || self.is_first_version {
+            return rest;
+        }
+        let address = format!(
+            "AMQAddress='{}'",
+            self.link.local.address.replace('\'', "''")
+        );
+        match rest.is_empty() {
+            true => address,
+            false => format!("{address} AND ({rest})"),
+        }
+    }
+
+    /// The consumer's selector, with the condition for `max-hops`.
+    fn selector_with_hops(&self) -> String {
         let own = &*self.link.selector;
         let policy = &self.link.policy;
         let Some(max) = policy.max_hops.filter(|_| policy.scope == Scope::Address) else {

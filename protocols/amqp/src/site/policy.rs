@@ -116,6 +116,9 @@ pub(crate) fn write(policy: &Policy) -> Arc<Message> {
                 "enable-divert-bindings",
                 Value::Boolean(policy.divert_bindings),
             );
+            if policy.wildcard_groupings {
+                body.text("allow-wildcard-groupings", Value::Boolean(true));
+            }
             (ADD_ADDRESS_POLICY, ["address-includes", "address-excludes"])
         }
     };
@@ -205,6 +208,7 @@ pub(crate) fn read(
         matches(&map, keys[1], scope)?,
     );
     policy.include_federated = is_set(&map, "include-federated");
+    policy.wildcard_groupings = is_set(&map, "allow-wildcard-groupings");
     policy.divert_bindings = is_set(&map, "enable-divert-bindings");
     policy.auto_delete = read_auto_delete(&map);
     let adjustment = number(&map, "priority-adjustment").and_then(|it| it.try_into().ok());

@@ -78,7 +78,10 @@ impl Served {
         let queue = (self.scope == Scope::Queue).then_some(&*self.queue);
         (queue.is_some() || self.queue.starts_with("federation"))
             && policies.any(|it| {
-                it.scope == self.scope && it.selects(&task.wildcard, &self.address, queue)
+                let is_grouping = it.wildcard_groupings
+                    && it.includes.iter().any(|it| it.address == *self.address);
+                it.scope == self.scope
+                    && (is_grouping || it.selects(&task.wildcard, &self.address, queue))
             })
     }
 

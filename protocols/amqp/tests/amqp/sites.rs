@@ -263,6 +263,7 @@ fn link(direction: Direction) -> SiteOrder {
     );
     SiteOrder::Attach(Arc::new(Link {
         is_transient: false,
+        grouping: None,
         id: LINK,
         policy: Arc::new(policy),
         local: Resource {

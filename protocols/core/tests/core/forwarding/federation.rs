@@ -69,6 +69,7 @@ fn link(address: &str, queue: Option<&str>, max_hops: u32) -> Arc<Link> {
     policy.max_hops = Some(max_hops);
     Arc::new(Link {
         is_transient: false,
+        grouping: None,
         id: LINK,
         policy: Arc::new(policy),
         local: Resource {
