@@ -121,6 +121,9 @@ fn print(report: &Value) {
         }
     }
     match (findings, queue) {
+        ([], _) if !list(report, "notes").is_empty() => {
+            terminal::line(format_args!("No fault was found, but see the notes."))
+        }
         ([], Some(_)) => {
             terminal::line(format_args!("Nothing holds up its consumers or producers."))
         }

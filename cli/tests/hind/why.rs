@@ -156,3 +156,48 @@ fn a_route_follows_the_properties_and_creates_nothing() {
     );
     assert_eq!(served.findings("new")[0].0, "missing");
 }
+
+#[test]
+fn why_and_route_name_the_patterns_that_leave_a_queue_out() {
+    let sites = r##"<broker-connections>
+        <amqp-connection name="east" uri="tcp://127.0.0.1:1" auto-start="false"><federation>
+          <local-queue-policy name="pull"><include address-match="#" queue-match="work.*"/></local-queue-policy>
+          <remote-queue-policy name="push"><include address-match="#" queue-match="pay.#"/>
+            <exclude address-match="#" queue-match="pay.cash"/></remote-queue-policy></federation></amqp-connection>
+        <amqp-connection name="dr" uri="tcp://127.0.0.1:1" auto-start="false"><mirror address-filter="pay."/></amqp-connection>
+        </broker-connections></core>"##;
+    let served = Served::start(|xml| xml.replace("</core>", sites));
+    for queue in ["work.eu.print", "work.scan", "pay.cash"] {
+        served.create(queue);
+    }
+    for (command, text, is_shown) in [
+        (
+            "why work.eu.print",
+            r#"east brings no messages for this queue: policy pull includes only queue "work.*""#,
+            true,
+        ),
+        (
+            "why work.eu.print",
+            r#"The mirror dr does not copy this queue. Its address-filter "pay.""#,
+            true,
+        ),
+        ("why work.eu.print", "Nothing holds up", false),
+        ("why work.scan", "brings no messages", false),
+        ("why pay.cash", "mirror", false),
+        (
+            "route pay.cash",
+            r#"site east: It leaves the message here: policy push excludes queue "pay.cash""#,
+            true,
+        ),
+        (
+            "route pay.new --anycast",
+            "site east: Policy push selects the message",
+            true,
+        ),
+        ("route pay.new --anycast", "yes   mirror dr", true),
+        ("route work.scan", "no    mirror dr", true),
+    ] {
+        let out = served.hind(&Vec::from_iter(command.split(' '))).out;
+        assert_eq!(out.contains(text), is_shown, "{command}: {out}");
+    }
+}

@@ -138,7 +138,7 @@ def test_a_stopped_or_failed_connection_shows_everywhere_and_a_reload_changes_on
         eventually(lambda: near.metric("links", 'policy="p"', 'stage="failed"') == [1], "the failed link in the metrics")
         assert (near.metric("up", '"one"'), near.metric("up", '"two"')) == ([1], [0])
         assert (near.why("two"), near.why("lost")) == (["link-down"], ["link-failed"])
-        assert near.why() == ["site-disconnected", "link-down", "link-failed"]
+        assert near.why() == ["site-disconnected", "link-failed"]
         alarms = [{"cause": "site-disconnected", "connection": "two", "faultyLinks": 0}, {"cause": "link-failed", "connection": "<lost>", "faultyLinks": 1}]
         eventually(lambda: near.http("/healthz").json().get("brokerConnections") == alarms, "the alarms of the health report")
         assert near.log_text().count("HIND5702") == 1

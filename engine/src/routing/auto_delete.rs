@@ -17,21 +17,39 @@ use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
 
-/// The most deletions that [`AutoDeleted`] remembers.
+/// The most deletions of each kind that [`AutoDeleted`] remembers.
 const REMEMBERED_MAX: usize = 1_000;
 
-/// The latest queues that were deleted with messages on them, for `why`: the name, the number of messages, and when.
+/// The latest queues that were deleted, the newest first, for `why`. The many empty ones must not displace the others.
 #[derive(Debug, Default)]
-pub(crate) struct AutoDeleted(VecDeque<(Arc<str>, u64, u64)>);
+pub(crate) struct AutoDeleted {
+    pub with_messages: VecDeque<Deletion>,
+    empty: VecDeque<Deletion>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Deletion {
+    pub queue: Arc<str>,
+    pub address: Arc<str>,
+    pub messages: u64,
+    /// In ms since 1970.
+    pub at: u64,
+}
 
 impl AutoDeleted {
     fn note(&mut self, queue: &Queue, messages: u64, turn: &mut Turn<'_>) {
         let (name, address) = (Arc::clone(queue.name()), Arc::clone(queue.address_name()));
-        if messages > 0 {
-            self.0.truncate(REMEMBERED_MAX - 1);
-            self.0
-                .push_front((Arc::clone(&name), messages, turn.now.wall));
-        }
+        let list = match messages {
+            0 => &mut self.empty,
+            _ => &mut self.with_messages,
+        };
+        list.truncate(REMEMBERED_MAX - 1);
+        list.push_front(Deletion {
+            queue: Arc::clone(&name),
+            address: Arc::clone(&address),
+            messages,
+            at: turn.now.wall,
+        });
         turn.notices.push(Notice::QueueAutoDeleted {
             queue: name,
             id: queue.id().0,
@@ -40,10 +58,14 @@ impl AutoDeleted {
         });
     }
 
-    /// The messages that the last deletion of a queue of this name took, and when, in ms since 1970.
-    pub fn last(&self, queue: &str) -> Option<(u64, u64)> {
-        let found = self.0.iter().find(|(name, ..)| **name == *queue);
-        found.map(|(_, messages, at)| (*messages, *at))
+    /// The last deletion that took messages, and the last that took none, of a queue with this name or address.
+    pub fn last(&self, name: &str) -> impl Iterator<Item = &Deletion> {
+        [&self.with_messages, &self.empty]
+            .into_iter()
+            .filter_map(move |list| {
+                list.iter()
+                    .find(|it| *it.queue == *name || *it.address == *name)
+            })
     }
 }
 

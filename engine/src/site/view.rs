@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The links to other sites, as management reads them.
 
+use std::sync::Arc;
+
 use hind_model::id::ConnectionId;
 use hind_model::site::Policy;
 
@@ -103,6 +105,11 @@ impl Peer {
     /// Whether this broker carries out any policy on the connection.
     pub(crate) fn has_policies(&self) -> bool {
         !self.policies.is_empty()
+    }
+
+    /// The policies that this broker carries out on the connection.
+    pub(crate) fn policies(&self) -> &[Arc<Policy>] {
+        &self.policies
     }
 
     /// Its policies, with the sums of their links.

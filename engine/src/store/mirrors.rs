@@ -18,6 +18,7 @@ use super::mirror_mqtt::{MqttChange, MqttItem};
 use super::mirror_spans::Spans;
 use super::mirror_transit::InTransit;
 use super::own_address::is_announced;
+use crate::address::registry::Address;
 use crate::client_session::STAGING;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
@@ -277,11 +278,14 @@ impl Store {
     /// Whether mirrors concern this address: it is neither temporary nor one of the broker's own.
     pub(crate) fn is_mirrored_address(&self, id: AddressId) -> bool {
         let address = self.state.addresses.get(id);
-        address.is_some_and(|it| {
-            !it.record.temporary
-                && !it.internal
-                && is_announced(self.state.settings(), &it.record.name)
-        })
+        address.is_some_and(|it| self.mirrors_concern(it))
+    }
+
+    /// The same for an address that need not exist yet.
+    pub(crate) fn mirrors_concern(&self, address: &Address) -> bool {
+        !address.record.temporary
+            && !address.internal
+            && is_announced(self.state.settings(), &address.record.name)
     }
 
     /// Likewise for a queue.

@@ -7,7 +7,7 @@ use hind_model::address::name::split_fqqn;
 use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 
 use super::consumers::HEAD;
-use super::report::Report;
+use super::report::{Culprit, Report};
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
 use crate::bridge::{Bridge, Control, Target, Trouble};
@@ -30,9 +30,10 @@ pub(super) fn check_bridges(of: Subject<'_>, report: &mut Report) -> bool {
         return true;
     }
     // The connections of one Core bridge usually fail alike.
-    bridges
-        .iter()
-        .any(|(_, bridge)| check_bridge(of, bridge, report))
+    let faulty = bridges.iter().find(|(_, it)| check_bridge(of, it, report));
+    faulty
+        .inspect(|(_, it)| report.blame(Culprit::Bridge(it.queue.clone())))
+        .is_some()
 }
 
 fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
@@ -241,6 +242,7 @@ fn check_redistribution(
             text,
             of.shell.why(&member.queue_name),
         );
+        report.blame(Culprit::Bridge(member.queue_name.clone()));
     } else if let Some(end) = cluster.redistribution.delay_end(of.queue.id()) {
         let left = u64::try_from(end.since(of.now.monotonic).as_millis()).unwrap_or(u64::MAX);
         let text = format!(

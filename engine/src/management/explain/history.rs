@@ -10,6 +10,7 @@ use crate::address::registry::Address;
 use crate::cluster::outbound::is_announced;
 use crate::fate::{Counter, DeadReason, Fate};
 use crate::incident::{Incident, RECENT, REDELIVERIES, Recent};
+use crate::routing::auto_delete::Deletion;
 use crate::routing::undelivered::Cause;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
@@ -90,16 +91,56 @@ fn removed(of: Subject<'_>, report: &mut Report) {
 }
 
 /// The queue may be missing, or may have been created again.
-pub(super) fn check_auto_deleted(of: Scene<'_>, queue: &str, report: &mut Report) {
-    if let Some((messages, at)) = of.router.own.auto_deleted.last(queue) {
-        let text = format!(
-            "The queue was auto-deleted {} ago, with {}.",
-            duration(of.age(at).max(1)),
-            counted(messages, "message")
-        );
-        let remedy =
-            "Set auto-delete-queues-message-count to 0, so that only an empty queue is deleted.";
-        report.add_if(of.age(at) < RECENT, "auto-deleted", text, remedy);
+pub(super) fn check_auto_deleted(of: Scene<'_>, name: &str, report: &mut Report) {
+    for it in of.router.own.auto_deleted.last(name) {
+        let is_fault = (it.messages > 0 || report.has("missing"))
+            && of.age(it.at) < RECENT
+            && !report.has("auto-deleted");
+        let (text, remedy) = describe_deletion(of, it);
+        report.add_if(is_fault, "auto-deleted", text, remedy);
+    }
+}
+
+/// Reports the latest deletion that took messages, and counts the other recent ones.
+pub(super) fn check_auto_deletions(of: Scene<'_>, report: &mut Report) {
+    let mut recent = of
+        .router
+        .own
+        .auto_deleted
+        .with_messages
+        .iter()
+        .take_while(|it| of.age(it.at) < RECENT);
+    if let Some(latest) = recent.next() {
+        let (mut text, remedy) = describe_deletion(of, latest);
+        if let others @ 1.. = recent.count() {
+            text += &format!(
+                " Before it, {} took messages too.",
+                counted(others, "auto-deletion")
+            );
+        }
+        report.add("auto-deleted", text, remedy);
+    }
+}
+
+/// The text and the remedy.
+pub(in crate::management) fn describe_deletion(
+    of: Scene<'_>,
+    it: &Deletion,
+) -> (String, &'static str) {
+    let subject = format!(
+        "The queue {} was auto-deleted {} ago",
+        excerpt(&it.queue),
+        duration(of.age(it.at).max(1))
+    );
+    match it.messages {
+        0 => (
+            format!("{subject}, when it had no consumer and no message."),
+            "Declare the queue in broker.xml, or set auto-delete-queues to false.",
+        ),
+        count => (
+            format!("{subject}, with {}.", counted(count, "message")),
+            "Set auto-delete-queues-message-count to 0, so that only an empty queue is deleted.",
+        ),
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hind_model::site::mirror::is_mirror_queue;
 
-use super::report::Report;
+use super::report::{Culprit, Report};
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
 use crate::address::registry::Address;
@@ -64,6 +64,7 @@ pub(super) fn check_sync(of: Scene<'_>, address: &Address, report: &mut Report) 
             text,
             format!("{remedy} To go on without it after a time, set the mirror's sync-timeout."),
         );
+        report.blame(Culprit::SynchronousMirror(source.name.clone()));
     }
 }
 

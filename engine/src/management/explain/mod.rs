@@ -7,14 +7,16 @@
 mod cause;
 mod consumers;
 mod forwarding;
-mod history;
+pub(super) mod history;
 mod holders;
 mod inquiry;
 mod mirrors;
 pub(super) mod missing;
 pub(super) mod permissions;
+pub(super) mod policies;
 mod producers;
 mod report;
+mod sharing;
 pub(super) mod similar;
 mod sites;
 mod streams;
@@ -168,6 +170,8 @@ impl<'a> Scene<'a> {
             throttling::check_address(self, &of.address.record.name, &mut report);
             forwarding::check_credentials(self, &mut report);
             forwarding::check_in_transit(self, &of.address.record.name, &mut report);
+            policies::note(of, &mut report);
+            sharing::note(of, &mut report);
         } else {
             let remote = Vec::from_iter(self.remote_queues(part.unwrap_or(asked)));
             let address = remote.first().map_or(address, |it| &it.announced.address);

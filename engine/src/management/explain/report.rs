@@ -2,6 +2,7 @@
 //! The findings of an explanation, and their JSON form, which also passes between nodes.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 
 use hind_model::json::Json;
 use hind_model::ordered::OrderedSet;
@@ -36,6 +37,17 @@ pub(super) struct Finding {
     pub messages: Option<u64>,
     /// The node id, in a cluster.
     pub node: Option<String>,
+    /// The broker connection or bridge that is at fault. Several checks may come upon it, and it is listed once.
+    pub culprit: Option<Culprit>,
+}
+
+/// What several findings can have in common, by its name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Culprit {
+    Connection(Arc<str>),
+    /// By the name of its queue.
+    Bridge(Arc<str>),
+    SynchronousMirror(Arc<str>),
 }
 
 /// The place of a finding about the broker; the lowest is the most severe.
@@ -95,6 +107,7 @@ impl Finding {
                 .get("messageCount")
                 .and_then(|it| it.as_number()?.try_into().ok()),
             node: None,
+            culprit: None,
         })
     }
 }
@@ -118,6 +131,13 @@ impl Report {
         });
     }
 
+    /// Names the culprit of the last finding.
+    pub fn blame(&mut self, culprit: Culprit) {
+        if let Some(last) = self.findings.last_mut() {
+            last.culprit = Some(culprit);
+        }
+    }
+
     /// Adds a finding, or only its text as a note.
     pub fn add_if(&mut self, is_fault: bool, cause: &str, text: String, remedy: impl Into<String>) {
         match is_fault {
@@ -134,12 +154,15 @@ impl Report {
         self.findings.iter().any(|it| it.class() == class)
     }
 
-    /// Puts the root causes of a queue first, or the most severe findings about the broker.
+    /// Puts the root causes of a queue first, or the most severe findings about the broker. Keeps the first finding of each culprit.
     pub fn sort(&mut self) {
         match self.asked {
             Some(_) => self.findings.sort_by_cached_key(Finding::rank),
             None => self.findings.sort_by_cached_key(Finding::severity),
         }
+        let mut seen = OrderedSet::new();
+        self.findings
+            .retain(|it| it.culprit.clone().is_none_or(|it| seen.insert(it)));
     }
 
     /// Every node has a store-and-forward queue of the same name for a node that is down. Of the empty ones, keeps only the

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Why messages do not move to or from another site.
 
+use std::sync::Arc;
+
 use hind_model::address::routing_type::RoutingType;
+use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::{is_mirror_queue, queue_name};
 use hind_model::site::{Direction, Policy, PolicyKind, Scope};
 
-use super::report::Report;
+use super::report::{Culprit, Report};
 use super::wording::{counted, excerpt};
 use super::{Scene, Subject};
 use crate::bridge::{Bridge, Control};
@@ -36,11 +39,15 @@ pub(super) fn check_outgoing(of: Subject<'_>, report: &mut Report) -> bool {
                 counted(of.messages, "message")
             );
             found.add("link-down", text, remedy);
+            found.blame(Culprit::Connection(bridge.name.clone()));
         }
     }
     let explains = !is_consumed && !found.findings.is_empty();
-    for it in found.findings {
-        report.add_if(explains, &it.cause, it.text, it.remedy);
+    match explains {
+        true => report.findings.append(&mut found.findings),
+        false => report
+            .notes
+            .extend(found.findings.into_iter().map(|it| it.text)),
     }
     explains
 }
@@ -58,16 +65,42 @@ pub(super) fn check_incoming(of: Subject<'_>, report: &mut Report) {
                 format!("The queue gets no messages from another site. {text}"),
                 remedy,
             );
+            report.blame(Culprit::Connection(bridge.name.clone()));
         }
     }
 }
 
-/// Reports each connection that is down, unless an operator or its lock has stopped it.
-pub(super) fn check_connections(of: Scene<'_>, report: &mut Report) {
-    let sites = of.bridges.sites().take(of.examined_max());
-    let outages = sites.filter_map(|(_, bridge, _)| outage(of, bridge));
-    for (cause, text, remedy) in outages.filter(|it| it.0 == "site-disconnected") {
-        report.add(cause, text, remedy);
+/// What waits for a connection that is down.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Backlog {
+    pub queues: u64,
+    pub messages: u64,
+}
+
+/// Reports each connection that is down. One that an operator or its lock has stopped counts only if messages wait for it.
+pub(super) fn check_connections(
+    of: Scene<'_>,
+    backlogs: &OrderedMap<Arc<str>, Backlog>,
+    report: &mut Report,
+) {
+    for (_, bridge, _) in of.bridges.sites().take(of.examined_max()) {
+        let Some((cause, mut text, remedy)) = outage(of, bridge) else {
+            continue;
+        };
+        let backlog = backlogs.get(&bridge.name);
+        if let Some(it) = backlog {
+            text = format!(
+                "The backlog for another site is {} on {}. {text}",
+                counted(it.messages, "message"),
+                counted(it.queues, "queue")
+            );
+        }
+        match (cause, backlog) {
+            ("site-disconnected", _) => report.add(cause, text, remedy),
+            (_, Some(_)) => report.add("link-down", text, remedy),
+            (_, None) => continue,
+        }
+        report.blame(Culprit::Connection(bridge.name.clone()));
     }
 }
 

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `explainBroker`: all that needs attention. Every queue and address gets a quick look, and the most severe a full one.
 
+use std::sync::Arc;
+
 use hind_model::id::{AddressId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use super::cause::Class;
-use super::report::{Finding, Report, Severity};
+use super::report::{Culprit, Finding, Report, Severity};
 use super::wording::excerpt;
 use super::{
-    QUICK_UNITS, Scene, Subject, forwarding, mirrors, permissions, producers, sites, throttling,
-    waiting,
+    QUICK_UNITS, Scene, Subject, forwarding, history, mirrors, permissions, producers, sites,
+    throttling, waiting,
 };
 use crate::cluster::outbound::is_announced;
 use crate::settings::store_and_forward::is_store_and_forward;
@@ -24,6 +26,8 @@ pub(super) struct Survey {
     last: Option<Item>,
     /// The most severe of those with a finding.
     suspects: OrderedMap<(Severity, Item), ()>,
+    /// By broker connection. Its queues are not listed themselves.
+    backlogs: OrderedMap<Arc<str>, sites::Backlog>,
     report: Report,
 }
 
@@ -38,6 +42,7 @@ impl Survey {
         Self {
             last: Some(Item::Queue(QueueId(0))),
             suspects: OrderedMap::new(),
+            backlogs: OrderedMap::new(),
             report: Report::default(),
         }
     }
@@ -66,7 +71,8 @@ impl Survey {
                 permissions::check_recent(of, &mut report);
                 throttling::check_broker(of, &mut report);
                 forwarding::check_credentials(of, &mut report);
-                sites::check_connections(of, &mut report);
+                sites::check_connections(of, &self.backlogs, &mut report);
+                history::check_auto_deletions(of, &mut report);
                 mirrors::check_differences(of, None, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);
                 return (units, Some(report));
@@ -79,6 +85,13 @@ impl Survey {
         let Some(finding) = item.finding(of.quick()) else {
             return;
         };
+        if let Some(Culprit::Connection(name)) = finding.culprit {
+            let mut backlog = self.backlogs.get(&name).copied().unwrap_or_default();
+            backlog.queues += 1;
+            backlog.messages += finding.messages.unwrap_or(0);
+            self.backlogs.insert(name, backlog);
+            return;
+        }
         self.suspects.insert((finding.severity(), item), ());
         if self.suspects.len() > LISTED_MAX {
             self.suspects.pop_last();
@@ -126,6 +139,10 @@ impl Item {
         let findings = findings.filter(|it| !matches!(it.class(), Class::Broker | Class::Routine));
         let name = |it: &str| (it.len() <= NAME_MAX).then(|| it.to_owned());
         let mut finding = findings.min_by_key(Finding::rank)?;
+        // Queues that wait for one cluster bridge are ordered by their own backlogs.
+        finding
+            .culprit
+            .take_if(|it| matches!(it, Culprit::Bridge(_)));
         finding.queue = queue.and_then(|it| name(it));
         if let Self::Queue(id) = self {
             finding.messages = Some(state.message_count(id));

@@ -94,6 +94,7 @@ impl Trace<'_> {
             self.remote += usize::from(passes == Some(true));
             self.step("node", &format!("{queue} on node {node}"), passes, text);
         }
+        self.describe_mirrors(view, hop, address);
         for copy in hop.copies.iter().filter(|it| it.divert.is_none()) {
             self.describe_dead_letter(view, copy, path);
         }
@@ -350,6 +351,7 @@ impl Trace<'_> {
             };
             self.step("bridge", &deployment.name, passes, text);
         }
+        self.describe_sites(message, queue);
         self.depth -= 1;
     }
 }

@@ -6,12 +6,14 @@
 mod admission;
 mod delivery;
 mod probe;
+mod sites;
 
 use std::sync::Arc;
 
 use hind_model::id::MessageId;
 use hind_model::json::Json;
 
+use super::explain::history::describe_deletion;
 use super::explain::missing::topic_address;
 use super::explain::wording::{counted, excerpt};
 use super::explain::{EXAMINED_MAX, Scene, similar};
@@ -187,6 +189,10 @@ impl Trace<'_> {
         if let Some(other) = similar::consumed_name(Scene::new(self.look), address, address) {
             self.notes
                 .push(format!("A consumer waits on the similar name {other}."));
+        }
+        for deletion in self.look.router.own.auto_deleted.last(address) {
+            self.notes
+                .push(describe_deletion(Scene::new(self.look), deletion).0);
         }
         if let Some(topic) = topic_address(self.look.store, address) {
             self.notes.push(format!("An MQTT client that publishes to {address} sends to the address {topic}. Ask for that one."));

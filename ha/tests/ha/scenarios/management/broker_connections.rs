@@ -142,7 +142,7 @@ impl Broker {
         )
     }
 
-    fn causes_of(&mut self, operation: &str, parameters: &str) -> Vec<String> {
+    pub(super) fn causes_of(&mut self, operation: &str, parameters: &str) -> Vec<String> {
         members(&self.json_of(operation, parameters), "cause")
     }
 }
@@ -212,7 +212,7 @@ fn a_queue_for_another_site_is_explained_by_its_connection_and_then_by_its_link(
     assert_eq!(broker.causes_of("explainQueue", r#"["q"]"#), ["link-down"]);
     assert_eq!(
         broker.causes_of("explainBroker", "[]"),
-        ["site-disconnected", "link-down"]
+        ["site-disconnected"]
     );
     assert!(
         broker

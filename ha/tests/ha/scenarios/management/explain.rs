@@ -139,7 +139,7 @@ fn an_empty_queue_and_one_with_a_busy_consumer_have_no_finding() {
     assert_eq!(broker.causes(), HEALTHY);
     assert_eq!(
         broker.explanation(r#"["q::q"]"#).to_string(),
-        r#"{"queue":"q::q","messageCount":5,"consumerCount":1,"findings":[],"notes":[]}"#
+        r#"{"queue":"q::q","messageCount":5,"consumerCount":1,"findings":[],"notes":["The queue has a backlog of 4 messages, and its consumers are working."]}"#
     );
 }
 

@@ -10,6 +10,7 @@ mod failures;
 mod host;
 mod message_counters;
 mod messages;
+mod notes;
 mod notifications;
 mod operators;
 mod paged;
