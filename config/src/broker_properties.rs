@@ -47,15 +47,17 @@ const IGNORED: &str = "it is ignored";
 
 /// How the keys begin, in lower case, that must not be ignored: security or stored messages depend on them. Any other
 /// property that cannot be applied is skipped with a warning, as Artemis skips it.
-const CRITICAL: [&str; 8] = [
-    "security",
+const CRITICAL: [&str; 10] = [
+    "securityenabled",
+    "securityrecheck",
+    "securityrole",
+    "securitysetting",
     "jaasconfigs",
     "managementmessagerbac",
     "rejectemptyvalidateduser",
     "persistenceenabled",
     "storeconfiguration",
     "hapolicyconfiguration",
-    "clusterconfigurations",
 ];
 
 /// One property, its variables replaced.
@@ -142,6 +144,7 @@ pub(crate) fn apply(
         }
     }
     incomplete::remove(core, ROOT, vocabulary, &positions, findings);
+    findings.properties = positions;
 }
 
 /// Whether the key is one of [`CRITICAL`].

@@ -165,6 +165,8 @@ pub(crate) struct Findings {
     pub errors: Vec<ConfigError>,
     pub notes: Vec<Note>,
     pub effective: Vec<Effective>,
+    /// The positions of all broker properties.
+    pub properties: Vec<Position>,
 }
 
 impl Findings {

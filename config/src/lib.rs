@@ -104,6 +104,7 @@ pub fn examine(
         mut errors,
         notes,
         effective,
+        ..
     } = findings;
     match settings {
         Some(settings) if errors.is_empty() => Ok(Loaded {

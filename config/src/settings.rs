@@ -135,7 +135,8 @@ pub struct Settings {
     /// The engine's cluster settings, without the part that `cluster` holds.
     pub(crate) forwarding: ClusterSettings,
     /// The connections to other sites.
-    pub(crate) sites: SiteSettings,
+    #[doc(hidden)]
+    pub sites: SiteSettings,
     pub(crate) colocation: Colocation,
     pub(crate) plugins: BrokerPlugins,
     /// The part of `address_settings` that Artemis does not have.
@@ -280,6 +281,10 @@ fn cluster(
     {
         for fault in findings.errors.split_off(earlier) {
             match fault.element.as_str() {
+                // In broker.xml, Artemis's schema refuses it.
+                "discovery-group-name" if findings.properties.contains(&fault.position) => {
+                    findings.tolerate(&fault, "the cluster connection finds no members by it")
+                }
                 "connector-ref" => findings.tolerate(&fault, "the cluster is formed without it"),
                 "group-address" | "group-port" | discovery_groups::ENABLED => {
                     findings.tolerate(&fault, "the group is not used")

@@ -22,6 +22,8 @@ pub use hind_data::{import, recovery, stored};
 pub use hind_disk as disk;
 pub use hind_startup::options;
 pub use hind_system as system;
+#[doc(hidden)]
+pub use hind_tracing::Exporter;
 
 /// The durable identity of a broker: the content of `node.state`.
 pub use hind_ha::identity;
@@ -32,9 +34,9 @@ pub use crate::compat::root::*;
 /// Logins: the login modules, their cache, and the limits on a user's sessions.
 pub mod auth {
     pub use hind_connections::{login, session_permits};
-    #[doc(hidden)]
-    pub use hind_logins::kerberos;
     pub use hind_logins::login_modules;
+    #[doc(hidden)]
+    pub use hind_logins::{check_ca_certificate, kerberos};
 }
 
 /// The appenders of the log, the catalogue of messages, and the lines for the node's events.

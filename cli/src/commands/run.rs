@@ -100,9 +100,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
     let mut configuration = Configuration::examine(&instance, overrides, &mut notes)
         .map_err(|errors| refusal(&errors, &notes))?;
     if arguments.check {
-        let web = configuration.web.iter();
-        notes.extend(web.flat_map(|web| web.try_key_stores(&instance)));
-        let opened = configuration.try_key_stores();
+        let opened = configuration.try_files(&instance, &mut notes);
         opened.map_err(|errors| refusal(&errors, &notes))?;
         warning_lines(&notes).for_each(crate::terminal::warn);
         print_line!("{}: valid", configuration.broker_xml.display());

@@ -16,7 +16,7 @@ use hind_config::logging::log4j2::LogSettings;
 use hind_config::properties_file::PropertiesFile;
 use hind_config::security::bootstrap::web::Web;
 use hind_config::security::bootstrap::{Bootstrap, BootstrapUsers, Security};
-use hind_config::{BrokerProperties, ConfigError, Level, Loaded, Note};
+use hind_config::{BrokerProperties, ConfigError, Level, Loaded, Note, Origin, Position, Settings};
 use hind_tls::FileStamp;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -183,18 +183,27 @@ impl Configuration {
         })
     }
 
-    /// Like [`Self::examine`], and opens the key stores of the broker and of its web server.
+    /// Like [`Self::examine`], and [opens the other files](Self::try_files).
     pub fn check(instance: &Instance, notes: &mut Vec<Remark>) -> Result<Self, Vec<Remark>> {
         let configuration = Self::examine(instance, Overrides::default(), notes)?;
-        let web = configuration.web.iter();
-        notes.extend(web.flat_map(|web| web.try_key_stores(instance)));
-        configuration.try_key_stores().map(|()| configuration)
+        configuration
+            .try_files(instance, notes)
+            .map(|()| configuration)
     }
 
-    /// Opens the key stores as a start does: only that shows whether they can be read.
-    pub fn try_key_stores(&self) -> Result<(), Vec<Remark>> {
-        let settings = &self.loaded.settings;
-        let folder = self.broker_xml.parent().unwrap_or(Path::new("."));
+    /// The folder of broker.xml.
+    pub(crate) fn folder(&self) -> &Path {
+        self.broker_xml.parent().unwrap_or(Path::new("."))
+    }
+
+    /// Opens the files that the broker would open at its start or later. One that the broker starts without gives a warning.
+    pub fn try_files(
+        &self,
+        instance: &Instance,
+        notes: &mut Vec<Remark>,
+    ) -> Result<(), Vec<Remark>> {
+        notes.extend(crate::late_files::faults(instance, self));
+        let (settings, folder) = (&self.loaded.settings, self.folder());
         assembly::secured(settings, Path::new(""), Arc::new(Open), folder)
             .map(drop)
             .map_err(|errors| errors.iter().map(Remark::of_parameter).collect())
@@ -425,6 +434,27 @@ impl Remark {
             text: text.strip_prefix(&place).unwrap_or(&text).to_owned(),
             level: note.level,
         }
+    }
+
+    /// A warning at a position.
+    pub(crate) fn at(position: &Position, text: String) -> Self {
+        Self {
+            file: position.file.to_string(),
+            line: position.line,
+            column: position.column,
+            element: String::new(),
+            text,
+            level: Level::Warn,
+        }
+    }
+
+    /// A warning at the first written value whose effective name begins with `prefix`, or else at `<core>`.
+    pub(crate) fn on_setting(settings: &Settings, prefix: &str, text: String) -> Self {
+        let written = settings.effective().iter().find_map(|it| match &it.origin {
+            Origin::Written(position) if it.name.starts_with(prefix) => Some(position),
+            _ => None,
+        });
+        Self::at(written.unwrap_or(&settings.position), text)
     }
 
     pub fn of_parameter(error: &BadParameter) -> Self {

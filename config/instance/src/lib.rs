@@ -8,6 +8,7 @@ mod access;
 mod directory_tls;
 mod java_properties;
 mod kerberos;
+mod late_files;
 
 #[doc(hidden)]
 pub mod broker_properties;
@@ -25,6 +26,10 @@ pub mod launch;
 pub mod launcher;
 #[doc(hidden)]
 pub mod options;
+#[doc(hidden)]
+pub mod other_ends;
+#[doc(hidden)]
+pub mod production;
 #[doc(hidden)]
 pub mod profile;
 #[doc(hidden)]

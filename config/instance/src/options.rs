@@ -12,7 +12,6 @@ use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator, Surrou
 use hind_acceptors::options::BrokerOptions;
 use hind_acceptors::startup::assembly;
 use hind_config::security::login_chain::Chain;
-use std::path::Path;
 use std::sync::Arc;
 
 /// Also writes the bootstrap users of the basic security manager to its files.
@@ -22,7 +21,7 @@ pub fn broker_options(
 ) -> Result<BrokerOptions, Failure> {
     let settings = &configuration.loaded.settings;
     let authenticator = authenticator(instance, configuration)?;
-    let folder = configuration.broker_xml.parent().unwrap_or(Path::new("."));
+    let folder = configuration.folder();
     let mut options = assembly::secured(settings, &instance.directory, authenticator, folder)
         .map_err(|errors| {
             let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();

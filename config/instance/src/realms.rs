@@ -5,6 +5,7 @@ use crate::configuration::Remark;
 use crate::directory_tls;
 use crate::instance::Instance;
 use crate::variables;
+use hind_acceptors::auth::check_ca_certificate;
 use hind_config::BrokerProperties;
 use hind_config::file_error::FileError;
 use hind_config::properties_file::PropertiesFile;
@@ -33,6 +34,14 @@ pub struct Realms {
     pub directory_tls: Option<hind_tls::Client>,
     /// The services of the acceptors that offer GSSAPI.
     pub kerberos: Vec<KerberosService>,
+}
+
+impl Realms {
+    pub(crate) fn chains(&self) -> impl Iterator<Item = &Chain> {
+        std::iter::once(&self.first)
+            .chain(&self.certificates)
+            .chain(&self.acceptors)
+    }
 }
 
 /// login.config, and the domains that broker properties define.
@@ -161,7 +170,7 @@ pub fn basic(instance: &Instance) -> Realm {
 }
 
 /// Reads the two files of a login module. A missing one counts as empty, as in Artemis.
-fn user_table(
+pub(crate) fn user_table(
     instance: &Instance,
     module: &PropertiesLogin,
     notes: &mut Vec<Remark>,
@@ -212,6 +221,7 @@ fn check_provider_files(
             let path = folder.join(file);
             problems.extend(
                 fs::read(&path)
+                    .and_then(|_| check_ca_certificate(&path))
                     .err()
                     .map(|error| Remark::unreadable(&path, &error)),
             );

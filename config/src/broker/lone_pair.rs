@@ -43,14 +43,13 @@ pub(crate) fn note(
 ) {
     note_split_in_cluster(core, policy, cluster, findings);
     let element = core.child("ha-policy").and_then(|it| it.child(ELEMENT));
-    let (Some(element), Some((replication, vote))) = (element, undecided(policy)) else {
+    let (Some(element), Some((_, vote))) = (element, undecided(policy)) else {
         return;
     };
-    let voters = VOTERS_MIN.max(vote.quorum_size.unwrap_or_default() as usize);
-    let connection = cluster.connection(replication.cluster_name.as_deref());
-    let level = match connection.map_or(0, named_brokers) >= voters {
-        true => Level::Info,
-        false => Level::Warn,
+    let voters = needed_voters(vote);
+    let level = match lacks_arbiter(policy, cluster) {
+        true => Level::Warn,
+        false => Level::Info,
     };
     let consequence = match uses_network_check(policy, check) {
         true => MAY_SPLIT,
@@ -60,6 +59,22 @@ pub(crate) fn note(
         "this pair has no arbiter unless its cluster has at least {voters} Hind brokers to vote. Without one, {consequence}"
     );
     findings.note(level, &element.position, ELEMENT, text);
+}
+
+/// Whether the broker is half of a replicated pair, and its configuration names no witness, no lock manager and too few voters.
+#[doc(hidden)]
+pub fn lacks_arbiter(policy: &HaPolicy, cluster: &Cluster) -> bool {
+    let HaPolicy::Replication(replication) = policy else {
+        return false;
+    };
+    let named = cluster
+        .connection(replication.cluster_name.as_deref())
+        .map_or(0, named_brokers);
+    matches!(&replication.arbiter, Arbiter::Members(vote) if named < needed_voters(vote))
+}
+
+fn needed_voters(vote: &Vote) -> usize {
+    VOTERS_MIN.max(vote.quorum_size.unwrap_or_default() as usize)
 }
 
 /// Warns of a pair that may split while its cluster has other nodes.

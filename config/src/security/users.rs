@@ -253,6 +253,12 @@ impl UserTable {
         })
     }
 
+    /// The names of all users.
+    #[doc(hidden)]
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.users.keys().map(String::as_str)
+    }
+
     pub fn len(&self) -> usize {
         self.users.len()
     }

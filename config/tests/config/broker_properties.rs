@@ -441,3 +441,59 @@ fn no_line_makes_the_reader_panic_however_it_is_damaged() {
         }
     }
 }
+
+const CLUSTERED: &str = r#"<cluster-password>x7-k</cluster-password>
+    <connectors><connector name="me">tcp://a:1</connector></connectors>
+    <cluster-connections><cluster-connection name="my-cluster"><connector-ref>me</connector-ref></cluster-connection></cluster-connections>"#;
+
+/// Artemis 2.44 starts with each of these.
+#[test]
+fn a_property_that_artemis_only_warns_of_is_a_warning() {
+    for (lines, expected) in [
+        (
+            "clusterConfigurations.shop.messageLoadBalancingType=OFF",
+            "use its name: my-cluster",
+        ),
+        (
+            "clusterConfigurations.my-cluster.maxHops=x",
+            "it is ignored",
+        ),
+        (
+            "clusterConfigurations.my-cluster.discoveryGroupName=none",
+            "unknown discovery group",
+        ),
+        (
+            "divertConfigurations.d.address=a",
+            "the <divert> is ignored",
+        ),
+        (
+            "divertConfigurations.d.forwardingAddress=a",
+            "the <divert> is ignored",
+        ),
+        ("securityInvalidationInterval=x", "it is ignored"),
+    ] {
+        let Loaded { settings, notes } = changed(CLUSTERED, lines).expect(lines);
+        assert!(
+            notes.iter().any(|it| it.text.contains(expected)),
+            "{lines}: {notes:?}"
+        );
+        let connections = settings.cluster.connections.iter();
+        assert!(
+            connections
+                .map(|it| (&*it.name, it.max_hops))
+                .eq([("my-cluster", 1)]),
+            "{lines}"
+        );
+        assert!(settings.diverts.is_empty(), "{lines}");
+    }
+}
+
+#[test]
+fn a_replicated_broker_does_not_start_without_its_only_cluster_connection() {
+    let lines = "clusterPassword=x7-k\nHAPolicyConfiguration=REPLICATION_PRIMARY_QUORUM_VOTING\nclusterConfigurations.c.maxHops=0";
+    let errors = changed("", lines).expect_err("refused");
+    assert!(
+        errors[0].to_string().contains("cluster-connection"),
+        "{errors:?}"
+    );
+}

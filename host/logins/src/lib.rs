@@ -16,3 +16,6 @@ mod oidc;
 mod provider;
 mod request_queue;
 mod scram;
+
+#[doc(hidden)]
+pub use provider::check_ca_certificate;

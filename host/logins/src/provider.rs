@@ -142,6 +142,14 @@ fn is_closed(error: &ureq::Error) -> bool {
     matches!(error, ureq::Error::Io(it) if matches!(it.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof))
 }
 
+/// Reads a `caCertificate` as a start does.
+///
+/// # Errors
+/// The file cannot be used.
+pub fn check_ca_certificate(path: &Path) -> io::Result<()> {
+    trusting(path).map(drop)
+}
+
 /// A client that trusts the certificates in a PEM or DER file.
 fn trusting(path: &Path) -> io::Result<Client> {
     let failed = |error: &dyn std::fmt::Display| {

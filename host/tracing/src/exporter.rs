@@ -35,6 +35,14 @@ pub struct Exporter {
 }
 
 impl Exporter {
+    /// Reads the certificates as a start does, and sends nothing.
+    ///
+    /// # Errors
+    /// Why the export would not start.
+    pub fn check(options: &TraceExport) -> Result<(), String> {
+        Receiver::new(options).map(drop)
+    }
+
     /// Starts to trace the messages of a broker that has had no input yet, if the settings ask for it. A failure is logged.
     pub fn start(settings: &Settings, context: &Arc<SharedContext>) -> Option<Self> {
         let options = settings.trace_export.as_ref()?;

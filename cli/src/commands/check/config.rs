@@ -9,6 +9,7 @@ use crate::{json, print_line};
 use hind_acceptors::startup::global_max_size::GlobalMaxSize;
 use hind_config::Effective;
 use hind_instance::configuration::{self, Configuration, Files, Remark};
+use hind_instance::{other_ends, production};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
@@ -25,6 +26,12 @@ pub struct Arguments {
     /// Fail on warnings too.
     #[arg(long)]
     strict: bool,
+    /// Fail on settings that expose the broker or its messages, such as default passwords and ports without TLS.
+    #[arg(long)]
+    production: bool,
+    /// Skip these rules of --production.
+    #[arg(long, requires = "production", value_name = "RULE", value_delimiter = ',', value_parser = production::RULES.map(|it| it.0))]
+    except: Vec<String>,
 }
 
 /// What was found: without errors the configuration may start.
@@ -39,7 +46,7 @@ pub fn config(arguments: &Arguments) -> Outcome {
     let path = arguments.path.clone().or_else(instance::from_environment);
     let path =
         path.ok_or_else(|| Failure::new("Missing required parameter: '<directory|file>'"))?;
-    let report = Report::of(&path)?;
+    let report = Report::of(&path, arguments)?;
     let warnings = report.notes.iter().filter(|note| note.is_warning());
     let warnings = if arguments.strict {
         warnings.count()
@@ -82,15 +89,27 @@ pub fn config(arguments: &Arguments) -> Outcome {
 }
 
 impl Report {
-    fn of(path: &Path) -> Result<Self, Failure> {
+    fn of(path: &Path, arguments: &Arguments) -> Result<Self, Failure> {
         let mut report = Self::default();
         let result = if path.is_dir() {
-            Configuration::check(&Instance::at(path)?, &mut report.notes).map(|it| it.loaded)
+            let instance = Instance::at(path)?;
+            Configuration::check(&instance, &mut report.notes).map(|it| {
+                if arguments.production {
+                    report.errors = production::violations(&instance, &it, &arguments.except);
+                }
+                it.loaded
+            })
+        } else if arguments.production {
+            return Err(Failure::new(format!(
+                "{} is no directory. --production also checks users and logins, so name the instance.",
+                path.display()
+            )));
         } else {
             configuration::broker_of(None, path, &mut Files::default(), &mut report.notes)
         };
         match result {
             Ok(loaded) => {
+                report.notes.extend(other_ends::needs(&loaded.settings));
                 report.effective = GlobalMaxSize::of(&loaded.settings).effective(&loaded.settings);
             }
             Err(errors) => report.errors = errors,

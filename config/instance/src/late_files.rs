@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Opens the files that the broker starts without: those of broker connections, locks, the trace export and the web server.
+
+use std::fs;
+use std::path::Path;
+
+use hind_acceptors::Exporter;
+use hind_config::Settings;
+use hind_config::security::bootstrap::BootstrapUsers;
+use hind_config::security::login_chain::Module;
+use hind_model::ha::cluster::Peers;
+use hind_model::ha::connector::Connector;
+use hind_model::ha::kubernetes::ApiServer;
+use hind_model::ha::policy::{Arbiter, HaPolicy, LockService};
+use hind_model::site::Wire;
+use hind_tls::{Client, Options};
+
+use crate::configuration::{Configuration, Remark};
+use crate::instance::Instance;
+use crate::realms::Realms;
+use crate::variables::variable;
+
+/// A warning for each such file that cannot be used.
+pub(crate) fn faults(instance: &Instance, configuration: &Configuration) -> Vec<Remark> {
+    let settings = &configuration.loaded.settings;
+    let mut faults = Vec::from_iter(
+        configuration
+            .web
+            .iter()
+            .flat_map(|web| web.try_key_stores(instance)),
+    );
+    for (name, connector) in amqp_connectors(settings) {
+        if let Err(error) = open_stores(connector, configuration.folder()) {
+            let text = format!(
+                "broker connection {name}: {error}; it cannot connect to {}:{} until that is corrected",
+                connector.host, connector.port
+            );
+            faults.push(Remark::on_setting(
+                settings,
+                &format!("broker-connections[{name}]"),
+                text,
+            ));
+        }
+    }
+    if let Some(Err(error)) = settings.trace_export.as_ref().map(Exporter::check) {
+        faults.push(Remark::about(
+            &instance.profile(),
+            &format!(
+                "{error}; the broker exports no traces until the OTEL_* variables are corrected"
+            ),
+        ));
+    }
+    for lock in locks(settings) {
+        let consequence = "the broker cannot take its lock";
+        match lock {
+            LockService::File { locks_folder } => {
+                let path = instance.directory.join(locks_folder);
+                faults.extend(
+                    fs::read_dir(&path)
+                        .err()
+                        .map(|it| unreadable(&path, &it, consequence)),
+                );
+            }
+            LockService::Kubernetes(lease) => {
+                faults.extend(service_account(&lease.server, consequence))
+            }
+            // The start opens their stores.
+            LockService::ZooKeeper(_) | LockService::Etcd(_) => {}
+        }
+    }
+    let mut modules = configuration
+        .realms
+        .iter()
+        .flat_map(Realms::chains)
+        .flat_map(|it| it.links());
+    if modules.any(|it| matches!(it.module, Module::Kubernetes(_))) {
+        let server = ApiServer::from_variables(&|name| variable(instance, name));
+        faults.extend(service_account(
+            &server,
+            "KubernetesLoginModule can review no token",
+        ));
+    }
+    if let Some(BootstrapUsers::InFiles { users, roles }) = &configuration.bootstrap_users {
+        faults.extend([users, roles].iter().filter_map(|it| {
+            try_read(
+                &instance.etc.join(it),
+                "it adds no bootstrap users or roles",
+            )
+        }));
+    }
+    faults
+}
+
+/// The targets of all `<amqp-connection>`s, each with the name of its connection.
+pub(crate) fn amqp_connectors(settings: &Settings) -> impl Iterator<Item = (&str, &Connector)> {
+    settings.sites.connections.iter().flat_map(|connection| {
+        let connectors = match (&connection.wire, &connection.peers) {
+            (Wire::Amqp, Peers::Static { connectors, .. }) => &connectors[..],
+            _ => &[],
+        };
+        connectors.iter().map(|it| (&*connection.name, it))
+    })
+}
+
+fn open_stores(connector: &Connector, folder: &Path) -> Result<(), String> {
+    if connector.parameter("sslEnabled") != Some("true") {
+        return Ok(());
+    }
+    let pairs = connector
+        .parameters
+        .iter()
+        .map(|(name, value)| (&**name, &**value));
+    let options = Options::connector()
+        .parse(pairs)
+        .map_err(|bad| format!("invalid parameter {}", bad.key))?;
+    Client::open(&options, folder)
+        .map(drop)
+        .map_err(|error| error.to_string())
+}
+
+fn locks(settings: &Settings) -> impl Iterator<Item = &LockService> {
+    let of_pair = match &settings.ha_policy {
+        HaPolicy::Replication(pair) if let Arbiter::Lock(service) = &pair.arbiter => Some(service),
+        _ => None,
+    };
+    settings
+        .lock_coordinators
+        .iter()
+        .map(|it| &it.service)
+        .chain(of_pair)
+}
+
+/// Without a server the check runs outside a pod, where the files are not expected.
+fn service_account(server: &ApiServer, consequence: &str) -> Option<Remark> {
+    let has_tls = !server.url.as_ref()?.starts_with("http:");
+    let mut paths = std::iter::once(&server.token_path).chain(has_tls.then_some(&server.ca_path));
+    paths.find_map(|it| try_read(Path::new(it), consequence))
+}
+
+fn try_read(path: &Path, consequence: &str) -> Option<Remark> {
+    fs::read(path)
+        .err()
+        .map(|it| unreadable(path, &it, consequence))
+}
+
+fn unreadable(path: &Path, error: &std::io::Error, consequence: &str) -> Remark {
+    Remark::about(path, &format!("cannot be read: {error}; {consequence}"))
+}
