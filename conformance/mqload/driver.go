@@ -78,8 +78,7 @@ type driver interface {
 }
 
 type opts struct {
-	proto, scenario, addr, user, pass, dest, label, version string
-	durability                                              string
+	proto, addr, user, pass, dest, version                  string
 	pid, n, size, prod, cons, queues, window, qos, conns    int
 	e2e, rate, warm, ackBatch                               int
 	persistent, topic, shared, durSub, backlog, stream, tls bool

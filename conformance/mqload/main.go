@@ -4,16 +4,12 @@
 package main
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -28,11 +24,7 @@ func main() {
 		mode = os.Args[1]
 		os.Args = append(os.Args[:1], os.Args[2:]...)
 	}
-	var ports, cmd, file string
 	flag.StringVar(&o.proto, "proto", "stomp", "stomp, mqtt, amqp, core or openwire")
-	flag.StringVar(&o.scenario, "scenario", mode, "name put in the output")
-	flag.StringVar(&o.label, "label", "", "broker name put in the output")
-	flag.StringVar(&o.durability, "durability", "", "what an acknowledgement stands for, in words")
 	flag.StringVar(&o.addr, "addr", "127.0.0.1:61616", "host:port")
 	flag.StringVar(&o.user, "user", "", "user")
 	flag.StringVar(&o.pass, "pass", "", "password")
@@ -59,16 +51,13 @@ func main() {
 	flag.BoolVar(&o.tls, "tls", false, "connect with TLS, and accept any certificate")
 	flag.IntVar(&o.ackBatch, "ack-batch", 1, "core, openwire: the most messages that one acknowledgement covers")
 	flag.Float64Var(&o.maxSec, "max-sec", 60, "stop sending or connecting after this time; a warm-up stops after a quarter of it")
-	flag.StringVar(&ports, "ports", "", "startup: ports to wait for, comma separated")
-	flag.StringVar(&cmd, "cmd", "", "startup, jms: shell command; core: the artemis script")
-	flag.StringVar(&file, "append", "", "append the JSON line to this file, print a summary, and fail if the run is incomplete")
 	flag.Parse()
 	if o.size < 16 {
 		o.size = 16
 	}
 	d := drivers[o.proto]
-	if d == nil && (mode == "pc" || mode == "startup") {
-		die("mode %s speaks stomp, mqtt, amqp, core or openwire, not %q", mode, o.proto)
+	if d == nil {
+		die("--proto must be stomp, mqtt, amqp, core or openwire, not %q", o.proto)
 	}
 	if o.prod < 1 || o.cons < 1 || o.queues < 1 {
 		die("--producers, --consumers and --queues must be at least 1")
@@ -82,18 +71,9 @@ func main() {
 	}
 	switch mode {
 	case "pc":
-		emit(runPC(d, &o), file)
+		emit(runPC(d, &o))
 	case "idle":
-		emit(runIdle(&o), file)
-	case "startup":
-		emit(runStartup(d, &o, cmd, ports), file)
-	case "core":
-		emit(runArtemisPerf(&o, cmd), file)
-	case "jms":
-		emit(runJms(&o, cmd), file)
-	case "use":
-		b, _ := json.Marshal(map[string]any{"cpu_s": use(o.pid).cpu, "rss_kb": use(o.pid).rssKB, "hwm_kb": use(o.pid).hwmKB})
-		fmt.Println(string(b))
+		emit(runIdle(&o))
 	default:
 		die("unknown mode %q", mode)
 	}
@@ -101,7 +81,7 @@ func main() {
 
 // runIdle opens MQTT connections and leaves them idle.
 func runIdle(o *opts) *result {
-	r := &result{Label: o.label, Protocol: o.proto, Scenario: o.scenario, Conns: o.conns}
+	r := &result{Protocol: o.proto, Conns: o.conns}
 	u0 := use(o.pid)
 	t0 := time.Now()
 	var next, tried, okc atomic.Int64
@@ -159,62 +139,6 @@ func runIdle(o *opts) *result {
 		if c != nil {
 			c.c.Close()
 		}
-	}
-	return r
-}
-
-// runStartup starts a broker, waits for its ports and for the first message to come back, then reads idle RSS.
-// The broker is then ended by its process group, which this program made.
-func runStartup(d driver, o *opts, cmd, ports string) *result {
-	r := &result{Label: o.label, Protocol: o.proto, Scenario: o.scenario}
-	c := exec.Command("/bin/bash", "-c", "exec "+cmd)
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	t0 := time.Now()
-	if err := c.Start(); err != nil {
-		r.Error = err.Error()
-		return r
-	}
-	pid := c.Process.Pid
-	exited := make(chan struct{})
-	go func() { c.Wait(); close(exited) }()
-	end := t0.Add(90 * time.Second)
-	for _, p := range strings.Split(ports, ",") {
-		for time.Now().Before(end) {
-			x, err := net.DialTimeout("tcp", "127.0.0.1:"+p, time.Second)
-			if err == nil {
-				x.Close()
-				break
-			}
-			sleepNs(1e6)
-		}
-	}
-	r.AcceptMs = time.Since(t0).Seconds() * 1e3
-	for time.Now().Before(end) {
-		o2 := *o
-		o2.n, o2.prod, o2.cons, o2.queues, o2.window, o2.maxSec, o2.pid = 1, 1, 1, 1, 1, 5, 0
-		if x := runPC(d, &o2); x.Delivered == 1 {
-			r.FirstMsgMs = time.Since(t0).Seconds() * 1e3
-			r.Delivered = 1
-			break
-		} else {
-			r.Error = x.Error
-		}
-		sleepNs(5e6)
-	}
-	if r.Delivered == 1 {
-		r.Error = ""
-	}
-	u := use(pid)
-	r.CPU = u.cpu
-	time.Sleep(5 * time.Second)
-	u = use(pid)
-	r.RSS, r.PeakRSS, r.Threads = float64(u.rssKB)/1024, float64(u.hwmKB)/1024, u.threads
-	r.Load1 = load1()
-	syscall.Kill(-pid, syscall.SIGTERM)
-	select {
-	case <-exited:
-	case <-time.After(20 * time.Second):
-		syscall.Kill(-pid, syscall.SIGKILL)
 	}
 	return r
 }

@@ -48,7 +48,7 @@ type scenario struct {
 
 // runPC runs producers and consumers: a warm-up, then the measured part.
 func runPC(d driver, o *opts) *result {
-	res := &result{Label: o.label, Protocol: o.proto, Scenario: o.scenario, Durability: o.durability, Payload: o.size,
+	res := &result{Protocol: o.proto, Payload: o.size,
 		Producers: o.prod, Consumers: o.cons, Queues: o.queues, Window: o.window, QoS: o.qos, Persistent: o.persistent, Rate: o.rate}
 	s := &scenario{opts: o, driver: d, fanOut: 1}
 	if o.topic && !o.shared {

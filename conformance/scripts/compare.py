@@ -24,7 +24,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from measure import chart, jms
-from measure.load import SCENARIOS, Load, Result, Scenario, build_mqload, raise_file_limit
+from measure.load import FURTHER, SCENARIOS, Load, Result, Scenario, build_mqload, raise_file_limit
 from measure.peers import Contender, pair, started
 from measure.process import Running
 from measure.report import header, row
@@ -32,11 +32,11 @@ from measure.report import header, row
 PEERS = [("FlashMQ", "flashmq", "flashmq"), ("Mosquitto", "mosquitto", "mosquitto"), ("NATS", "nats", "nats-server"),
          ("rumqttd", "rumqttd", "rumqttd"), ("RabbitMQ", "rabbitmq", "rabbitmq-server"), ("Artemis", "artemis", "artemis")]
 CPU, LATENCY, MEMORY = "broker_cpu_us_per_msg", "p50_ms", "rss_kb_per_conn"
-FRESH_MEMORY, FIRST_PORT = "broker_rss_before_mb", "first_port_ms"
+FRESH_MEMORY, FIRST_PORT, CONNECTING = "broker_rss_before_mb", "first_port_ms", "broker_cpu_us_per_conn"
 IDLE, IDLE_CONNECTIONS = "mqtt-idle", 10_000
 JVM_WARM_UP_SECONDS, AFTER_START_SECONDS = 2.5, 1
 JMS_WARM_UP_ROUNDS = 2
-NAMED: list[Scenario | jms.JmsScenario] = [*SCENARIOS, *jms.SINGLE, *jms.PAIRED]
+NAMED: list[Scenario | jms.JmsScenario] = [*SCENARIOS, *FURTHER, *jms.SINGLE, *jms.PAIRED]
 
 # By scenario, then by broker.
 Results = dict[str, dict[str, list[Result]]]
@@ -103,13 +103,13 @@ def warm_up_jvm(load: Load, broker: Contender, running: Running, scenarios: list
 def run_rounds(load: Load, brokers: list[Contender], scenarios: list[Scenario], rounds: int, results: Results) -> None:
     with contextlib.ExitStack() as stack:
         running: dict[Contender, Running] = {}
-        for broker in (each for each in brokers if any(each.speaks(one.protocol) for one in scenarios)):
+        for broker in (each for each in brokers if any(each.runs(one) for one in scenarios)):
             with turn(broker, stack.enter_context(started(broker))) as running[broker]:
                 if broker.kind == "artemis":
                     warm_up_jvm(load, broker, running[broker], scenarios)
         for number in range(rounds):
             for scenario in scenarios:
-                order = [each for each in running if each.speaks(scenario.protocol)]
+                order = [each for each in running if each.runs(scenario)]
                 first = number % len(order)
                 for broker in order[first:] + order[:first]:
                     with turn(broker, running[broker]) as measured:
@@ -181,7 +181,7 @@ def main() -> None:
     # Ended from outside, the program still stops its brokers and removes their folders.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     options = arguments()
-    scenarios = [each for each in SCENARIOS if re.search(options.only, each.name)]
+    scenarios = [each for each in [*SCENARIOS, *FURTHER] if re.search(options.only, each.name)]
     idle = re.search(options.only, IDLE)
     with_java = [each for each in [*jms.SINGLE, *jms.PAIRED] if re.search(options.only, each.name)]
     if not scenarios and not idle and not with_java:
@@ -208,12 +208,15 @@ def main() -> None:
     table("Broker CPU per message with the Java clients, µs", CPU, 1, of_java, [*ours, "Artemis"], ours)
     if idle:
         table("Resident memory, KiB", MEMORY, 2, {"An idle MQTT connection": results[IDLE]}, labels, ours)
+        table("Broker CPU, µs", CONNECTING, 0, {"Opening an MQTT connection": results[IDLE]}, labels, ours)
         table("Resident memory, MiB", FRESH_MEMORY, 1, {"Idle after the first start": results[IDLE]}, labels, ours)
         table("Start, ms", FIRST_PORT, 0, {"From the command to the first open port": results[IDLE]}, labels, ours)
     if options.chart:
         costs = {each.title: medians(results[each.name], CPU) for each in scenarios}
         groups = [(title, figures[best], figures) for title, figures in costs.items() if (best := best_peer(figures, ours))]
         options.chart.write_text(chart.draw(groups, set(ours)), encoding="utf-8")
+    if any("error" in run for runs in results.values() for label in ours for run in runs.get(label, [])):
+        sys.exit("a run of Hind was incomplete")
 
 
 if __name__ == "__main__":

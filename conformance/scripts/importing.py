@@ -3,7 +3,7 @@
 """Measures the import of Artemis's data: its time beside Artemis's own start on the same files, and its memory.
 
 Artemis writes the data, with syncs turned off, and is killed. It then starts on the data, is killed again, and Hind starts on
-the same instance. The times run from the start of the process until the broker is active. Hind's import is the part of its time
+the same instance, and again after `kill -9`. The times run from the start of the process until the broker is active. Hind's import is the part of its time
 that it logs; Artemis's load is what it takes longer than on an empty instance. The data needs twice its size on the disk.
 """
 
@@ -44,8 +44,10 @@ def measure(options: argparse.Namespace, name: str, count: int, size: int, confi
         took, found = re.search(r"HIND4304: .* in ([\d.]+) s", log), re.search(rf"queue {QUEUE} .*: (\d+) messages \((\d+) paged", log)
         if not took or not found or int(found[1]) != count:
             raise AssertionError(f"{count} messages were not imported")
+        broker.kill9()
+        restart = broker.start()
         row(name, f"{int(found[2]):,}", f"{artemis - empty:.2f} s", f"{artemis:.2f} s", f"{artemis_memory // KIB:,} MiB",
-            f"{float(took[1]):.2f} s", f"{hind:.2f} s", f"{hind_memory // KIB:,} MiB")
+            f"{float(took[1]):.2f} s", f"{hind:.2f} s", f"{hind_memory // KIB:,} MiB", f"{restart:.2f} s")
 
 
 def main() -> None:
@@ -57,7 +59,7 @@ def main() -> None:
     parser.add_argument("--paged-kib", type=int, default=8, help="the size of a paged message, below 100 (default: %(default)s)")
     parser.add_argument("--java-memory", default="4G", help="Artemis's heap (default: %(default)s)")
     options = parser.parse_args()
-    header("Data", "Paged", "Artemis: load", "Active after", "Peak memory", "Hind: import", "Active after", "Peak memory")
+    header("Data", "Paged", "Artemis: load", "Active after", "Peak memory", "Hind: import", "Active after", "Peak memory", "Restart")
     if options.messages:
         measure(options, f"{options.messages:,} messages of 1 KiB", options.messages, KIB, core_settings(global_max_size="16G"))
     if options.paged_mib:

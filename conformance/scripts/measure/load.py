@@ -69,6 +69,12 @@ SCENARIOS = [
     *full_speed("core", "Core", 60_000, 200_000),
     *full_speed("openwire", "OpenWire", 60_000, 200_000),
 ]
+# These run only in the comparison.
+FURTHER = [
+    Scenario(f"{protocol}-{name}", f"{protocol.upper()}, persistent, 200 in flight, {title}", protocol, 60_000, 4000, f"{PERSISTENT} {flags}")
+    for protocol in ("stomp", "amqp")
+    for name, title, flags in (("parallel", "8 to 8 over 4 queues", "--producers 8 --consumers 8 --queues 4"), ("tls", "TLS", "--tls"))
+]
 
 
 def build_mqload(folder: Path) -> str:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from measure import rabbitmq
+from measure.load import Scenario
 from measure.mqtt_peers import CONFIGURATIONS
 from measure.process import START_SECONDS, Running, port, spawned, wait_for_ports
 from support.broker import Broker, Standby, address_setting, free_offset, free_offsets, wait_until
@@ -28,9 +29,10 @@ class Contender:
     kind: str  # "hind", "artemis", "rabbitmq" or a key of CONFIGURATIONS
     program: str
 
-    def speaks(self, protocol: str) -> bool:
+    def runs(self, scenario: Scenario) -> bool:
+        protocol = scenario.protocol
         if self.kind == "rabbitmq":
-            return protocol in rabbitmq.PROTOCOLS
+            return protocol in rabbitmq.PROTOCOLS and "--tls" not in scenario.flags
         return protocol == "mqtt" or self.kind not in CONFIGURATIONS
 
     @property
