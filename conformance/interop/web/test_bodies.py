@@ -10,6 +10,7 @@ import re
 import time
 import zlib
 from contextlib import ExitStack
+from dataclasses import replace
 from urllib.parse import urlencode
 
 import pytest
@@ -17,7 +18,7 @@ from proton import Message
 from proton.utils import BlockingConnection
 
 from bodies import clients, jms
-from bodies.samples import samples
+from bodies.samples import Body, samples
 from support.broker import PASSWORD, USER, address_setting, changes, core_settings, wait_until
 from support.browser import Browser
 from support.jolokia import DOMAIN, Managed, execute, queue, read
@@ -37,6 +38,8 @@ def web(share_broker):
     configure = changes(
         core_settings(max_disk_usage=100), clients.topic("memory", "memory"), clients.topic("paged", "paged"),
         address_setting("paged", max_size_messages=1, page_size_bytes=300_000, max_read_page_messages=1),
+        clients.topic("marked", "marked"), address_setting("marked", max_size_messages=20, max_read_page_messages=1),
+        address_setting("haystack", max_size_messages=300, page_size_bytes=1_000_000, max_read_page_messages=100),
         address_setting("secret", management_message_attribute_size_limit=0),
         address_setting("dying.#", max_delivery_attempts=1, dead_letter_address="DLQ", expiry_address="DLQ"))
     return share_broker(Managed, files={"management.xml": ROLES}, flags=["--no-fsync"], configure=configure)
@@ -71,6 +74,19 @@ def shown(page):
 
 def words(page):
     return " ".join(html.unescape(re.sub(r"<[^>]*>", " ", page)).split())
+
+
+def search(browser, name, text):
+    """The page of each step of a search in bodies."""
+    link = [path("messages", name, q=text, by="body")]
+    while link:
+        page = browser.request(html.unescape(link[0])).text
+        yield page
+        link = re.findall(r'href="([^"]*)"[^>]*>Continue<', page)
+
+
+def results(*pages):
+    return [int(it) for page in pages for it in re.findall(r'name="id" value="(\d+)"', page)]
 
 
 def as_shown(value):
@@ -115,6 +131,53 @@ def test_every_body_of_every_client_is_shown_and_downloaded(web, browser, artemi
             assert len(text) > SHOWN / 4 and "…" in text[-20:], sample
         elif is_typed and sample.size:
             assert json.loads(text, strict=False) == as_shown(value), sample
+
+
+@pytest.mark.needs("java")
+def test_a_search_finds_the_end_of_every_body_of_every_client(web, browser, artemis):
+    def marked(sample):
+        kind, value = sample.body
+        word = "NÄdle" if kind in ("text", "map", "stream") else "NÄdle".encode()
+        return replace(sample, body=Body(kind, value | {"z": word} if kind == "map" else [*value, word] if kind == "stream" else value + word))
+
+    sent = [marked(it) for it in samples(1, 1) if it.size]
+    clients.send(artemis.parents[1] / "lib", web, sent, "marked")
+    found = results(*search(browser, "marked", "nädle"))
+    assert [str(it) for it, message in zip(sent, ids(web, "marked", "multicast"), strict=True) if found.count(message) != 1] == []
+    assert results(*search(browser, "marked", "nädles")) == []
+
+
+def test_a_search_continues_where_its_budget_ended_while_messages_are_depaged(web, browser):
+    with Client(web.port("stomp")) as client:
+        for number in range(10_400):
+            client.connection.send("haystack", f"{number} {'<b>Needle' if number % 1_020 == 0 else 'hay'}", headers={"destination-type": "ANYCAST"})
+        # The word spans the first two parts of the body.
+        client.send("haystack", "x" * (SHOWN - 3) + "needle")
+        steps = search(browser, "haystack", "needle")
+        first = next(steps)
+        client.subscribe("haystack")
+        (last,) = steps
+    assert "Searched 10,000 of 10,401 messages" in first and "Searched 10,401 messages, to the end" in last
+    assert len(set(results(first, last))) == len(results(first, last)) == 12
+    assert "1020 <b>Needle" in words(first) and "<b>Needle" not in first and 'value="all"' not in first
+    link = html.unescape(re.findall(r'href="(/console/message\?[^"]*)"', last)[0])
+    assert shown(browser.request(link).text) == browser.request(link.replace("message?", "message/body?")).text == "10200 <b>Needle"
+
+
+def test_a_plain_word_searches_the_bodies_that_the_user_may_read(web, browser):
+    message = send(web, "worded", "an urgent order")
+    send(web, "secret", "urgent")
+    assert results(browser.request(path("messages", "worded", q="Urgent")).text) == [message]
+    assert results(browser.request(path("messages", "worded", q="urgent", by="selector")).text) == []
+    for name, more, error in [("secret", {}, "is hidden"), ("worded", {"after": "1.x"}, "Invalid position"), ("worded", {"q": "x" * 201}, "at most 200")]:
+        reply = browser.request(path("messages", name, **{"q": "urgent"} | more))
+        assert (reply.status, error in reply.text) == (422, True)
+    for after in [f"{2**64 - 1}", f"{2**64 - 1}.{2**32 - 1}"]:
+        assert "Searched 0 messages" in browser.request(path("messages", "worded", q="urgent", after=after)).text
+    for user, status in [("scaler", 403), ("viewer", 200)]:
+        other = Browser(web)
+        other.log_in(user, user)
+        assert other.request(path("messages", "worded", q="urgent")).status == status
 
 
 def test_a_nested_amqp_map_is_readable_in_the_list_and_on_its_page(web, browser):
@@ -176,6 +239,7 @@ def test_a_body_that_cannot_be_inflated_is_reported_and_downloaded_as_it_is_stor
     with pytest.raises((http.client.IncompleteRead, ConnectionError)):
         browser.request(path("message/body", "damaged", message))
     assert browser.request(path("messages", "damaged")).status == 200
+    assert "Searched only in part" in next(search(browser, "damaged", "word"))
 
 
 def test_a_damaged_file_is_reported_and_its_message_stays(web, browser):

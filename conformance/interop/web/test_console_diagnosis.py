@@ -326,6 +326,7 @@ PAGES = [
     "histories", "history?name=kept.orders", "history/message?name=kept.orders&offset=0",
     "", "attention", "queues", "queue?name=blocked", "messages?name=Forgotten", "queue/send?name=audit", "addresses", "address?name=orders.eu",
     "address/settings?name=orders.eu", "dead-letters", "route?address=orders.eu", "connections", "consumers", "producers", "mqtt", "bridges",
+    "settings/change?match=orders.eu", "permissions/change?match=orders.eu", "messages?name=Forgotten&q=x",
     "diverts", "settings", "users", "user/new", "permissions", "log", "operations?kind=bridge", "operation?operation=addUser", "nowhere",
 ]
 
@@ -361,6 +362,11 @@ def test_every_page_is_accessible_small_and_as_wide_as_the_screen(chromium, brok
             page.goto(path)
             rows(page).first.get_by_role("link").first.click()
             check(f"a row of {path}")
+        go(page, "permissions/change", match="orders.#")
+        page.get_by_label("send").fill("monitor")
+        press(page, "Preview")
+        expect(page.locator(".effect")).to_be_visible()
+        check("a preview")
         go(page, "queue", name="Forgotten")
         press(page, "Purge")
         expect(page.get_by_role("dialog")).to_be_visible()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The resource `brokerconnection.NAME`, which is Artemis's `BrokerConnectionControl`, and the broker's operations on those.
 
+mod incoming;
 mod state;
 
 use std::sync::Arc;
@@ -54,6 +55,9 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
             ])
         });
         Ok(Json::List(listed.collect()).to_string().into())
+    }),
+    operation("listIncomingSites", |call, (), _| {
+        call.start_list(incoming::IncomingSites::default())
     }),
     operation("startBrokerConnection", |call, (), with| {
         call.enable_site(call.site_named(with)?, true)

@@ -8,6 +8,7 @@ mod change;
 mod listing;
 mod origins;
 mod pages;
+mod scan;
 
 use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::json::Json;
@@ -33,6 +34,7 @@ use pages::has_paged_backlog;
 pub(super) use body_part::{BodyPart, BodyReads};
 pub(super) use change::{Action, Change};
 pub(super) use listing::{Form, Listing};
+pub(super) use scan::ScanPosition;
 
 /// Messages examined in one turn.
 const PORTION: usize = 1_024;
@@ -64,6 +66,8 @@ pub(crate) struct BulkOperation {
 enum Step {
     /// Ready and scheduled messages; ends when all have been seen.
     Memory(ListPosition),
+    /// In a [`scan`], the messages after this one that are not paged; ends with the last of them.
+    Unpaged(MessageId),
     /// Pages, from this place on; the next read needs this length to hold a whole message. Ends with the last page.
     Pages(Place, u64),
     /// Messages after this one that are in memory but wait behind paged ones; ends with the last of them.
@@ -190,6 +194,13 @@ impl Call<'_, '_> {
             last: self.router.store.last_id(),
             visited: OrderedSet::new(),
         };
+        bulk.step = match bulk.position() {
+            Some(ScanPosition::Unpaged(id)) => Step::Unpaged(MessageId(id.0.saturating_sub(1))),
+            Some(ScanPosition::Paged(page, index)) => {
+                Step::Pages(self.management.body_reads.place_of(page, index), 0)
+            }
+            None => bulk.step,
+        };
         let of = self.router.store.queue(queue);
         match id {
             Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
@@ -199,7 +210,7 @@ impl Call<'_, '_> {
             Some(_) => bulk.step = Step::Pages(Place::default(), 0),
             None => bulk.scan_memory(&mut self.router, self.flow, self.turn),
         }
-        let has_seen_memory = !matches!(bulk.step, Step::Memory(_));
+        let has_seen_memory = !matches!(bulk.step, Step::Memory(_) | Step::Unpaged(_));
         let has_ended = bulk.is_done()
             || has_seen_memory && !has_paged_backlog(self.router.store.state(), queue);
         if has_ended && bulk.wanted_read().is_none() {
@@ -233,6 +244,7 @@ impl Management {
         match bulk.step {
             _ if bulk.is_done() => {}
             Step::Memory(_) => bulk.scan_memory(router, flow, turn),
+            Step::Unpaged(after) => bulk.scan_unpaged(router.store.state(), after),
             Step::Pages(place, at_least) => {
                 if let Some(part) = bulk.scan_pages(router, flow, depager, (place, at_least), turn)
                 {

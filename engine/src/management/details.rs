@@ -30,6 +30,11 @@ impl Extent {
         body_bytes: 256,
         properties: 0,
     };
+    /// For a search in bodies.
+    pub const BODY: Self = Self {
+        properties: 0,
+        ..Self::WHOLE
+    };
     /// For one message.
     pub const WHOLE: Self = Self {
         body_bytes: 64 * 1_024,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Attributes that Artemis lacks and `/metrics` needs. `null` stands for no sample.
+//! Attributes that Artemis lacks and `/metrics` or the console needs. `null` stands for no sample.
 
 use hind_model::ha::cluster::ClusterConnection;
 use hind_model::json::Json;
@@ -13,9 +13,12 @@ use crate::bridge::Bridge;
 use crate::fate::{Counter, DeadReason, Fate};
 use crate::incident::{Incident, Incidents};
 use crate::queue::{Entry, Place, Queue};
+use crate::site::orphans::is_for_federation;
+use crate::store::own_address::is_announced;
 
 pub(super) const BROKER: &[Attribute<()>] = &[
     get("getSiteStates", broker_connection::states),
+    get("getClientTotals", client_totals),
     get("getStreamConsumerStates", super::history::consumer_states),
     get("getAllHistoryBytes", |of| {
         let histories = of.store.histories();
@@ -93,6 +96,39 @@ pub(super) const CLUSTER_CONNECTION: &[Attribute<ClusterConnection>] =
 
 const fn get<T>(getter: &'static str, read: fn(Look<'_, T>) -> Json) -> Attribute<T> {
     Attribute { getter, read }
+}
+
+/// The sums over the queues of clients. The broker's own hold copies of their messages, and its events.
+fn client_totals(of: Look<'_, ()>) -> Json {
+    let [
+        mut queues,
+        mut added,
+        mut acknowledged,
+        mut backlog,
+        mut internal,
+    ] = [0_u64; 5];
+    for queue in of.store.queues().by_id() {
+        let (count, address) = (of.store.message_count(queue.id()), queue.address_name());
+        if queue.is_internal()
+            || queue.is_unroutable()
+            || is_for_federation(queue)
+            || !is_announced(of.store.settings(), address)
+        {
+            internal += count;
+            continue;
+        }
+        queues += 1;
+        added += queue.counters().added;
+        acknowledged += queue.counters().acknowledged;
+        backlog += count;
+    }
+    Json::object([
+        ("queues", queues.into()),
+        ("added", added.into()),
+        ("acknowledged", acknowledged.into()),
+        ("backlog", backlog.into()),
+        ("internalBacklog", internal.into()),
+    ])
 }
 
 /// Most resources never count one, and a sample for each would only enlarge the scrape.

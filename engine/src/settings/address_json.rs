@@ -21,6 +21,10 @@ const IN_SECONDS: &str = "slowConsumerCheckPeriod";
 trait JsonSetting: Sized {
     fn show(&self) -> Json;
     fn read(value: &Json) -> Option<Self>;
+
+    fn choices(&self) -> &'static [&'static str] {
+        &[]
+    }
 }
 
 impl JsonSetting for bool {
@@ -127,6 +131,10 @@ impl JsonSetting for Factor {
 macro_rules! words {
     ($($word:ident),+) => {$(
         impl JsonSetting for $word {
+            fn choices(&self) -> &'static [&'static str] {
+                &$word::WORDS[..]
+            }
+
             fn show(&self) -> Json {
                 self.word().into()
             }
@@ -137,6 +145,10 @@ macro_rules! words {
         }
 
         impl JsonSetting for Option<$word> {
+            fn choices(&self) -> &'static [&'static str] {
+                &$word::WORDS[..]
+            }
+
             fn show(&self) -> Json {
                 self.map_or(Json::Null, |word| word.show())
             }
@@ -202,6 +214,12 @@ macro_rules! settings {
                 _ => return None,
             }
             Some(())
+        }
+
+        /// The JSON name of each setting, and its words if it is one of a few; in the order of [`effective`].
+        pub(crate) fn members() -> Vec<(&'static str, &'static [&'static str])> {
+            let any = AddressSettings::default();
+            vec![$(($name, any.$field.choices())),+]
         }
 
         #[cfg(test)]

@@ -58,11 +58,17 @@ impl Member {
             ([_], _, Some(attribute)) => (Command::Write, attribute.name),
             _ => (Command::Exec, method),
         };
+        let overloads = class.overloads(method);
+        // An internal signature adds one parameter to a listed one, and must not get past the rules for that.
+        let is_listed = overloads
+            .iter()
+            .any(|it| it.parameters.len() == arguments.len());
+        let count = arguments.len().saturating_sub(usize::from(!is_listed));
         let fits = |it: &&Operation| {
             let mut pairs = it.parameters.iter().zip(arguments);
-            it.parameters.len() == arguments.len() && pairs.all(|((_, of), value)| of.fits(value))
+            it.parameters.len() == count && pairs.all(|((_, of), value)| of.fits(value))
         };
-        let overloads = class.overloads(method).into_iter().filter(fits);
+        let overloads = overloads.into_iter().filter(fits);
         Self {
             command,
             name: name.to_owned(),
@@ -71,5 +77,22 @@ impl Member {
                 .map(|it| format!("{method}{}", it.signature()))
                 .collect(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hind_model::management::Kind;
+
+    use super::*;
+
+    #[test]
+    fn a_call_with_a_revision_has_the_signature_of_the_call_without() {
+        let with = ["a.#".into(), "revision".into()];
+        let member = Member::call(Class::of(Kind::Broker), "removeAddressSettings", &with);
+        assert_eq!(
+            member.signatures,
+            ["removeAddressSettings(java.lang.String)"]
+        );
     }
 }

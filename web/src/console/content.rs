@@ -98,6 +98,8 @@ fn decoded(record: &Record, member: &str) -> Bytes {
 pub struct Content {
     layout: Layout,
     id: u64,
+    /// Where a search has found the message; otherwise empty.
+    position: String,
     /// The stored bytes that have been fetched, and those of them that are not decoded yet.
     offset: u64,
     input: Bytes,
@@ -111,11 +113,12 @@ pub struct Content {
 
 impl Content {
     /// A reader that has fetched nothing.
-    pub fn new(layout: Layout, id: u64) -> Self {
+    pub fn new(layout: Layout, id: u64, position: String) -> Self {
         let is_utf16 = layout.is_compressed && layout.format == Format::Text;
         Self {
             layout,
             id,
+            position,
             offset: 0,
             input: Bytes::new(),
             inflater: layout.is_compressed.then(|| Decompress::new(true)),
@@ -127,9 +130,19 @@ impl Content {
 
     /// A reader that starts with the bytes in a result of `browseMessage` or `browseMessages`.
     pub fn begun(message: &Record, layout: Layout) -> Self {
-        let mut content = Self::new(layout, message.number("messageID"));
+        let mut content = Self::new(
+            layout,
+            message.number("messageID"),
+            message.text("position"),
+        );
         content.supply(beginning(message));
         content
+    }
+
+    /// The bytes that have been fetched or, if that is more, inflated.
+    pub fn processed(&self) -> u64 {
+        self.offset
+            .max(self.inflater.as_ref().map_or(0, Decompress::total_out))
     }
 
     /// Whether the whole content has been read.
@@ -150,7 +163,11 @@ impl Content {
             return Ok(None);
         }
         if self.input.is_empty() && !self.has_output && self.offset < self.layout.size {
-            let with = vec![self.id.into(), self.offset.into()];
+            let with = vec![
+                self.id.into(),
+                self.offset.into(),
+                self.position.as_str().into(),
+            ];
             let parts = management.invoke(queue, "browseMessageBody", with).await?;
             let part = Record::items(&parts).pop().map(|it| decoded(&it, "body"));
             let Some(part) = part.filter(|part| !part.is_empty()) else {

@@ -28,6 +28,7 @@ const NAME_MAX: usize = 100;
 struct Subject {
     queue: Resource,
     id: u64,
+    position: String,
     layout: Layout,
 }
 
@@ -37,8 +38,11 @@ pub(super) async fn head(cx: &Context<'_>) -> Result<Response, Fault> {
     let layout = Layout::of(&message);
     let is_stored = layout.is_compressed && !cx.parameters.get("stored").is_empty();
     let layout = if is_stored { layout.stored() } else { layout };
+    let position = message.text("position");
     // After the head, a refusal could only break the connection.
-    Content::new(layout, id).next(cx.management, &queue).await?;
+    Content::new(layout, id, position.clone())
+        .next(cx.management, &queue)
+        .await?;
     let extension = match layout.format {
         _ if is_stored => "zlib",
         Format::Bytes => "bin",
@@ -60,9 +64,12 @@ pub(super) async fn head(cx: &Context<'_>) -> Result<Response, Fault> {
     if let Some(size) = layout.size() {
         headers.insert(CONTENT_LENGTH, size.into());
     }
-    response
-        .extensions_mut()
-        .insert(Subject { queue, id, layout });
+    response.extensions_mut().insert(Subject {
+        queue,
+        id,
+        position,
+        layout,
+    });
     Ok(response)
 }
 
@@ -131,7 +138,11 @@ impl Download {
     /// The body from its beginning.
     pub fn into_parts(self) -> Parts {
         Parts {
-            content: Content::new(self.subject.layout, self.subject.id),
+            content: Content::new(
+                self.subject.layout,
+                self.subject.id,
+                self.subject.position.clone(),
+            ),
             download: self,
         }
     }

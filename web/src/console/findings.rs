@@ -15,6 +15,8 @@ use super::widget::{Html, Link, Notice};
 
 /// The findings on the overview, which must leave room for the queues.
 const EXCERPT: usize = 4;
+/// The characters of a finding. Only one that quotes huge names has more.
+const TEXT_MAX: usize = 8_000;
 
 /// A list of findings.
 #[derive(Template, Debug)]
@@ -120,8 +122,8 @@ impl Attention {
 
 fn notice(finding: &Record) -> Notice {
     Notice {
-        remedy: text::line(&finding.text("remedy"), 2_000),
-        ..Notice::new("warning", text::line(&finding.text("text"), 1_000))
+        remedy: text::line(&finding.text("remedy"), TEXT_MAX),
+        ..Notice::new("warning", text::line(&finding.text("text"), TEXT_MAX))
             .titled(&finding.text("cause"))
     }
 }

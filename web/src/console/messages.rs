@@ -8,6 +8,7 @@ use hind_model::message::properties::ORIGINAL_QUEUE;
 use http::StatusCode;
 
 use super::body::Body;
+use super::body_search::{self, BodySearch};
 use super::content::{Format, Layout};
 use super::context::{Context, invalid};
 use super::page::Page;
@@ -17,6 +18,7 @@ use super::table::{Cell, Heading, PAGE_SIZE, Search, Table};
 use super::widget::{Columns, Facts, Html, Link, Notice, Tag};
 use super::{dead_letters, download, queues, text};
 
+const AS_TEXT: &str = "Search the bodies for this text";
 const HIDDEN: &str = "The body is hidden: management-message-attribute-size-limit is 0.";
 
 /// The form that retries, moves or deletes messages.
@@ -59,14 +61,123 @@ pub async fn list(cx: &Context<'_>) -> Result<Page, Fault> {
     let choice = |(key, label, count): (&str, &str, u64)| {
         cx.choice(&format!("{label} {}", text::count(count)), "state", key)
     };
+    let by = cx.parameters.get("by");
+    let is_text = !filter.is_empty()
+        && (by == "body" || by != "selector" && !body_search::is_selector(filter));
+    let modes = [
+        ("", "Automatic"),
+        ("body", "Body"),
+        ("selector", "Selector"),
+    ];
     page.add(&Search {
         action: cx.plain_url("/messages"),
         kept: Parameters::naming(&queue.name).with("state", state),
-        label: "Selector, such as region = 'EU' AND JMSPriority > 4",
+        label: "Text, or a selector such as region = 'EU'",
         text: filter.to_owned(),
-        choices: states.map(choice).into(),
+        fields: modes.map(|(key, label)| (key, label, key == by)).into(),
+        choices: states
+            .into_iter()
+            .filter(|_| !is_text)
+            .map(choice)
+            .collect(),
         ..Search::default()
     });
+    let total = states
+        .iter()
+        .find(|(key, ..)| *key == state && filter.is_empty());
+    let added = match is_text {
+        true => add_found(cx, &mut page, &queue, of.number("MessageCount")).await,
+        false => add_selected(cx, &mut page, &queue, total.map(|(.., count)| *count)).await,
+    };
+    match added {
+        Err(fault) if fault.cause == Cause::Failed => {
+            page.status = StatusCode::UNPROCESSABLE_ENTITY;
+            let link = (!is_text).then(|| cx.choice(AS_TEXT, "by", "body"));
+            page.add(&Notice {
+                link,
+                ..Notice::failure(&fault.message)
+            });
+        }
+        added => added?,
+    }
+    Ok(page)
+}
+
+/// Adds one step of a search in bodies. No selector stands for its results, so only selected messages can be changed.
+async fn add_found(
+    cx: &Context<'_>,
+    page: &mut Page,
+    queue: &Resource,
+    total: u64,
+) -> Result<(), Fault> {
+    let (wanted, after) = (cx.parameters.get("q").trim(), cx.parameters.get("after"));
+    let search = BodySearch::step(cx.management, queue, wanted, after).await?;
+    let searched = search
+        .messages
+        .saturating_add(cx.parameters.get("searched").parse().unwrap_or(0));
+    let step = format!(
+        "This step read {} and found {}.",
+        text::bytes(search.bytes),
+        text::counted(search.found.len() as u64, "message")
+    );
+    page.add(&match &search.position {
+        Some(position) => {
+            let next = cx
+                .parameters
+                .clone()
+                .with("after", position)
+                .with("searched", &searched.to_string());
+            let text = format!(
+                "Searched {} of {}. {step} {}",
+                text::count(searched),
+                text::counted(total, "message"),
+                body_search::budget()
+            );
+            Notice {
+                link: Some(Link::new("Continue", cx.url(cx.path, &next))),
+                ..Notice::new("info", text)
+            }
+        }
+        None => Notice::new(
+            "good",
+            format!(
+                "Searched {}, to the end of the queue. {step}",
+                text::counted(searched, "message")
+            ),
+        ),
+    });
+    let fixed = Parameters::naming(&queue.name).with("return", &cx.parameters.encode());
+    let actions = Actions::new(cx, queue, &search.found, &fixed);
+    let mut found = table(cx, queue, &search.found, actions.is_some());
+    for (cell, excerpt) in found
+        .rows
+        .iter_mut()
+        .filter_map(|it| it.last_mut())
+        .zip(search.excerpts)
+    {
+        cell.text = excerpt;
+    }
+    found.empty = format!("No body in this step contains {}.", text::name(wanted));
+    page.parts.extend(actions.as_ref().map(Html::of));
+    page.add(&found);
+    if !search.incomplete.is_empty() {
+        page.add(&Table {
+            title: "Searched only in part".to_owned(),
+            summary: body_search::incomplete_reason(),
+            ..table(cx, queue, &search.incomplete, false)
+        });
+    }
+    Ok(())
+}
+
+/// Adds a page of the messages in one state that match the selector, if there is one.
+async fn add_selected(
+    cx: &Context<'_>,
+    page: &mut Page,
+    queue: &Resource,
+    total: Option<u64>,
+) -> Result<(), Fault> {
+    let (state, filter) = (cx.parameters.get("state"), cx.parameters.get("q").trim());
     let skipped = (cx.parameters.page() - 1) * PAGE_SIZE;
     let named = if state.is_empty() { "ready" } else { state };
     let with = vec![
@@ -75,30 +186,23 @@ pub async fn list(cx: &Context<'_>) -> Result<Page, Fault> {
         skipped.into(),
         (PAGE_SIZE + 1).into(),
     ];
-    let mut messages = match cx.management.invoke(&queue, "browseMessages", with).await {
-        Err(fault) if fault.cause == Cause::Failed => {
-            page.status = StatusCode::UNPROCESSABLE_ENTITY;
-            page.add(&Notice::failure(&fault.message));
-            return Ok(page);
-        }
-        result => Record::items(&result?),
-    };
+    let mut messages = Record::items(&cx.management.invoke(queue, "browseMessages", with).await?);
     let has_next = messages.len() as u64 > PAGE_SIZE;
     messages.truncate(PAGE_SIZE as usize);
     let fixed = Parameters::naming(&queue.name)
         .with("q", filter)
         .with("return", &cx.parameters.encode());
-    let actions = Actions::new(cx, &queue, &messages, &fixed).filter(|_| state != "delivering");
-    let mut table = table(cx, &queue, &messages, actions.is_some());
+    let actions = Actions::new(cx, queue, &messages, &fixed).filter(|_| state != "delivering");
+    let mut table = table(cx, queue, &messages, actions.is_some());
     table.empty = match filter {
         "" => format!("No message is {named}."),
         _ => "No message matches among the first 100,000 (10,000 of those being delivered)."
             .to_owned(),
     };
-    let total = states
-        .iter()
-        .find(|(key, ..)| *key == state && filter.is_empty());
-    table.paginate(cx, total.map(|(.., count)| *count), has_next);
+    table.paginate(cx, total, has_next);
+    if messages.is_empty() && !filter.is_empty() {
+        table.links.push(cx.choice(AS_TEXT, "by", "body"));
+    }
     if let Some(mut actions) = actions {
         actions.all = Some(if filter.is_empty() {
             "All messages of the queue"
@@ -108,7 +212,7 @@ pub async fn list(cx: &Context<'_>) -> Result<Page, Fault> {
         page.add(&actions);
     }
     page.add(&table);
-    Ok(page)
+    Ok(())
 }
 
 fn table(cx: &Context<'_>, queue: &Resource, messages: &[Record], is_selectable: bool) -> Table {
@@ -121,10 +225,7 @@ fn table(cx: &Context<'_>, queue: &Resource, messages: &[Record], is_selectable:
     };
     let row = |message: &Record| {
         let id = message.number("messageID");
-        let url = cx.url(
-            "/message",
-            &Parameters::naming(&queue.name).with("id", &id.to_string()),
-        );
+        let url = cx.url("/message", &naming_message(queue, message));
         let tags = Tag::those([
             (message.number("deliveryCount") > 0, "delivered before", ""),
             (!message.flag("durable"), "not durable", ""),
@@ -159,6 +260,13 @@ fn table(cx: &Context<'_>, queue: &Resource, messages: &[Record], is_selectable:
         rows: messages.iter().map(row).collect(),
         ..Table::default()
     }
+}
+
+/// The parameters by which [`find`] finds a message.
+fn naming_message(queue: &Resource, message: &Record) -> Parameters {
+    Parameters::naming(&queue.name)
+        .with("id", &message.text("messageID"))
+        .with("at", &message.text("position"))
 }
 
 /// The queue that a message came from, or the address if it has reached none.
@@ -216,7 +324,11 @@ pub async fn find(cx: &Context<'_>) -> Result<(Resource, u64, Record), Fault> {
         .map_err(|_| invalid("A message's ID is a number."))?;
     let found = cx
         .management
-        .invoke(&queue, "browseMessage", vec![id.into()])
+        .invoke(
+            &queue,
+            "browseMessage",
+            vec![id.into(), cx.parameters.get("at").into()],
+        )
         .await?;
     let Some(message) = Record::items(&found).pop() else {
         let text = format!(
@@ -278,7 +390,7 @@ async fn body_view(cx: &Context<'_>, queue: &Resource, message: &Record) -> Body
     }
     let layout = Layout::of(message);
     let read = |layout| Body::read(cx.management, queue, message, layout);
-    let parameters = Parameters::naming(&queue.name).with("id", &message.text("messageID"));
+    let parameters = naming_message(queue, message);
     let download = Link::new("Download", cx.url(download::PATH, &parameters));
     let stored = cx.url(download::PATH, &parameters.with("stored", "true"));
     let stored = layout

@@ -2,11 +2,16 @@
 //! The web console: pages rendered on the server from the management API.
 //!
 //! Every page works without script. The script only refreshes pages, shows confirmations as dialogs, and adds keyboard shortcuts.
-//! The server's content security policy forbids inline scripts and styles.
+//! The server's content security policy forbids inline scripts and styles. Cargo embeds the askama templates of `web/templates`
+//! and the files of `web/assets`; there is no other build step.
+//!
+//! Add a new page to `PAGES` in `conformance/interop/web/test_console_diagnosis.py`. That test needs Chromium, and axe-core in
+//! `NODE_PATH`; it checks accessibility, and that a page with its assets stays within 300 KB.
 
 mod addresses;
 mod assets;
 mod body;
+mod body_search;
 mod bridges;
 mod broker_connections;
 mod change;
@@ -26,6 +31,7 @@ mod histories;
 mod history;
 mod list;
 mod log;
+mod match_form;
 mod messages;
 mod operations;
 mod overview;
@@ -242,6 +248,7 @@ async fn content(cx: &Context<'_>) -> Result<Page, Fault> {
         broker_connections::PATH => broker_connections::page(cx).await,
         "/diverts" => diverts::page(cx).await,
         "/settings" => settings::page(cx).await,
+        match_form::SETTINGS_PATH | match_form::PERMISSIONS_PATH => match_form::page(cx).await,
         "/users" => users::page(cx).await,
         "/permissions" => users::permissions(cx).await,
         "/log" => log::page(cx).await,
@@ -258,6 +265,13 @@ async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
     match Form::at(cx.path) {
         Some(form) => form.post(cx).await,
         None if cx.path == "/operation" => operations::call::post(cx).await,
+        None if matches!(
+            cx.path,
+            match_form::SETTINGS_PATH | match_form::PERMISSIONS_PATH
+        ) =>
+        {
+            match_form::post(cx).await
+        }
         None => change::post(cx).await,
     }
 }

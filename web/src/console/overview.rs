@@ -18,21 +18,29 @@ use crate::bridges::BridgeState;
 use crate::broker_connections::SiteState;
 use crate::status::{AcceptorState, Replica, Role, Status};
 
-const ATTRIBUTES: &[&str] = &["QueueCount", "ConnectionCount", "TotalConsumerCount"];
+const ATTRIBUTES: &[&str] = &["ConnectionCount", "TotalConsumerCount"];
 
 /// The overview of an active broker.
 pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     let broker = cx.read(&Resource::broker(), ATTRIBUTES).await?;
-    let counters = sampler::record_totals(cx.management, cx.history, cx.now).await?;
+    let totals = sampler::record_totals(cx.management, cx.history, cx.now).await?;
     let series = lock(cx.history).broker.clone();
-    let queues = format!("in {}", text::counted(broker.number("QueueCount"), "queue"));
+    let internal = match totals.number("internalBacklog") {
+        0 => String::new(),
+        count => format!(", plus {} internal", text::count(count)),
+    };
+    let queues = format!(
+        "in {}{internal}",
+        text::counted(totals.number("queues"), "queue")
+    );
     let consumers = format!(
         "with {}",
         text::counted(broker.number("TotalConsumerCount"), "consumer")
     );
     let mut tiles = Vec::from(rate_tiles(&series));
     tiles.extend([
-        Tile::new("Backlog", text::count(counters.backlog), queues).linked(cx.plain_url("/queues")),
+        Tile::new("Backlog", text::count(totals.number("backlog")), queues)
+            .linked(cx.plain_url("/queues")),
         Tile::new(
             "Connections",
             text::count(broker.number("ConnectionCount")),
@@ -51,11 +59,14 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     }
     page.add(&Charts::new(cx, &series, BROKER_SPAN));
     let bridges = BridgeState::all(cx.management).await.unwrap_or_default();
-    add_topology(cx, &mut page, &bridges);
     let sites = SiteState::all(cx.management).await.unwrap_or_default();
     let link = Link::new("Show all", cx.plain_url(broker_connections::PATH));
-    page.parts
-        .extend(Neighbours::sites(&sites, link).as_ref().map(Html::of));
+    let incoming = cx
+        .ask("listIncomingSites", Vec::new())
+        .await
+        .map(|it| Record::items(&it.0));
+    let sites = Neighbours::sites(&sites, &incoming.unwrap_or_default(), link);
+    add_topology(cx, &mut page, &bridges, sites.as_ref());
     // The topology shows the nodes that are connected.
     if let Some(nodes) = absent_nodes(cx).await.ok().filter(|it| !it.rows.is_empty()) {
         page.add(&nodes);
@@ -80,7 +91,7 @@ pub fn inactive(cx: &Context<'_>) -> Page {
         );
         page.add(&Notice::new("info", text));
     }
-    add_topology(cx, &mut page, &[]);
+    add_topology(cx, &mut page, &[], None);
     page
 }
 
@@ -103,7 +114,12 @@ fn resources(status: &Status) -> Vec<Tile> {
     [memory].into_iter().chain(disk).collect()
 }
 
-fn add_topology(cx: &Context<'_>, page: &mut Page, bridges: &[BridgeState]) {
+fn add_topology(
+    cx: &Context<'_>,
+    page: &mut Page,
+    bridges: &[BridgeState],
+    sites: Option<&Neighbours>,
+) {
     let status = cx.visit.status;
     let acceptors = status
         .acceptors
@@ -124,7 +140,7 @@ fn add_topology(cx: &Context<'_>, page: &mut Page, bridges: &[BridgeState]) {
         ("Acceptors", Vec::from_iter(acceptors).join(", ")),
     ];
     page.add(&Columns {
-        left: Html::of(&Topology::new(status)),
+        left: Html::of(&Topology::new(status, sites)),
         right: Facts::of("Broker", facts),
     });
     let link = Link::new("Show all", cx.plain_url("/bridges"));

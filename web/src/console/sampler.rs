@@ -9,6 +9,7 @@ use hind_model::management::{Fault, Kind, Resource};
 
 use super::context::lock;
 use super::history::{BROKER_SPAN, Counters, History};
+use super::record::Record;
 use crate::broker::Management;
 
 /// How often [`Console::sample`](super::Console::sample) is called.
@@ -47,24 +48,23 @@ pub(super) async fn sample(
     pass.await
 }
 
-/// Adds a point to the broker's series, if the broker is active, and returns its totals.
+/// Adds a point to the broker's series, if the broker is active, and returns its totals without the internal queues.
 pub(super) async fn record_totals(
     management: Management<'_>,
     history: &Mutex<History>,
     now: u64,
-) -> Result<Counters, Fault> {
-    let attributes = [
-        "TotalMessagesAdded",
-        "TotalMessagesAcknowledged",
-        "TotalMessageCount",
-        "UptimeMillis",
-        "Active",
-    ];
+) -> Result<Record, Fault> {
+    let attributes = ["ClientTotals", "UptimeMillis", "Active"];
     let values = management.read(&Resource::broker(), &attributes).await?;
-    let (totals, mut history) = (counters(&values), lock(history));
+    let (totals, mut history) = (Record(values.first().cloned().into()), lock(history));
+    let counters = Counters {
+        added: totals.number("added"),
+        acknowledged: totals.number("acknowledged"),
+        backlog: totals.number("backlog"),
+    };
     if values.last() != Some(&Json::Flag(false)) {
-        history.serves_since(now.saturating_sub(number(&values, 3)));
-        history.broker.record(now, totals, BROKER_SPAN);
+        history.serves_since(now.saturating_sub(number(&values, 1)));
+        history.broker.record(now, counters, BROKER_SPAN);
     }
     Ok(totals)
 }

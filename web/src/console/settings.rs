@@ -10,12 +10,13 @@ use super::parameters::Parameters;
 use super::record::Record;
 use super::table::{Cell, Heading, Search, Table};
 use super::widget::{Choices, Link, Notice, Tag};
-use super::{addresses, text, users};
+use super::{addresses, match_form, text, users};
 
 /// The page of all matches or, with the parameter `q`, of an address that need not exist.
 pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     let address = cx.parameters.get("q");
     let mut page = Page::new("/settings", "Address settings");
+    page.links.extend(match_form::SETTINGS.new_link(cx));
     let mut search = Search {
         action: cx.plain_url("/settings"),
         kept: Parameters::default().with("show", cx.parameters.get("show")),
@@ -56,7 +57,10 @@ async fn add_matches(cx: &Context<'_>, page: &mut Page) -> Result<(), Fault> {
         let values = of.members("values").into_iter();
         let lines = values.map(|(name, value)| format!("{name}: {}", shown(&name, &value)));
         let lines = Vec::from_iter(lines).join("\n");
-        vec![match_cell(of), Cell::plain(lines).styled("code wide")]
+        vec![
+            match_form::SETTINGS.cell(cx, of),
+            Cell::plain(lines).styled("code wide"),
+        ]
     };
     page.add(&Table {
         headings: Heading::texts(["Match", "Sets"]),
@@ -76,7 +80,7 @@ async fn add_effective(cx: &Context<'_>, page: &mut Page, address: &str) -> Resu
     let has_defaults = cx.parameters.get("show") == "all";
     let rows = effective
         .iter()
-        .filter_map(|(name, value)| row(&matches, name, value, has_defaults));
+        .filter_map(|(name, value)| row(cx, &matches, name, value, has_defaults));
     let names = Vec::from_iter(matches.iter().map(|it| text::name(&it.text("match"))));
     page.add(&Table {
         title: format!("Effective settings of {}", text::name(address)),
@@ -98,13 +102,19 @@ async fn add_effective(cx: &Context<'_>, page: &mut Page, address: &str) -> Resu
 }
 
 /// The row of a setting; `None` for a default that is not asked for.
-fn row(matches: &[Record], name: &str, value: &Json, has_defaults: bool) -> Option<Vec<Cell>> {
+fn row(
+    cx: &Context<'_>,
+    matches: &[Record],
+    name: &str,
+    value: &Json,
+    has_defaults: bool,
+) -> Option<Vec<Cell>> {
     let mut setting = matches
         .iter()
         .filter_map(|it| Some((it, it.0.get("values")?.get(name)?)))
         .peekable();
     let from = match setting.next_if(|(_, written)| *written == value) {
-        Some((first, _)) => match_cell(first),
+        Some((first, _)) => match_form::SETTINGS.cell(cx, first),
         // A store-and-forward queue must lose nothing, whatever its matches say.
         None if setting.peek().is_some() => Cell::plain("the broker").styled("minor"),
         None if has_defaults => Cell::plain("default").styled("minor"),
@@ -144,7 +154,7 @@ pub fn omitted(listing: &Record) -> String {
 }
 
 /// A value as broker.xml has it, and a size or a time also in a larger unit.
-fn shown(name: &str, value: &Json) -> String {
+pub fn shown(name: &str, value: &Json) -> String {
     match value.as_number().and_then(|it| u64::try_from(it).ok()) {
         Some(size @ 1_024..) if name.contains("-bytes") => {
             format!("{size} ({})", text::bytes(size))

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The diagram of this broker, its peer and their arbiter, and the grids of the cluster's nodes, the bridges and other sites.
 
+use std::collections::BTreeSet;
+
 use askama::Template;
 
-use super::widget::Link;
+use super::record::Record;
+use super::widget::{Html, Link};
 use super::{bridges, broker_connections, text};
 use crate::bridges::BridgeState;
-use crate::broker_connections::SiteState;
+use crate::broker_connections::{SiteState, text as member};
 use crate::status::{Pair, Replica, Role, Status};
 
 /// The boxes of one grid.
@@ -20,6 +23,7 @@ pub struct Topology {
     /// The link to the peer, and the peer.
     peer: Option<(Node, Node)>,
     arbiter: Option<Node>,
+    sites: Option<Html>,
 }
 
 /// A grid of equal boxes, those with a fault first.
@@ -53,10 +57,11 @@ fn node(title: &str, state: &str, detail: &str, tone: &'static str) -> Node {
 }
 
 impl Topology {
-    pub fn new(status: &Status) -> Self {
+    pub fn new(status: &Status, sites: Option<&Neighbours>) -> Self {
         let pair = status.pair.as_ref();
         Self {
             own: own(status),
+            sites: sites.map(Html::of),
             peer: pair.map(|pair| (link(pair, status.epoch), peer(pair, status.role))),
             arbiter: pair.and_then(|pair| pair.arbiter).map(|arbiter| {
                 let (state, tone) = match arbiter.is_reachable {
@@ -123,8 +128,8 @@ impl Neighbours {
         Self::new("Bridges", "connected", nodes.collect(), Some(link))
     }
 
-    /// The connections to other sites. `None` if there are none.
-    pub fn sites(all: &[SiteState], link: Link) -> Option<Self> {
+    /// The connections to other sites, and the rows of `listIncomingSites`. `None` if there are none.
+    pub fn sites(all: &[SiteState], incoming: &[Record], link: Link) -> Option<Self> {
         let nodes = all.iter().map(|it| {
             let detail = match it.faulty_links() {
                 0 if let Some(lag) = broker_connections::lag(it) => lag,
@@ -132,9 +137,26 @@ impl Neighbours {
                 count => text::counted(count, "faulty link"),
             };
             let (title, tone) = (broker_connections::title(it), broker_connections::tone(it));
-            node(&title, it.text("state"), &detail, tone)
+            Node {
+                detail: format!("{}. {detail}", purpose(it)),
+                ..node(&title, it.text("state"), "", tone)
+            }
         });
-        Self::new("Other sites", "working", nodes.collect(), Some(link))
+        // A site may have several connections, which differ only in their ports.
+        let incoming = BTreeSet::from_iter(incoming.iter().map(|it| {
+            let address = it.text("remoteAddress");
+            let host = address.rsplit_once(':').map_or(&*address, |(host, _)| host);
+            (it.text("name"), format!("{} from {host}", it.text("kind")))
+        }));
+        let incoming = incoming
+            .iter()
+            .map(|(name, detail)| node(name, "connected", detail, "good"));
+        Self::new(
+            "Other sites",
+            "working",
+            nodes.chain(incoming).collect(),
+            (!all.is_empty()).then_some(link),
+        )
     }
 
     fn new(
@@ -156,6 +178,21 @@ impl Neighbours {
             omitted: count - nodes.len(),
             nodes,
         })
+    }
+}
+
+/// What a connection does and with which broker, such as `federation, mirror with east:5672`.
+fn purpose(of: &SiteState) -> String {
+    let mut kinds = BTreeSet::from_iter(of.policies().iter().map(|it| member(it, "kind")));
+    kinds.extend(of.mirror().map(|_| "mirror"));
+    if kinds.is_empty() {
+        kinds.insert("broker connection");
+    }
+    let kinds = Vec::from_iter(kinds).join(", ");
+    let uri = of.text("uri").split('?').next().unwrap_or_default();
+    match (of.text("connectedTo"), uri) {
+        ("", "") => kinds,
+        ("", target) | (target, _) => format!("{kinds} with {}", text::name(target)),
     }
 }
 

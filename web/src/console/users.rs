@@ -7,10 +7,11 @@ use hind_model::json::Json;
 use hind_model::management::{Cause, Fault, Resource};
 
 use super::context::Context;
+use super::match_form::PERMISSIONS;
 use super::page::Page;
 use super::parameters::{LINKED_MAX, Parameters};
 use super::record::Record;
-use super::settings::{match_cell, omitted};
+use super::settings::omitted;
 use super::table::{Cell, Heading, Table};
 use super::text;
 use super::widget::{Link, Notice};
@@ -72,11 +73,12 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
 pub async fn permissions(cx: &Context<'_>) -> Result<Page, Fault> {
     let listing = cx.ask("listSecuritySettings", Vec::new()).await?;
     let mut page = frame(cx);
+    page.links.extend(PERMISSIONS.new_link(cx));
     let omitted = omitted(&listing);
     if !omitted.is_empty() {
         page.add(&Notice::new("info", format!("{omitted} are shown.")));
     }
-    let mut table = table(&listing.list("matches"));
+    let mut table = table(cx, &listing.list("matches"));
     "There are no security settings.".clone_into(&mut table.empty);
     table.add_searched(cx, &mut page, Vec::new());
     Ok(page)
@@ -90,11 +92,11 @@ pub async fn permissions_on(cx: &Context<'_>, address: &str) -> Result<Table, Fa
     Ok(Table {
         title: "Permissions".to_owned(),
         empty: "No security setting matches this address.".to_owned(),
-        ..table(&matches)
+        ..table(cx, &matches)
     })
 }
 
-fn table(matches: &[Record]) -> Table {
+fn table(cx: &Context<'_>, matches: &[Record]) -> Table {
     let mut rows = Vec::new();
     for of in matches {
         let mut by_role = BTreeMap::<String, Vec<String>>::new();
@@ -108,11 +110,11 @@ fn table(matches: &[Record]) -> Table {
         }
         if by_role.is_empty() {
             let nothing = Cell::plain("No role has a permission.").styled("minor wide");
-            rows.push(vec![match_cell(of), Cell::plain("–"), nothing]);
+            rows.push(vec![PERMISSIONS.cell(cx, of), Cell::plain("–"), nothing]);
         }
         rows.extend(by_role.iter().map(|(role, permissions)| {
             let permissions = Cell::plain(permissions.join(", ")).styled("wide");
-            vec![match_cell(of), Cell::name(role), permissions]
+            vec![PERMISSIONS.cell(cx, of), Cell::name(role), permissions]
         }));
     }
     Table {

@@ -96,7 +96,7 @@ fn list<T>(
 }
 
 /// The roles that have each permission.
-fn roles(permissions: &Permissions) -> Json {
+pub(super) fn roles(permissions: &Permissions) -> Json {
     Json::object(security_json::ORDER.map(|permission| {
         let roles = permissions.roles(permission).iter().map(String::as_str);
         (permission.xml(), Vec::from_iter(roles).into())

@@ -8,12 +8,14 @@ mod clients;
 mod cluster_nodes;
 pub(crate) mod connectors;
 mod diverts;
+mod effect;
 mod instance;
 mod locks;
 mod matches;
 mod message_counters;
 mod mqtt_sessions;
 mod node;
+mod preview;
 mod queue_configuration;
 mod queues;
 mod scale_down;
@@ -41,6 +43,7 @@ pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     transactions::OPERATIONS,
     settings::OPERATIONS,
     matches::OPERATIONS,
+    preview::OPERATIONS,
     diverts::OPERATIONS,
     bridges::OPERATIONS,
     super::broker_connection::OF_BROKER,

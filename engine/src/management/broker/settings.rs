@@ -98,9 +98,11 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         Ok(shown(merged, Additions::merged(matches, name)))
     }),
     overload("addAddressSettings", 2, |call, (), with| {
-        let text = with.text(1).unwrap_or_default();
-        let (settings, additions) = address_json::parse_with_additions(text)?;
-        call.set_address(&with.name(0)?, &settings, additions)
+        call.set_address_from_json(with)
+    }),
+    overload("addAddressSettings", 3, |call, (), with| {
+        call.check_revision(SettingKind::Address, &with.name(0)?, with.text(2))?;
+        call.set_address_from_json(with)
     }),
     operation("addAddressSettings", |call, (), with| {
         call.set_address_from_parameters(with)
@@ -111,6 +113,10 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         call.unset(SettingKind::Address, with, is_configured)
     }),
     overload("addSecuritySettings", 2, |call, (), with| {
+        call.set_permissions(with, with.text(1).unwrap_or_default())
+    }),
+    overload("addSecuritySettings", 3, |call, (), with| {
+        call.check_revision(SettingKind::Security, &with.name(0)?, with.text(2))?;
         call.set_permissions(with, with.text(1).unwrap_or_default())
     }),
     operation("addSecuritySettings", |call, (), with| {
@@ -141,6 +147,27 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 ];
 
 impl Call<'_, '_> {
+    fn set_address_from_json(&mut self, with: Arguments<'_>) -> Outcome {
+        let text = with.text(1).unwrap_or_default();
+        let (settings, additions) = address_json::parse_with_additions(text)?;
+        self.set_address(&with.name(0)?, &settings, additions)
+    }
+
+    /// Adds the stored history settings of a match that `additions` leave out.
+    pub(super) fn keeping_history(&self, pattern: &str, mut additions: Additions) -> Additions {
+        if let Some(Row::Stamps {
+            additions: earlier, ..
+        }) = self
+            .router
+            .store
+            .cluster_entries()
+            .row(RowKey::Stamps(pattern))
+        {
+            additions.history = additions.history.or(earlier.history);
+        }
+        additions
+    }
+
     fn set_address_from_parameters(&mut self, with: Arguments<'_>) -> Outcome {
         let defaults = Json::parse(DEFAULTS).map_err(Failure::new)?;
         let values = SETTINGS.iter().zip(1..).map(|(name, place)| {
@@ -160,18 +187,9 @@ impl Call<'_, '_> {
         &mut self,
         pattern: &str,
         settings: &AddressSettingsOverrides,
-        mut additions: Additions,
+        additions: Additions,
     ) -> Outcome {
-        if let Some(Row::Stamps {
-            additions: earlier, ..
-        }) = self
-            .router
-            .store
-            .cluster_entries()
-            .row(RowKey::Stamps(pattern))
-        {
-            additions.history = additions.history.or(earlier.history);
-        }
+        let additions = self.keeping_history(pattern, additions);
         check(
             self.router
                 .store
@@ -218,6 +236,7 @@ impl Call<'_, '_> {
     /// Removes the run-time settings of a match, so that the configured ones apply again.
     fn unset(&mut self, kind: SettingKind, with: Arguments<'_>, is_configured: bool) -> Outcome {
         let pattern = with.name(0)?;
+        self.check_revision(kind, &pattern, with.text(1))?;
         let was_set = remove_setting(
             &mut self.router,
             self.deployment,
@@ -275,7 +294,7 @@ fn shown(mut settings: AddressSettingsOverrides, additions: Additions) -> Json {
     json.to_string().into()
 }
 
-fn check(
+pub(super) fn check(
     admitted: Result<(), hind_model::settings::matches::MisplacedAnyWords>,
 ) -> Result<(), Failure> {
     admitted.map_err(|wrong| Failure::new(wrong.to_string()))

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use hind_model::id::{MessageId, QueueId, Ticket};
+use hind_model::id::{MessageId, PageId, QueueId, Ticket};
 use hind_model::json::Json;
 use hind_model::message::{LargeBody, Message};
 use hind_model::ordered::OrderedMap;
@@ -16,12 +16,13 @@ use crate::large_message::{Inspected, LargeMessages};
 use crate::management::Management;
 use crate::management::details::content;
 use crate::management::operation::Outcome;
+use crate::queue::page_cursor::Place;
 use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most bytes of a body in memory that one call returns. Of a file it returns one chunk.
 const PART_MAX: usize = 256 * 1024;
-/// The large bodies that are remembered.
+/// The large bodies, and the chunks of pages, that are remembered.
 const RECENT_MAX: usize = 64;
 
 /// The part of a body that starts at an offset.
@@ -82,6 +83,8 @@ pub(in crate::management) struct BodyReads {
     count: u64,
     /// The bodies that were read last. Without them, each part of a paged message would need a search of the pages.
     recent: VecDeque<((QueueId, MessageId), LargeBody)>,
+    /// The chunks that scans have read last, so that the next call need not read its page from the start.
+    chunks: VecDeque<Place>,
 }
 
 impl BodyReads {
@@ -92,6 +95,25 @@ impl BodyReads {
     pub fn recent(&self, queue: QueueId, message: MessageId) -> Option<LargeBody> {
         let found = self.recent.iter().find(|(of, _)| *of == (queue, message));
         found.map(|(_, body)| *body)
+    }
+
+    pub(super) fn note_chunk(&mut self, start: Place) {
+        self.chunks.push_front(start);
+        self.chunks.truncate(RECENT_MAX);
+    }
+
+    /// Where to read for a message of a page.
+    pub(super) fn place_of(&self, page: PageId, index: u32) -> Place {
+        let earlier = self
+            .chunks
+            .iter()
+            .filter(|it| it.page == page && it.index <= index);
+        let offset = earlier.map(|it| it.offset).max().unwrap_or(0);
+        Place {
+            page,
+            index,
+            offset,
+        }
     }
 
     /// Starts the read that a finished search needs. Returns the operation if it needs none, or the body has been deleted.

@@ -9,9 +9,13 @@ use hind_model::selector::Selector;
 
 use super::body_part::BodyPart;
 use super::origins::Origins;
-use crate::management::details::{Extent, to_details};
+use super::scan::ScanPosition;
+use crate::management::details::{Extent, content, to_details};
 use crate::management::message::{shown, to_composite, to_map};
 use crate::management::operation::Outcome;
+
+/// A call of a scan ends when the bodies of its messages have this many bytes in memory.
+const SCANNED_BYTES_MAX: usize = 512 * 1024;
 
 /// The shape of the result.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -59,6 +63,9 @@ pub(in crate::management) struct Listing {
     pub rows_max: usize,
     /// Characters of a property's value that are shown.
     pub value_size_max: Option<u32>,
+    /// Makes it a [scan](super::scan) that starts there, of messages in any state.
+    pub position: Option<ScanPosition>,
+    scanned_bytes: usize,
     form: Form,
     filter: Option<Selector>,
     rows: Vec<Json>,
@@ -78,6 +85,8 @@ impl Listing {
             rows_wanted: usize::MAX,
             rows_max: usize::MAX,
             value_size_max: None,
+            position: None,
+            scanned_bytes: 0,
             form,
             filter,
             rows: Vec::new(),
@@ -91,6 +100,7 @@ impl Listing {
     pub fn is_done(&self) -> bool {
         let is_found = |part: &BodyPart| !matches!(part, BodyPart::Sought(_));
         self.is_truncated
+            || self.scanned_bytes >= SCANNED_BYTES_MAX
             || self.rows.len() >= self.rows_wanted
             || self.body_part().is_some_and(is_found)
     }
@@ -139,6 +149,16 @@ impl Listing {
             self.is_truncated = true;
         } else {
             self.include(message, attempts);
+        }
+    }
+
+    /// Examines the next message of a scan. Its row gets the member `position`.
+    pub(super) fn add_at(&mut self, position: ScanPosition, message: &Message, attempts: u32) {
+        let place = self.rows.len();
+        self.add(message, attempts, false);
+        if let Some(Json::Object(members)) = self.rows.get_mut(place) {
+            members.push(("position".to_owned(), position.to_string().into()));
+            self.scanned_bytes += content(message).len();
         }
     }
 

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
-use super::{BulkOperation, PORTION, Step, Task};
+use super::{BulkOperation, PORTION, ScanPosition, Step, Task};
 use crate::flow_control::FlowControl;
 use crate::management::Management;
 use crate::paging::depage::next_place;
@@ -39,6 +39,9 @@ impl Management {
         for mut pending in waiting.unwrap_or_default() {
             let bulk = &mut pending.bulk;
             if let Step::Pages(place, _) = bulk.step {
+                if bulk.position().is_some() {
+                    self.body_reads.note_chunk(place);
+                }
                 let found = decode_chunk(
                     router.store.state(),
                     bulk,
@@ -88,7 +91,10 @@ impl BulkOperation {
         let next = next_place(router.store.state(), self.queue, place);
         let found = next.and_then(|place| Some((place, router.store.page(place.page)?)));
         let Some((place, page)) = found else {
-            self.step = Step::AfterPages(MessageId(0));
+            self.step = match self.position() {
+                Some(_) => Step::Done,
+                None => Step::AfterPages(MessageId(0)),
+            };
             return None;
         };
         if place.index < page.in_file {
@@ -125,7 +131,18 @@ impl BulkOperation {
             }
             let (queue, id, index) = (self.queue, message.id, *index);
             let place = PagePlace { page, index };
-            let Some(mark) = mark_of_absent(router.store.state(), queue, place, id) else {
+            let mark = mark_of_absent(router.store.state(), queue, place, id);
+            if let Task::List(listing) = &mut self.task
+                && listing.position.is_some()
+            {
+                let entry = router.store.queue(queue).and_then(|it| it.entry(id));
+                let loaded = entry.filter(|it| it.paged.is_some()).map(|it| it.attempts);
+                if let Some(attempts) = loaded.or(mark.map(|it| it.count)) {
+                    listing.add_at(ScanPosition::Paged(page, index), message, attempts);
+                }
+                continue;
+            }
+            let Some(mark) = mark else {
                 // It is in memory by now, or not on this queue.
                 let of = router.store.queue(queue);
                 let entry = of.and_then(|queue| queue.entry(id));

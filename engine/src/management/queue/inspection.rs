@@ -5,13 +5,13 @@
 use hind_model::id::{MessageId, QueueId};
 
 use crate::failure::Failure;
-use crate::management::bulk_operation::{BodyPart, Form, Task};
+use crate::management::bulk_operation::{BodyPart, Form, Listing, ScanPosition, Task};
 use crate::management::details::Extent;
 use crate::management::handler::{Handler, operation};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ROWS_MAX;
 
-/// The most messages that `browseMessages` returns.
+/// The most messages that `browseMessages` and `browseMessageBodies` return.
 const PREVIEWS_MAX: usize = 200;
 /// The most origins that `countMessagesByOrigin` returns.
 const ORIGINS_MAX: usize = 1_000;
@@ -22,6 +22,13 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     }),
     operation("browseMessageBody", |call, id, with| {
         call.browse_message_body(id, with)
+    }),
+    // The next messages after a position, each with its own; none at the end. The console searches them outside the engine.
+    operation("browseMessageBodies", |call, id, with| {
+        let mut listing = call.body_listing(id, Form::Details(Extent::BODY))?;
+        listing.position = Some(ScanPosition::parse(with.text(0).unwrap_or_default())?.next());
+        listing.rows_wanted = PREVIEWS_MAX;
+        call.start_bulk_operation(id, Task::List(listing))
     }),
     operation("browseMessages", |call, id, with| {
         call.browse_messages(id, with)
@@ -34,11 +41,21 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
 ];
 
 impl Call<'_, '_> {
+    fn body_listing(&self, id: QueueId, form: Form) -> Result<Listing, Failure> {
+        let listing = self.listing(id, form, None)?;
+        if listing.value_size_max == Some(0) {
+            let why = "The body is hidden: management-message-attribute-size-limit is 0";
+            return Err(Failure::new(why));
+        }
+        Ok(listing)
+    }
+
     /// `browseMessage(id)`: a list of that message, or an empty one.
     fn browse_message(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
         let message = MessageId(u64::try_from(with.count(0)?).unwrap_or(0));
         let mut listing = self.listing(id, Form::Details(Extent::WHOLE), None)?;
         (listing.only, listing.rows_wanted) = (Some(message), 1);
+        look_only_at(&mut listing, with.text(1))?;
         let Some(entry) = self.queue(id)?.entry(message) else {
             return self.start_bulk_operation(id, Task::List(listing));
         };
@@ -56,11 +73,8 @@ impl Call<'_, '_> {
             Some(body) => BodyPart::of_file(body, offset),
             None => BodyPart::Sought(offset),
         };
-        let mut listing = self.listing(id, Form::Body(part), None)?;
-        if listing.value_size_max == Some(0) {
-            let why = "The body is hidden: management-message-attribute-size-limit is 0";
-            return Err(Failure::new(why));
-        }
+        let mut listing = self.body_listing(id, Form::Body(part))?;
+        look_only_at(&mut listing, with.text(2))?;
         listing.only = Some(message);
         if let Some(entry) = self.queue(id)?.entry(message) {
             listing.add(&entry.message, entry.attempts, false);
@@ -96,4 +110,12 @@ impl Call<'_, '_> {
         }
         self.start_bulk_operation(id, Task::List(listing))
     }
+}
+
+/// With its position, a paged message is found without a search, however long the queue is.
+fn look_only_at(listing: &mut Listing, position: Option<&str>) -> Result<(), Failure> {
+    if let paged @ ScanPosition::Paged(..) = ScanPosition::parse(position.unwrap_or_default())? {
+        (listing.position, listing.examined_max) = (Some(paged), 1);
+    }
+    Ok(())
 }

@@ -102,7 +102,7 @@ impl Call<'_, '_> {
     }
 
     /// Takes the first step of a list, and leaves the rest for later turns.
-    fn start_list(&mut self, mut listing: impl ListJob + 'static) -> Outcome {
+    pub(super) fn start_list(&mut self, mut listing: impl ListJob + 'static) -> Outcome {
         let (units, result) = listing.step(self.look(&()));
         self.router.store.spend(units);
         if result.is_none() {

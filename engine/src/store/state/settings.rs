@@ -96,7 +96,10 @@ impl State {
     fn put_override(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
         override_setting(
             &mut Arc::make_mut(&mut self.settings).base,
-            (&self.configured, &self.cluster_entries),
+            (
+                &self.configured,
+                stored_additions(&self.cluster_entries, pattern),
+            ),
             kind,
             pattern,
             text,
@@ -106,13 +109,35 @@ impl State {
         }
     }
 
+    /// The settings as they would be with this run-time setting of a match, or without one.
+    pub(crate) fn settings_with(
+        &self,
+        kind: SettingKind,
+        pattern: &str,
+        text: Option<&str>,
+        additions: Additions,
+    ) -> ClusteredSettings {
+        let mut settings = ClusteredSettings::clone(&self.settings);
+        override_setting(
+            &mut settings.base,
+            (&self.configured, additions),
+            kind,
+            pattern,
+            text,
+        );
+        settings
+    }
+
     /// Applies all run-time settings over the configuration. The caller then merges each address's settings again.
     pub(super) fn apply_overrides(&mut self) {
         let settings = &mut Arc::make_mut(&mut self.settings).base;
         for record in self.made.0.values() {
             override_setting(
                 settings,
-                (&self.configured, &self.cluster_entries),
+                (
+                    &self.configured,
+                    stored_additions(&self.cluster_entries, &record.name),
+                ),
                 record.kind,
                 &record.name,
                 Some(&record.text),
@@ -174,11 +199,18 @@ impl State {
     }
 }
 
+fn stored_additions(entries: &ClusterEntries, pattern: &str) -> Additions {
+    match entries.row(RowKey::Stamps(pattern)) {
+        Some(Row::Stamps { additions, .. }) => *additions,
+        _ => Additions::default(),
+    }
+}
+
 /// Overrides the setting of a match; `None` restores the configured one, if there is one. A text that cannot be parsed, because
 /// a later version wrote it, counts as `None`.
 fn override_setting(
     settings: &mut Settings,
-    (configured, entries): (&Settings, &ClusterEntries),
+    (configured, stored): (&Settings, Additions),
     kind: SettingKind,
     pattern: &str,
     text: Option<&str>,
@@ -187,11 +219,7 @@ fn override_setting(
         SettingKind::Address => {
             let runtime = text.and_then(|text| address_json::parse(text).ok());
             let of_file = Additions::of_match(&configured.address_settings, pattern);
-            let mut additions = match (&runtime, entries.row(RowKey::Stamps(pattern))) {
-                (None, _) => of_file,
-                (_, Some(Row::Stamps { additions, .. })) => *additions,
-                _ => Additions::default(),
-            };
+            let mut additions = if runtime.is_some() { stored } else { of_file };
             // A tool that does not know the history settings must not end a history.
             additions.history = additions.history.or(of_file.history);
             additions.put(&mut settings.address_settings, pattern);

@@ -71,6 +71,29 @@ fn address_settings_are_made_shown_kept_and_taken_back() {
 }
 
 #[test]
+fn a_change_with_an_outdated_revision_is_refused() {
+    let mut broker = Broker::managed(Settings::default());
+    for kind in ["Address", "Security"] {
+        let mut call = |verb: &str, with: &str| {
+            broker.of_broker(
+                &format!("{verb}{kind}Settings"),
+                &format!(r#"["orders"{with}]"#),
+            )
+        };
+        let described = call("explain", "");
+        let (_, rest) = described
+            .split_once(r#"revision\":\""#)
+            .expect("a revision");
+        let revision = format!(r#","{}""#, &rest[..8]);
+        let change = format!(r#","{{}}"{revision}"#);
+        let refused = [("add", &change), ("add", &change), ("remove", &revision)]
+            .map(|(verb, with)| call(verb, with).contains("changed since the preview"));
+        assert_eq!(refused, [false, true, true], "{kind}");
+        assert!(call("explain", "").contains(r#"stored\":true"#), "{kind}");
+    }
+}
+
+#[test]
 fn the_oldest_form_of_address_settings_names_them_by_their_order() {
     let mut broker = Broker::managed(Settings::default());
     let with = r#"["a.#","DLQ","",5,true,7,1000,100,3,4,1.5,40,-1,true,"BLOCK",-1,5,"KILL",true,true,true,true]"#;
