@@ -28,7 +28,9 @@ import org.apache.activemq.command.ProducerInfo;
 import org.apache.activemq.command.SessionId;
 import org.apache.activemq.command.SubscriptionInfo;
 import org.apache.activemq.filter.DestinationFilter;
+import org.apache.activemq.filter.MessageEvaluationContext;
 import org.apache.activemq.openwire.OpenWireFormat;
+import org.apache.activemq.selector.SelectorParser;
 import org.apache.activemq.store.MessageRecoveryListener;
 import org.apache.activemq.store.TopicMessageStore;
 import org.apache.activemq.store.kahadb.KahaDBStore;
@@ -124,7 +126,7 @@ public final class CopyKahaDb {
         if (virtual.matches() || !queue.isPattern()) {
             session.createConsumer(target).close();
         }
-        store.createQueueMessageStore(queue).recover(sender(stored -> target));
+        store.createQueueMessageStore(queue).recover(sender(stored -> target, null));
     }
 
     /** A subscription to several topics is stored under each of them. */
@@ -133,7 +135,9 @@ public final class CopyKahaDb {
             if (subscriptions.add(List.of(info.getClientId(), info.getSubscriptionName()))) {
                 subscribe(info);
             }
-            store.recoverSubscription(info.getClientId(), info.getSubscriptionName(), sender(topic -> queueOf(info, topic)));
+            // The store can list messages that the selector refuses.
+            store.recoverSubscription(info.getClientId(), info.getSubscriptionName(),
+                sender(topic -> queueOf(info, topic), info.getSelector()));
         }
     }
 
@@ -204,10 +208,16 @@ public final class CopyKahaDb {
     }
 
     /** {@code target} maps a message's stored destination to the one in Hind. */
-    private MessageRecoveryListener sender(UnaryOperator<ActiveMQDestination> target) {
+    private MessageRecoveryListener sender(UnaryOperator<ActiveMQDestination> target, String selector) throws Exception {
+        var filter = SelectorParser.parse(selector == null || selector.isBlank() ? "TRUE" : selector);
         return new MessageRecoveryListener() {
             @Override
             public boolean recoverMessage(Message message) throws Exception {
+                MessageEvaluationContext context = new MessageEvaluationContext();
+                context.setMessageReference(message);
+                if (!filter.matches(context)) {
+                    return true;
+                }
                 // A message on a queue is due, whatever delay it was sent with.
                 message.removeProperty(DELAY);
                 if (message.getDestination().isTopic()) {

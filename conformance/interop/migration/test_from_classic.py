@@ -24,7 +24,7 @@ PROGRAM = "migration/classic/CopyKahaDb.java"
 LOGIN = {"--user USER --password PASSWORD": f"--user {USER} --password {PASSWORD}"}
 JAVA_OF_CLASSIC = "java -cp 'classes:CLASSIC/lib/*'"
 COUNTS = {"orders": 1203, "bodies": 10, "fired": 1, "ActiveMQ.DLQ": 1, "Consumer.A.VirtualTopic.Orders": 4,
-          "Consumer.B.VirtualTopic.Orders": 6, "all.news": 6, "ahead": 4, "odd": 3, "wildcard": 6, "composite": 6}
+          "Consumer.B.VirtualTopic.Orders": 6, "all.news": 5, "ahead": 4, "odd": 3, "wildcard": 6, "composite": 6}
 SCHEDULED = ["later", "repeating"]
 HOUR = 3600
 

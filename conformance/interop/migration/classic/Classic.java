@@ -98,10 +98,19 @@ public final class Classic {
             consumer.receive();
         }
         session.commit();
+        acknowledgeThird(SUBSCRIPTIONS[0]);
         // These two are awaited and not committed, like the last send.
         consumer("ActiveMQ.DLQ").receive();
         consumer("fired").receive();
         send("orders", text("uncommitted", 0));
+    }
+
+    private static void acknowledgeThird(String[] subscription) throws Exception {
+        var individual = connection.createSession(false, ActiveMQSession.INDIVIDUAL_ACKNOWLEDGE);
+        var subscriber = individual.createDurableSubscriber(new ActiveMQTopic(subscription[1]), subscription[0]);
+        subscriber.receive();
+        subscriber.receive();
+        subscriber.receive().acknowledge();
     }
 
     private static void sendBodies() throws Exception {
