@@ -103,22 +103,23 @@ def test_variables_and_overrides_shape_the_instance(container: Container, tmp_pa
 
 
 @pytest.mark.parametrize(("variables", "password", "admits_guests"), [
-    ({"AMQ_EXTRA_ARGS": DEV_SERVICES}, "secret", True),
-    ({"AMQ_EXTRA_ARGS": f"{DEV_SERVICES} --require-login --http-host 0.0.0.0"}, "secret", False),
-    ({"AMQ_EXTRA_ARGS": "--no-autotune"}, "secret", False),
-    ({"AMQ_EXTRA_ARGS": "--no-autotune --allow-anonymous"}, "secret", True),
-    ({"AMQ_EXTRA_ARGS": DEV_SERVICES, "ARTEMIS_USER": "ann", "ARTEMIS_PASSWORD": "own"}, "own", False),
+    ({"AMQ_EXTRA_ARGS": DEV_SERVICES, "AMQ_PASSWORD": "secret"}, "secret", False),
+    ({"AMQ_EXTRA_ARGS": DEV_SERVICES}, "admin", True),
+    ({"AMQ_EXTRA_ARGS": f"{DEV_SERVICES} --require-login --http-host 0.0.0.0"}, "admin", False),
+    ({"AMQ_EXTRA_ARGS": "--no-autotune"}, "admin", False),
+    ({"AMQ_EXTRA_ARGS": "--no-autotune --allow-anonymous"}, "admin", True),
+    ({"AMQ_EXTRA_ARGS": DEV_SERVICES, "ARTEMIS_USER": "admin", "ARTEMIS_PASSWORD": "own"}, "own", False),
 ])
 def test_the_variables_of_dev_services_shape_the_instance(
     container: Container, variables: dict[str, str], password: str, admits_guests: bool
 ) -> None:
-    container.environment |= {"AMQ_USER": "ann", "AMQ_PASSWORD": "secret"} | variables
+    container.environment |= {"AMQ_USER": "admin", "AMQ_PASSWORD": "admin"} | variables
     container.environment["AMQ_EXTRA_ARGS"] += " --queues extra"
     container.start()
     container.wait_for(STARTED)
     assert "HTTP Server started at http://0.0.0.0:8161" in container.log
-    assert "extra" in container.artemis("queue", "stat", user="ann", password=password)
-    container.artemis(*SEND, "--protocol=AMQP", f"--url=tcp://{address('a')}:5672", user="ann", password=password)
+    assert "extra" in container.artemis("queue", "stat", user="admin", password=password)
+    container.artemis(*SEND, "--protocol=AMQP", f"--url=tcp://{address('a')}:5672", user="admin", password=password)
     for login in [[], ["--user=artemis", "--password=artemis"]]:
         assert (container.execute("bin/artemis", *SEND, *login, "--silent").returncode == 0) == admits_guests
 

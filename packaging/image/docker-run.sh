@@ -20,9 +20,10 @@ adopt_amq_variables() {
     local option
     if [[ ${AMQ_USER:-}${AMQ_PASSWORD:-} && ${ARTEMIS_USER:-}:${ARTEMIS_PASSWORD:-} == artemis:artemis ]]; then
         ARTEMIS_USER=${AMQ_USER:-artemis} ARTEMIS_PASSWORD=${AMQ_PASSWORD:-artemis}
-        # quarkus-artemis gives the application no login. Only a broker for tests, which syncs nothing to disk, is opened for it.
-        if [[ ${AMQ_EXTRA_ARGS:-} == *--no-fsync* && "$AMQ_EXTRA_ARGS ${EXTRA_ARGS:-}" != *--require-login* ]]; then
-            echo "AMQ_EXTRA_ARGS has --no-fsync, as in Dev Services, so clients need no login. Add --require-login to demand one."
+        # quarkus-artemis gives the application no login. Only a broker with its public default login and no syncs is opened for it.
+        if [[ $ARTEMIS_USER:$ARTEMIS_PASSWORD == admin:admin && ${AMQ_EXTRA_ARGS:-} == *--no-fsync* &&
+            "$AMQ_EXTRA_ARGS ${EXTRA_ARGS:-}" != *--require-login* ]]; then
+            echo "The AMQ_* variables have the defaults of Dev Services, so clients need no login. Add --require-login to demand one."
             ANONYMOUS_LOGIN=true
         fi
     fi
