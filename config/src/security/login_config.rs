@@ -13,10 +13,10 @@ use crate::nearest::nearest;
 pub use crate::security::ldap_servers::LdapServer;
 use crate::security::login_chain::{Chain, Link, Module};
 use crate::security::login_grammar::{self, WrittenModule, WrittenRealm};
-use crate::security::login_modules::Unusable;
 pub use crate::security::login_modules::{
     ExternalCertificateLogin, GuestLogin, LdapLogin, LoginModule, PropertiesLogin,
 };
+use crate::security::login_modules::{PACKAGE, PRINCIPAL_CONVERSION, Unusable};
 use crate::security::login_notes;
 
 /// The domain that JAAS uses in the place of one that is not defined.
@@ -107,14 +107,18 @@ impl LoginConfig {
             warnings.push(FileError::at(1, 1, message));
         }
         let is_usable = self.chain(name).is_ok();
-        for written in &domain.modules {
+        let (asked, unreachable) = split_asked(domain);
+        for written in unreachable {
+            let message = format!(
+                "this module is never asked: the sufficient {PRINCIPAL_CONVERSION} before it always succeeds"
+            );
+            warnings.push(FileError::at(written.line, written.column, message));
+        }
+        for written in asked {
             let fault = |message| FileError::at(written.line, written.column, message);
             match Module::resolve(written, &mut warnings) {
                 Ok(module) => notes.extend(login_notes::notes(written, &module)),
-                Err(Unusable::Inert) => warnings.push(fault(
-                    "AuditLoginModule has no effect: the audit log records logins without it"
-                        .to_owned(),
-                )),
+                Err(Unusable::Inert(level, note)) => notes.push((level, fault(note.to_owned()))),
                 Err(Unusable::Missing(problem)) if is_usable => warnings.push(fault(format!(
                     "{problem}; it is skipped, so it admits no client and grants no role"
                 ))),
@@ -159,14 +163,14 @@ impl LoginConfig {
             return Err(vec![FileError::at(1, 1, message)]);
         };
         let (mut entries, mut errors, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
-        for module in &written.modules {
+        for module in split_asked(written).0 {
             match resolve(module, &mut Vec::new()) {
                 Ok(resolved) => entries.push(Link {
                     module: resolved,
                     flag: module.flag,
                     line: module.line,
                 }),
-                Err(Unusable::Inert) => {}
+                Err(Unusable::Inert(..)) => {}
                 Err(Unusable::Missing(problem)) => match module.flag {
                     ControlFlag::Sufficient | ControlFlag::Optional => {
                         skipped.push(refusal(module, &problem))
@@ -191,6 +195,18 @@ impl LoginConfig {
         }
         Ok(Chain::new(name.to_owned(), entries))
     }
+}
+
+/// The modules that a login can reach, and those behind a `sufficient` one that always succeeds.
+fn split_asked(domain: &WrittenRealm) -> (&[WrittenModule], &[WrittenModule]) {
+    let is_last = |it: &WrittenModule| {
+        it.flag == ControlFlag::Sufficient
+            && it.class.strip_prefix(PACKAGE) == Some(PRINCIPAL_CONVERSION)
+    };
+    let last = domain.modules.iter().position(is_last);
+    domain
+        .modules
+        .split_at(last.map_or(domain.modules.len(), |it| it + 1))
 }
 
 fn refusal(module: &WrittenModule, problem: &str) -> FileError {
@@ -380,6 +396,25 @@ activemq {
     }
 
     #[test]
+    fn principal_conversion_is_accepted_and_ends_the_domain_if_it_is_sufficient() {
+        for flag in ["required", "requisite", "optional", "sufficient"] {
+            let text = domain(&format!(
+                "@PropertiesLoginModule optional;\n@PrincipalConversionLoginModule {flag} principalClassList=\"a.B,c.D\";\n\
+                 @GuestLoginModule optional;"
+            ));
+            let (realm, found) = (realm(&text).expect(flag), warnings(&text));
+            assert_eq!(realm.properties_logins().count(), 1);
+            assert_eq!(realm.admits_guests(), flag != "sufficient");
+            assert_eq!(found.len(), usize::from(flag == "sufficient"), "{found:?}");
+            assert!(
+                found
+                    .iter()
+                    .all(|it| it.starts_with("4:1: this module is never asked"))
+            );
+        }
+    }
+
+    #[test]
     fn what_would_admit_other_clients_than_written_is_refused() {
         let ldap = "@LDAPLoginModule required connectionURL=\"ldap://a\" authentication=none";
         let rows = [
@@ -414,6 +449,14 @@ activemq {
             (
                 "@AuditLoginModule optional;",
                 "has no module that could admit a client",
+            ),
+            (
+                "@PrincipalConversionLoginModule required;",
+                "has no module that could admit a client",
+            ),
+            (
+                "org.example.Sso optional; @PrincipalConversionLoginModule required;",
+                "org.example.Sso is a Java class",
             ),
             ("", "has no module that could admit a client"),
         ];

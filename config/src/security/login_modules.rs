@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hind_model::settings::SEE_PLUGINS;
 
+use crate::error::Level;
 use crate::file_error::FileError;
 use crate::nearest::{near_miss, nearest};
 use crate::properties_file::bean_boolean;
@@ -17,16 +18,19 @@ use crate::value;
 
 pub(crate) const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
 
+/// It makes a user of a third-party module's Java principal. Its login always succeeds, but admits no client by itself.
+pub(crate) const PRINCIPAL_CONVERSION: &str = "PrincipalConversionLoginModule";
+
 /// Login modules that Artemis ships and this broker does not have yet.
-const UNSUPPORTED: [&str; 4] = [
+const UNSUPPORTED: [&str; 3] = [
     "AbstractPrincipalLoginModule",
     "CertificateLoginModule",
     "InVMLoginModule",
-    "PrincipalConversionLoginModule",
 ];
 
 /// Those that it has.
-const SUPPORTED: [&str; 11] = [
+const SUPPORTED: [&str; 12] = [
+    PRINCIPAL_CONVERSION,
     "Krb5LoginModule",
     "KubernetesLoginModule",
     "OIDCLoginModule",
@@ -165,8 +169,8 @@ impl std::fmt::Debug for LdapLogin {
 
 /// Why an entry of a domain yields no module.
 pub(crate) enum Unusable {
-    /// It decides nothing.
-    Inert,
+    /// It admits and refuses no client; with the note about that.
+    Inert(Level, &'static str),
     /// Hind lacks the module; the text names it.
     Missing(String),
     Faults(Vec<FileError>),
@@ -198,7 +202,15 @@ pub(crate) fn resolve(
             Some(LoginModule::ExternalCertificate(module))
         }
         Some("LDAPLoginModule") => options.ldap().map(|ldap| LoginModule::Ldap(Box::new(ldap))),
-        Some("AuditLoginModule") => return Err(Unusable::Inert),
+        Some("AuditLoginModule") => {
+            let note = "AuditLoginModule has no effect: the audit log records logins without it";
+            return Err(Unusable::Inert(Level::Warn, note));
+        }
+        Some(PRINCIPAL_CONVERSION) => {
+            options.only(&["principalClassList", "debug"]);
+            let note = "PrincipalConversionLoginModule has nothing to convert: each of Hind's login modules names the user itself";
+            return Err(Unusable::Inert(Level::Info, note));
+        }
         Some(known) if UNSUPPORTED.contains(&known) => {
             return Err(Unusable::Missing(format!(
                 "login module {known} is not supported yet"
