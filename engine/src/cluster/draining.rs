@@ -5,17 +5,22 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use hind_model::id::QueueId;
+use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::time::{Instant, Now};
 
 use super::Cluster;
+use super::destination::Destination;
 use super::precedence::retired;
+use crate::queue::Queue;
 use crate::state::State;
 use crate::store::Store;
 use crate::store::facts::Fact;
 
 /// How often a draining queue is checked. It lasts at least this long, for the messages that other nodes have forwarded to it.
 const CHECK_PERIOD: Duration = Duration::from_secs(2);
+/// How many drained queues are remembered, for the forwards that arrive later still.
+const DRAINED_MAX: usize = 10_000;
 
 /// The draining queues. Their precedence is below that of their namesakes, so they get no new messages, and two of them never
 /// pass a message back and forth.
@@ -24,6 +29,10 @@ pub(crate) struct Draining {
     queues: OrderedMap<QueueId, Drain>,
     /// In order of time. An entry whose time is not its queue's is outdated.
     checks: VecDeque<(Instant, QueueId)>,
+    /// The queues that were deleted while their subscriptions continued elsewhere.
+    drained: OrderedMap<QueueId, Destination>,
+    /// Their ids, in the order of deletion.
+    drained_order: VecDeque<QueueId>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +51,22 @@ impl Draining {
     /// When [`Cluster::next_drained`] is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.checks.front().map(|(at, _)| *at)
+    }
+
+    fn remember(&mut self, queue: &Queue) {
+        if self.drained_order.len() == DRAINED_MAX
+            && let Some(oldest) = self.drained_order.pop_front()
+        {
+            self.drained.remove(&oldest);
+        }
+        let subscription = Destination {
+            queue: queue.name().clone(),
+            address: queue.address_name().clone(),
+            routing: queue.routing(),
+            is_volatile: queue.is_temporary(),
+        };
+        self.drained.insert(queue.id(), subscription);
+        self.drained_order.push_back(queue.id());
     }
 
     fn schedule(&mut self, queue: QueueId, precedence: i64, now: Instant) {
@@ -87,21 +112,33 @@ impl Cluster {
                 continue;
             };
             let state = store.state();
+            let is_continued = self.is_continued_elsewhere(state, id, drain.precedence);
             if (state.queues().get(id))
                 .is_some_and(|it| state.client_sessions().sharing(it.name()) > 0)
             {
                 self.cancel_drain(store, id);
-            } else if state.message_count(id) > 0
-                && self.is_continued_elsewhere(state, id, drain.precedence)
-            {
+            } else if state.message_count(id) > 0 && is_continued {
                 self.draining.schedule(id, drain.precedence, now);
                 self.note_local_change(id, false);
             } else {
                 self.draining.queues.remove(&id);
+                if let Some(queue) = state.queues().get(id).filter(|_| is_continued) {
+                    self.draining.remember(queue);
+                }
                 return Some(id);
             }
         }
         None
+    }
+
+    /// The local queue or remote binding that takes a message for a queue that was drained and deleted.
+    pub(crate) fn substitute_for_drained(
+        &self,
+        state: &State,
+        id: QueueId,
+        message: &Message,
+    ) -> Option<QueueId> {
+        self.substitute(state, self.draining.drained.get(&id)?, message)
     }
 
     /// Whether the queue is a shared subscription that a node has with a higher precedence.

@@ -34,6 +34,8 @@ pub(crate) struct Demand {
     pub filter: Option<Selector>,
     /// The selectors of its consumers; `None` if one of them takes every message.
     pub selectors: Option<Vec<Selector>>,
+    /// As in Artemis, a message of a group stays, unless its queue is draining and so will have no consumer again.
+    pub takes_groups: bool,
 }
 
 impl Demand {
@@ -43,6 +45,7 @@ impl Demand {
         let passes = |filter: &Selector| filter.matches(&WithPublisher { message, publisher });
         let selects = |selector: &Selector| selector.matches(message);
         named.is_none_or(|name| *name == *self.queue)
+            && (self.takes_groups || group_of(message).is_none())
             && self.filter.as_ref().is_none_or(passes)
             && (self.selectors.as_ref()).is_none_or(|all| all.iter().any(selects))
     }
@@ -58,6 +61,7 @@ impl Demand {
             }
         };
         self.queue == other.queue
+            && self.takes_groups >= other.takes_groups
             && (self.filter.is_none() || self.filter == other.filter)
             && has_selectors()
     }
@@ -165,6 +169,11 @@ impl Queue {
         let Some(Redistributor { demands, next, .. }) = self.redistributor.as_deref_mut() else {
             return SmallVec::new();
         };
+        if group_of(message).is_some() {
+            // One target keeps a group together and in order.
+            let wanting = demands.iter().filter(|it| it.includes(message));
+            return wanting.map(|it| it.binding).min().into_iter().collect();
+        }
         let in_turn = (*next..*next + demands.len()).map(|index| index % demands.len());
         let mut wanting = in_turn
             .filter(|index| demands[*index].includes(message))
@@ -174,7 +183,7 @@ impl Queue {
     }
 
     /// Whether a message belongs on another node. Only selectors count, because other nodes know nothing else about a consumer
-    /// and would send the message back. As in Artemis, a message of a group stays.
+    /// and would send the message back.
     pub(super) fn is_unwanted_here(&self, message: &Message) -> bool {
         let mut demands = self.redistributor.iter().flat_map(|it| &it.demands);
         let selects =
@@ -183,8 +192,7 @@ impl Queue {
             .redistributor
             .as_ref()
             .and_then(|it| it.standby.as_ref());
-        group_of(message).is_none()
-            && !standby.is_some_and(|it| it.covers(message))
+        !standby.is_some_and(|it| it.covers(message))
             && demands.any(|demand| demand.includes(message))
             && !self.any_consumer(message, selects)
     }

@@ -297,6 +297,11 @@ fn resolve(
                     Resolved::Queues
                 });
             }
+            let all = ids_in(message, ROUTE_TO).into_iter().flatten();
+            let state = router.store.state();
+            named.extend(
+                all.filter_map(|id| router.cluster.substitute_for_drained(state, id, message)),
+            );
             (named, false)
         }
         None => bindings_of_third_node(router.cluster, message, &ids_in(message, SCALE_DOWN_TO)?),

@@ -196,6 +196,7 @@ impl Cluster {
                 filter: binding.filter.clone(),
                 selectors: (binding.consumers.parsed_selectors(trusts_unknown))
                     .filter(|_| !is_draining),
+                takes_groups: is_draining,
             };
             (binding.member, demand)
         }));

@@ -7,6 +7,7 @@ use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::client_session::{SessionExpiry, Will};
 use hind_model::command::{Attach, Subscription};
 use hind_model::event::Event;
+use hind_model::message::properties::GROUP_ID;
 use hind_model::message::{Message, PropertiesBuilder, Qos, Value};
 
 use super::artemis::{NODE, RESET, mark};
@@ -414,4 +415,44 @@ fn a_draining_subscription_stays_for_a_new_member_and_ends_with_the_last_one_any
         nodes.pass(2_000);
     }
     assert_eq!([0, 1].map(|it| nodes[it].queue_len("group.t")), [None; 2]);
+}
+
+#[test]
+fn a_draining_subscription_passes_a_message_group_to_one_node() {
+    let mut nodes = Nodes::start(3);
+    join_group(&mut nodes[0], "first", false);
+    for body in ["a", "b", "c"] {
+        let grouped = with_property(message("t", body), GROUP_ID, Value::Text("g"));
+        nodes[0].send(CLIENT, grouped, Some(Multicast));
+    }
+    join_group(&mut nodes[1], "second", false);
+    join_group(&mut nodes[2], "third", false);
+    nodes.exchange();
+    nodes[0].lose(DEVICE);
+    nodes.exchange();
+    assert_eq!(nodes.held_on("group.t"), ["", "a b c", ""]);
+}
+
+#[test]
+fn a_forward_that_arrives_after_draining_reaches_the_remaining_members() {
+    for (rejoins, expected) in [(false, ["", "a b"]), (true, ["a b", ""])] {
+        let mut nodes = Nodes::start(2);
+        join_group(&mut nodes[0], "first", false);
+        nodes[0].add_queue(CLIENT, durable_queue("t", "other", Multicast));
+        nodes.exchange();
+        nodes.stall(Some(0));
+        nodes.send(1, "t", Multicast, "a b");
+        join_group(&mut nodes[1], "second", false);
+        nodes.exchange();
+        nodes[0].lose(DEVICE);
+        nodes.pass(2_000);
+        assert_eq!(nodes[0].queue_len("group.t"), None);
+        if rejoins {
+            join_group(&mut nodes[0], "third", false);
+        }
+        nodes.stall(None);
+        nodes.exchange();
+        assert_eq!(nodes.held_on("group.t"), expected);
+        assert_eq!(nodes.held_on("other"), ["a b", ""]);
+    }
 }
