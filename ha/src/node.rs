@@ -27,6 +27,7 @@ use hind_model::time::{Instant, Now};
 use hind_model::trace::{Sampler, Span};
 
 use crate::activation::late_tail::LateTails;
+use crate::activation::scale_down;
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
 use crate::identity::NodeState;
@@ -111,7 +112,10 @@ impl Node {
                     Pair::new(pair).with_network_check(settings.fails_over_by_network_check),
                 )
             }),
-            store: settings.store.clone().map(Store::new),
+            store: settings
+                .store
+                .clone()
+                .map(|it| Store::new(it, !scale_down::replaces_failover(&settings))),
             membership: Membership::new(&settings),
             late_tails: LateTails::default(),
             startup: Startup::default(),

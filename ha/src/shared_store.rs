@@ -23,7 +23,7 @@ use hind_model::time::Instant;
 use hind_model::topology::Topology;
 
 use crate::activation::stage::Stage;
-use crate::effect::Effects;
+use crate::effect::{Effects, HostCommand};
 use crate::event::HaEvent;
 use crate::identity::NodeState;
 
@@ -65,6 +65,10 @@ pub(crate) struct Store {
     is_failing_back: bool,
     /// The waiting broker knows that the lock is about to be free.
     is_leaving: bool,
+    /// This broker serves clients after a takeover.
+    takes_clients: bool,
+    /// Its closed acceptors listen, because it is about to take over.
+    listens: bool,
     /// Since when this backup has left the lock to a waiting primary.
     yields_since: Option<Instant>,
     /// The topology last published to clients.
@@ -75,7 +79,7 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub fn new(settings: StoreSettings) -> Self {
+    pub fn new(settings: StoreSettings, takes_clients: bool) -> Self {
         Self {
             settings,
             signature: Signature::default(),
@@ -86,6 +90,8 @@ impl Store {
             forced: false,
             is_failing_back: false,
             is_leaving: false,
+            takes_clients,
+            listens: false,
             yields_since: None,
             published: None,
             changes: 0,
@@ -273,9 +279,21 @@ impl Store {
         None
     }
 
+    /// B6: opens the closed acceptors for a takeover, or closes them again. They hold their clients until the node serves.
+    fn listen(&mut self, takes_over: bool, effects: &mut Effects) {
+        let listens = takes_over && self.takes_clients;
+        if std::mem::replace(&mut self.listens, listens) != listens {
+            effects.doors.push(HostCommand::Listen(listens));
+        }
+    }
+
     /// Another process holds the lock, and this broker requests it.
     fn stand_by(&mut self, asked: Instant, signature: Signature, effects: &mut Effects) {
-        self.held = (signature.legacy != FailoverIntent::Leaving).then_some(asked);
+        let is_leaving = signature.legacy == FailoverIntent::Leaving;
+        self.held = (!is_leaving).then_some(asked);
+        let goes_first = |it: &WaitingBroker| it.is_primary && it.address != signature.address;
+        let is_next = !std::mem::take(&mut self.waiting).iter().any(goes_first);
+        self.listen(is_leaving && is_next, effects);
         let brokers = (signature.address.clone(), self.settings.address.clone());
         let (primary, node_id) = (self.settings.primary, Arc::clone(&signature.node_id));
         self.signature = signature;
@@ -309,16 +327,22 @@ impl Store {
         self.held = None;
         if !self.may_serve(previous.legacy, other, now) {
             effects.store.push(StoreRequest::LetGo);
+            self.listen(false, effects);
             if !other.waits {
                 self.log_once(HaEvent::LeftToPrimary, effects);
             }
             return None;
         }
+        // At an ordinary start, scripts take an open port for a broker that is ready.
+        let has_waited = self.logged.is_some();
+        self.listen(has_waited, effects);
         let primary = self.settings.primary;
         self.log_once(HaEvent::HasLock { primary }, effects);
         effects.store.push(StoreRequest::Open);
-        if !previous.node_id.is_empty() && previous.address != self.settings.address {
-            // During the recovery, the waiting brokers would redirect their clients to the previous holder.
+        let is_outdated =
+            previous.address != self.settings.address || previous.legacy == FailoverIntent::Leaving;
+        if !previous.node_id.is_empty() && is_outdated {
+            // During the recovery, the waiting brokers would redirect their clients to the previous holder, or listen.
             effects.store.push(StoreRequest::Sign(Signature {
                 legacy: match previous.legacy {
                     FailoverIntent::Leaving => FailoverIntent::Open,

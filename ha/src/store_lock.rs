@@ -42,12 +42,13 @@ pub enum StoreEvent {
     Locked(Signature, PeerStatus),
     /// The peer has started or stopped while this broker serves.
     Other(PeerStatus),
-    /// A [signature](StoreRequest::Sign) has been written.
+    /// A [signature](StoreRequest::Sign) has been written. For a hand-over, the host has also waited for the successor to listen.
     Signed(FailoverIntent),
     /// The lock was lost although this process did not release it, for this reason.
     Lost(String),
     /// The brokers that wait for the lock, in the order in which they take over: at most the primary and two backups. It
-    /// replaces [`StoreEvent::Other`], and comes before [`StoreEvent::Locked`] and after each change.
+    /// replaces [`StoreEvent::Other`], and comes before [`StoreEvent::Locked`] and after each change. During a hand-over it
+    /// also comes before [`StoreEvent::Held`], and then includes a primary that holds the lock.
     #[doc(hidden)]
     Waiting(Vec<WaitingBroker>),
     /// Another backup holds the backup lock, so this one does not request the store's. With the time at which a process

@@ -28,7 +28,7 @@ use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::HaEvent;
-use hind_ha::shared_store::{StoreEvent, StoreRequest};
+use hind_ha::shared_store::{FailoverIntent, StoreEvent, StoreRequest};
 use hind_logging::catalogue::{journal, limits, log_files, server};
 use hind_logging::line::Line;
 use hind_logging::lines::{self, Announcer};
@@ -446,6 +446,9 @@ impl Supervisor {
             StoreRequest::LetGo => store.release(),
             StoreRequest::Sign(signature) => {
                 let event = match store.sign(&signature) {
+                    Ok(()) if signature.legacy == FailoverIntent::Leaving => {
+                        return self.hand_over(Arc::clone(store));
+                    }
                     Ok(()) => StoreEvent::Signed(signature.legacy),
                     Err(error) => StoreEvent::Lost(format!(
                         "the lock file of the shared store cannot be written: {error}"

@@ -68,8 +68,11 @@ impl DeferredEffects {
     pub fn add(&self, effects: &mut Effects) {
         let (commands, notices) = (&mut effects.doors, &mut effects.notices);
         let mut list = self.list.lock();
-        // A backup, too, is announced only after its acceptors have opened.
-        if matches!(commands.first(), Some(HostCommand::Ajar)) {
+        // A backup, too, is announced only after its acceptors have opened. A successor listens before it opens the store.
+        if matches!(
+            commands.first(),
+            Some(HostCommand::Ajar | HostCommand::Listen(true))
+        ) {
             list.deferred
                 .push_back(DeferredEffect::Door(commands.remove(0)));
         }

@@ -118,6 +118,22 @@ def test_only_the_active_broker_has_open_ports_through_a_failover_and_a_failback
     assert not errors(primary, backup)
 
 
+def test_the_successor_at_a_shared_store_listens_before_the_clients_are_sent_away(create: Create) -> None:
+    primary, backup = create("shared-store", while_passive("closed"))
+    start(primary, backup)
+    for active, successor, hand_over in (primary, backup, primary.process.terminate), (backup, primary, primary.launch):
+        with RawStomp(active.port("stomp"), PATIENCE) as client:
+            client.connect()
+            hand_over()
+            client.expect("ERROR")
+            # On an overloaded machine the wait for the successor can time out.
+            assert open_ports(successor) == ALL or "Handing over although" in active.log_text()
+        wait_for_log(successor, successor.log_start, "Opened the acceptors", ACTIVE)
+        if active is primary:
+            assert primary.process.wait(PATIENCE) == 0
+    wait_for_ports(primary, backup)
+
+
 @pytest.mark.parametrize("kill", [False, True], ids=["stop", "kill"])
 def test_a_core_client_that_tries_the_backup_first_does_not_depend_on_it(create: Create, kill: bool) -> None:
     primary, backup = create("replicated", while_passive("closed"))

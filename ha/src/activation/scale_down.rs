@@ -27,7 +27,7 @@ pub(crate) fn begin_or_open(
     engine: &mut Engine,
     effects: &mut Effects,
 ) {
-    let is_due = scales_down_on(settings, ScaleDownTrigger::Activation);
+    let is_due = replaces_failover(settings);
     let turn = &mut effects.turn(now, storage);
     engine.restore_scale_downs(turn);
     if is_due {
@@ -50,14 +50,18 @@ pub(crate) fn reopen_if_due(
     engine: &mut Engine,
     effects: &mut Effects,
 ) {
-    let awaits_primary =
-        scales_down_on(settings, ScaleDownTrigger::Activation) && allows_failback(settings);
+    let awaits_primary = replaces_failover(settings) && allows_failback(settings);
     if !end.is_complete || !awaits_primary {
         let turn = &mut effects.turn(now, storage);
         engine.resume_after_scale_down(turn);
         effects.notices.push(Notice::Active);
         effects.doors.push(HostCommand::Open);
     }
+}
+
+/// Whether a backup scales down when it becomes active, and so takes no clients.
+pub(crate) fn replaces_failover(settings: &ClusteredSettings) -> bool {
+    scales_down_on(settings, ScaleDownTrigger::Activation)
 }
 
 fn scales_down_on(settings: &ClusteredSettings, trigger: ScaleDownTrigger) -> bool {

@@ -14,6 +14,9 @@ use crate::peer::{LinkId, Message, PeerRole};
 const DELAY_AT_START: Duration = Duration::from_millis(500);
 /// The same after the loss of the active broker. It outlasts the probes of a replica that shares this broker's address.
 const DELAY_AFTER_LOSS: Duration = Duration::from_secs(2);
+/// The same for a replica that waits for its arbiter to let it take over. It listens before an isolated peer disconnects its
+/// clients (C5): a Core client that is refused waits for its retry interval.
+const DELAY_BEFORE_TAKEOVER: Duration = Duration::from_millis(200);
 
 /// The state of the acceptors that are closed beside an active broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -31,11 +34,11 @@ pub(super) enum Port {
 
 impl Port {
     /// The state of a passive broker's port. `is_served`: it has a link to an active broker.
-    fn next(self, is_served: bool, now: Instant) -> Self {
+    fn next(self, is_served: bool, delay_after_loss: Duration, now: Instant) -> Self {
         match self {
             _ if is_served => Self::Closed,
             Self::Starting => Self::OpensAt(now.after(DELAY_AT_START)),
-            Self::Closed => Self::OpensAt(now.after(DELAY_AFTER_LOSS)),
+            Self::Closed => Self::OpensAt(now.after(delay_after_loss)),
             Self::OpensAt(at) if at <= now => Self::Open,
             unchanged => unchanged,
         }
@@ -63,9 +66,13 @@ impl Pair {
             return;
         }
         let is_served = self.partner_hello().map(|it| it.role) == Some(PeerRole::Active);
+        let delay = match self.role {
+            Role::Probing { .. } if self.is_arbitrated() => DELAY_BEFORE_TAKEOVER,
+            _ => DELAY_AFTER_LOSS,
+        };
         let next = match self.must_listen(view) {
             true => Port::Open,
-            false => self.port.next(is_served, view.now),
+            false => self.port.next(is_served, delay, view.now),
         };
         let was_open = std::mem::replace(&mut self.port, next) == Port::Open;
         if was_open != (next == Port::Open) {

@@ -37,6 +37,7 @@ mod read_at;
 #[doc(hidden)]
 pub mod record_lock;
 mod role_lock;
+mod serving_lock;
 mod shared;
 #[doc(hidden)]
 pub mod space;

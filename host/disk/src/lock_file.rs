@@ -5,10 +5,11 @@
 //! journal directory therefore gets both. The record locks are open file description (OFD) locks: they conflict with
 //! Java's, and do not end when the process closes another descriptor of the file.
 
+use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rustix::fs::FlockOperation;
@@ -88,7 +89,7 @@ impl LockFile {
         let file = File::open(&path).or_else(|_| open(&path))?;
         match record_lock::try_lock(&file, false) {
             Ok(false) => {
-                let text = format!("{} (Apache ActiveMQ Artemis)", locked_by(&file, &path));
+                let text = format!("{} (Apache ActiveMQ Artemis)", Locked(path));
                 Err(io::Error::new(io::ErrorKind::WouldBlock, text))
             }
             // Artemis cannot run on a file system without record locks.
@@ -116,7 +117,7 @@ impl LockFile {
             Ok(()) => Ok(Self::of(file)),
             Err(Errno::WOULDBLOCK) => Err(io::Error::new(
                 io::ErrorKind::WouldBlock,
-                locked_by(&file, path),
+                Locked(path.to_owned()),
             )),
             Err(error) => Err(io::Error::other(format!(
                 "cannot lock {}: {error}",
@@ -142,13 +143,21 @@ impl LockFile {
         }
     }
 
+    /// Blocks until no process holds a lock on the file at `path`.
+    pub(super) fn await_unlocked(path: &Path) -> io::Result<()> {
+        let file = File::open(path)?;
+        Ok(rustix::io::retry_on_intr(|| {
+            rustix::fs::flock(&file, FlockOperation::LockShared)
+        })?)
+    }
+
     /// If a process holds an exclusive record lock on the file at `path`, as Artemis does: a sentence that names it.
     #[doc(hidden)]
     pub fn exclusive_holder(path: &Path) -> Option<String> {
         let file = File::open(path).ok()?;
         record_lock::has_exclusive(&file)
             .unwrap_or(false)
-            .then(|| locked_by(&file, path))
+            .then(|| Locked(path.to_owned()).to_string())
     }
 
     /// Whether a process holds [`LockFile::lock_journal`]. Unlike [`LockFile::is_locked`], this test takes no lock, so it
@@ -247,16 +256,26 @@ fn open(path: &Path) -> io::Result<File> {
         .map_err(|error| io::Error::other(format!("cannot open {}: {error}", path.display())))
 }
 
-fn locked_by(file: &File, path: &Path) -> String {
-    match holder(file) {
-        Some(pid) => format!("{} is locked by process {pid}", path.display()),
-        None => format!("{} is locked by another process", path.display()),
+/// Another process has locked this file. It is looked up only for display: reading `/proc/locks` can take milliseconds, and
+/// delays every lock operation on the host.
+#[derive(Debug)]
+struct Locked(PathBuf);
+
+impl fmt::Display for Locked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let path = self.0.display();
+        match holder(&self.0) {
+            Some(pid) => write!(f, "{path} is locked by process {pid}"),
+            None => write!(f, "{path} is locked by another process"),
+        }
     }
 }
 
+impl std::error::Error for Locked {}
+
 /// The process that holds the lock, from the kernel's list of locks.
-fn holder(file: &File) -> Option<u32> {
-    let meta = file.metadata().ok()?;
+fn holder(path: &Path) -> Option<u32> {
+    let meta = fs::metadata(path).ok()?;
     let device = meta.dev() as rustix::fs::Dev;
     let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
     let inode = format!("{major:02x}:{minor:02x}:{}", meta.ino());

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The locks by which the brokers of a shared store show that they run, and in which order they take over.
 //!
-//! Each [`Role`] has two files. `NAME.lock` holds the broker's address, and `NAME-level.lock` the highest format level that it
+//! Each [`Role`] has three files. `NAME.lock` holds the broker's address, and `NAME-level.lock` the highest format level that it
 //! supports; a broker of level 2 or below has only the first. The content counts only while the file is locked, so a stale
-//! file cannot pretend that a broker runs.
+//! file cannot pretend that a broker runs. The empty `NAME-standby.lock` is locked until the broker listens for a takeover.
 
 use std::fs;
 use std::io;
@@ -48,6 +48,11 @@ impl Role {
         PeerStatus { address, waits }
     }
 
+    /// Whether the broker of this role has yet to listen for a takeover. One of level 3 or below never shows that.
+    pub fn stands_by(self, directory: &Path) -> bool {
+        LockFile::is_locked(&self.path(directory, STANDBY_FILE)).unwrap_or(false)
+    }
+
     /// The broker that has this role.
     pub fn holder(self, directory: &Path) -> Option<WaitingBroker> {
         let status = Some(self.status(directory)).filter(|status| status.waits)?;
@@ -64,13 +69,15 @@ impl Role {
 
 const ADDRESS_FILE: &str = ".lock";
 const LEVEL_FILE: &str = "-level.lock";
+const STANDBY_FILE: &str = "-standby.lock";
 
 /// A role that this broker has until the value is dropped.
 #[derive(Debug)]
 pub(super) struct RoleLock {
     pub role: Role,
-    /// Declared first, so that it is free when the next broker gets the role.
+    /// Declared first, so that these two are free when the next broker gets the role.
     level: Option<LockFile>,
+    standby: Option<LockFile>,
     address: LockFile,
 }
 
@@ -84,13 +91,24 @@ impl RoleLock {
         let mut lock = Self {
             role,
             level: None,
+            standby: None,
             address: LockFile::lock_at(&role.path(directory, ADDRESS_FILE))?,
         };
+        lock.set_listening(false, directory);
         // No sync comes before the level is locked: meanwhile this broker would appear as one of level 2.
         lock.address.write_unsynced(line.as_bytes())?;
         lock.state_level(directory);
         lock.address.sync()?;
         Ok(lock)
+    }
+
+    /// Shows whether this broker listens for a takeover. After a failure, a hand-over does not wait for that.
+    pub fn set_listening(&mut self, listens: bool, directory: &Path) {
+        if listens {
+            self.standby = None;
+        } else if self.standby.is_none() {
+            self.standby = LockFile::lock_at(&self.role.path(directory, STANDBY_FILE)).ok();
+        }
     }
 
     /// Writes this broker's format level, unless that is done. Until it succeeds, the store stays at its level.

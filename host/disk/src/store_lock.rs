@@ -22,6 +22,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::lock_file::{LockFile, revalidate};
 use super::role_lock::{NOWHERE, Role, RoleLock, address};
+use super::serving_lock::ServingLock;
 
 /// How often a passive broker tries the lock.
 const RETRY_PERIOD: Duration = Duration::from_millis(50);
@@ -31,6 +32,8 @@ const CHECK_PERIOD: Duration = Duration::from_millis(250);
 const CHECK_RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// How long a broker does not try a lock that it has released.
 const RELEASE_PAUSE: Duration = Duration::from_millis(500);
+/// How long a hand-over waits for the successor to listen.
+const LISTEN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The file with the signature in a store that was imported from Artemis.
 #[doc(hidden)]
@@ -47,6 +50,7 @@ pub struct StoreLock {
     retries: (u32, Duration),
     state: Mutex<State>,
     ended: Condvar,
+    serving: ServingLock,
     quota: Quota,
 }
 
@@ -75,6 +79,8 @@ struct State {
     loss: Option<String>,
     /// The lock has just been released, so the next attempt is delayed.
     is_released: bool,
+    /// The active broker hands over or has ended, so the next attempt is due now.
+    is_woken: bool,
     is_closed: bool,
 }
 
@@ -115,6 +121,7 @@ impl StoreLock {
             retries: (0, CHECK_RETRY_PERIOD),
             state: Mutex::default(),
             ended: Condvar::new(),
+            serving: ServingLock::new(directory),
             quota: Quota::default(),
         }
     }
@@ -143,9 +150,15 @@ impl StoreLock {
             .spawn(move || {
                 let mut last = None;
                 while let Some((event, pause)) = lock.poll(clock.monotonic()) {
-                    if matches!(event, Some(StoreEvent::Locked(..))) {
-                        // The node's first topology names the next backup.
-                        notify(StoreEvent::Waiting(lock.waiting()));
+                    match &event {
+                        Some(StoreEvent::Held(_, it)) if it.legacy != FailoverIntent::Leaving => {
+                            lock.watch_holder()
+                        }
+                        // The list shows whether this broker is the successor, and its first topology names the next backup.
+                        Some(StoreEvent::Held(..) | StoreEvent::Locked(..)) => {
+                            notify(StoreEvent::Waiting(lock.waiting()))
+                        }
+                        _ => {}
                     }
                     // Every event is passed on, except an unchanged list of waiting brokers.
                     let is_new = !matches!(event, Some(StoreEvent::Waiting(_))) || event != last;
@@ -154,12 +167,48 @@ impl StoreLock {
                         notify(event);
                     }
                     let mut state = lock.state.lock();
-                    if !state.is_closed {
+                    if !state.is_closed && !state.is_woken {
                         lock.ended.wait_for(&mut state, pause);
+                    }
+                    if std::mem::take(&mut state.is_woken) && state.store.is_none() {
+                        drop(state);
+                        lock.await_end_of_holder();
                     }
                 }
             })
             .map(drop)
+    }
+
+    /// Wakes the monitor when the active broker hands over or ends.
+    fn watch_holder(self: &Arc<Self>) {
+        let lock = Arc::downgrade(self);
+        self.serving.watch(move || {
+            let Some(lock) = lock.upgrade() else { return };
+            let mut state = lock.state.lock();
+            if state.store.is_none() {
+                state.is_woken = true;
+                lock.ended.notify_all();
+            }
+        });
+    }
+
+    /// Waits briefly for the other locks of a broker that has released `serving.lock` without a hand-over.
+    fn await_end_of_holder(&self) {
+        let holder = self.signature();
+        if holder.legacy != FailoverIntent::Leaving {
+            // A process loses its locks one by one, and a backup would leave the store to a primary that seems to wait.
+            wait_while(RETRY_PERIOD, || {
+                let primary = Role::Primary.status(&self.directory);
+                !self.primary && primary.waits && primary.address == holder.address
+                    || LockFile::is_journal_locked(&self.directory)
+            });
+        }
+    }
+
+    /// The signature in the lock file, for a broker that does not hold it.
+    fn signature(&self) -> Signature {
+        let text = fs::read_to_string(&self.store_path);
+        text.map(|text| parse(&text)).unwrap_or_default()
     }
 
     /// One step of [`StoreLock::monitor`]: the event for the node, and the pause before the next step. `None` after
@@ -187,10 +236,7 @@ impl StoreLock {
     }
 
     fn try_lock(&self, state: &mut State, now: Instant) -> Option<StoreEvent> {
-        let signature = || {
-            let text = fs::read_to_string(&self.store_path);
-            text.map(|text| parse(&text)).unwrap_or_default()
-        };
+        let signature = || self.signature();
         let other = match self.advance_role(state) {
             Some(Role::Primary) => Role::Backup,
             Some(Role::Backup) => Role::Primary,
@@ -282,7 +328,10 @@ impl StoreLock {
             self.check()
         });
         match checked {
-            Ok(()) => StoreEvent::Waiting(self.waiting()),
+            Ok(()) => {
+                self.serving.take();
+                StoreEvent::Waiting(self.waiting())
+            }
             Err(loss) => {
                 self.state.lock().kept = false;
                 StoreEvent::Lost(loss)
@@ -380,6 +429,26 @@ impl StoreLock {
         Ok(())
     }
 
+    /// Shows the active broker whether this one listens for a takeover.
+    #[doc(hidden)]
+    pub fn set_listening(&self, listens: bool) {
+        if let Some(role) = &mut self.state.lock().role {
+            role.set_listening(listens, &self.directory);
+        }
+    }
+
+    /// Wakes the waiting brokers after [`FailoverIntent::Leaving`] is signed, and blocks until the successor listens. Returns
+    /// false if that timed out.
+    #[doc(hidden)]
+    pub fn await_successor(&self) -> bool {
+        self.serving.release();
+        let successor = match !self.primary && Role::Primary.status(&self.directory).waits {
+            true => Role::Primary,
+            false => Role::Backup,
+        };
+        wait_while(LISTEN_TIMEOUT, || successor.stands_by(&self.directory))
+    }
+
     /// Releases all locks and ends the monitor.
     pub fn leave(&self) {
         let mut state = self.state.lock();
@@ -388,6 +457,8 @@ impl StoreLock {
             ..State::default()
         };
         self.ended.notify_all();
+        drop(state);
+        self.serving.release();
     }
 
     /// The other brokers that have a role, in the order in which they take over.
@@ -403,6 +474,18 @@ impl StoreLock {
         waiting.dedup();
         waiting
     }
+}
+
+/// Polls until the condition is false. Returns false if that timed out.
+fn wait_while(timeout: Duration, condition: impl Fn() -> bool) -> bool {
+    let began = std::time::Instant::now();
+    while condition() {
+        if began.elapsed() > timeout {
+            return false;
+        }
+        thread::sleep(Duration::from_millis(1));
+    }
+    true
 }
 
 fn line(signature: &Signature) -> String {

@@ -107,3 +107,23 @@ fn each_role_has_a_file_with_the_address_and_one_with_the_level() {
         assert_eq!(read("-level.lock").expect("reads"), "4\n");
     }
 }
+
+#[test]
+fn a_hand_over_waits_for_the_successor_to_listen_and_for_no_other_broker() {
+    let store = TempDir::new().expect("a directory");
+    let [b, c, a] = ["b", "c", "a"].map(|name| start(store.path(), name));
+    c.set_listening(true);
+    assert!(!b.await_successor());
+    c.set_listening(false);
+    a.set_listening(true);
+    assert!(b.await_successor());
+}
+
+#[test]
+fn a_hand_over_does_not_wait_for_a_broker_of_level_3() {
+    let store = TempDir::new().expect("a directory");
+    let a = start(store.path(), "a");
+    start(store.path(), "upgraded").leave();
+    let _old = LockFile::lock_at(&store.path().join("backup.lock")).expect("free");
+    assert!(a.await_successor());
+}

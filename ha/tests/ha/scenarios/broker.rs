@@ -12,6 +12,7 @@ use hind_engine::storage::Content;
 use hind_engine::storage::request::{
     Batch, Completion, PageCompletion, PageRequest, Request, Segment,
 };
+use hind_ha::arbiter::Asked;
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::Input;
 use hind_ha::pair::{HaEvent, PairOptions};
@@ -78,6 +79,7 @@ pub(crate) struct Broker {
     pub(crate) notices: Vec<Notice>,
     /// What it wants of other brokers, and what an operator is told of its pair.
     pub(crate) peers: Vec<PeerRequest>,
+    pub(crate) arbiter: Vec<Asked>,
     pub(crate) ha_events: Vec<HaEvent>,
     /// What it wants done about the lock of its store.
     pub(crate) store: Vec<StoreRequest>,
@@ -141,6 +143,7 @@ impl Broker {
             host_commands: Vec::new(),
             notices: Vec::new(),
             peers: Vec::new(),
+            arbiter: Vec::new(),
             ha_events: Vec::new(),
             store: Vec::new(),
             topology: None,
@@ -170,6 +173,7 @@ impl Broker {
     /// The same, whatever comes of it.
     pub(crate) fn crash_and_come_up(&mut self) {
         self.peers.clear();
+        self.arbiter.clear();
         self.ha_events.clear();
         self.store.clear();
         self.runs += 1;
@@ -215,6 +219,7 @@ impl Broker {
         self.host_commands.append(&mut effects.doors);
         self.notices.append(&mut effects.notices);
         self.peers.append(&mut effects.peers);
+        self.arbiter.append(&mut effects.arbiter);
         self.ha_events.append(&mut effects.turnings);
         self.store.append(&mut effects.store);
         self.topology = effects.topology.or(self.topology.take());

@@ -3,9 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_engine::management::facts::Backup;
 use hind_engine::storage::Level;
+use hind_ha::arbiter::{Answer, Question, Register};
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::{HaEvent, PairOptions, Role};
@@ -24,6 +26,8 @@ const C: usize = 2;
 #[derive(Clone, Copy)]
 struct Layout {
     isolation: IsolationPolicy,
+    /// An arbiter decides instead. Its lock stays with the first holder.
+    has_arbiter: bool,
     allow_failback: bool,
     closes_port: bool,
     /// The highest level that the brokers announce to each other.
@@ -32,6 +36,7 @@ struct Layout {
 
 const PLAIN: Layout = Layout {
     isolation: Safe,
+    has_arbiter: false,
     allow_failback: false,
     closes_port: false,
     level: Level::HIGHEST,
@@ -51,6 +56,7 @@ struct Set {
     isolated: Option<usize>,
     links: BTreeMap<LinkId, [usize; 2]>,
     last_link: u64,
+    register: Option<Register>,
 }
 
 fn address(side: usize) -> Arc<str> {
@@ -62,7 +68,7 @@ impl Layout {
         let mut settings = settings(side == A);
         let pair = settings.pair.as_mut().expect("a pair");
         (pair.address, pair.peer_address) = (address(side), None);
-        pair.isolation = Some(self.isolation);
+        pair.isolation = (!self.has_arbiter).then_some(self.isolation);
         pair.allow_failback = self.allow_failback && side != A;
         let options = PairOptions {
             closes_port: self.closes_port,
@@ -82,6 +88,7 @@ impl Set {
             isolated: None,
             links: BTreeMap::new(),
             last_link: 0,
+            register: None,
         };
         set.pass(2_000);
         set.restart(C);
@@ -177,7 +184,30 @@ impl Set {
             for side in (0..3).filter(|it| self.up[*it]) {
                 self.brokers[side].pass(100);
             }
+            (0..3).for_each(|side| self.arbitrate(side));
             self.exchange();
+        }
+    }
+
+    fn arbitrate(&mut self, side: usize) {
+        const LEASE: Duration = Duration::from_millis(1_500);
+        for asked in std::mem::take(&mut self.brokers[side].arbiter) {
+            let is_held = self
+                .register
+                .as_ref()
+                .is_some_and(|it| it.holder != asked.broker);
+            let answer = match asked.question {
+                _ if self.isolated == Some(side) => Answer::Unknown,
+                Question::Set { expected, value } if !is_held && expected == self.register => {
+                    self.register = Some(value);
+                    Answer::Done { trusted: LEASE }
+                }
+                _ => Answer::Stands {
+                    register: self.register.clone(),
+                    leased: is_held.then_some(LEASE),
+                },
+            };
+            self.brokers[side].input(Input::Arbiter(asked.at, answer));
         }
     }
 
@@ -454,4 +484,20 @@ fn a_replica_keeps_its_port_open_beside_an_older_peer() {
     });
     assert_eq!(set.roles()[B], "replica");
     assert!(set.listens(B));
+}
+
+#[test]
+fn a_replica_listens_before_its_isolated_peer_disconnects_the_clients() {
+    let mut set = Set::start(Layout {
+        has_arbiter: true,
+        ..CLOSED
+    });
+    assert_eq!(set.roles(), ["active", "replica", "spare"]);
+    set.isolated = Some(A);
+    let has_opened = (0..50).any(|_| {
+        set.pass(100);
+        set.listens(B)
+    });
+    assert!(has_opened && !set.listens(C));
+    assert_eq!(set.roles()[A], "active");
 }

@@ -108,6 +108,10 @@ impl<const N: usize> Set<N> {
             holder if side != PRIMARY && self.queue[0] != side => {
                 vec![StoreEvent::BackupLockHeld(holder.map(|_| now), signature)]
             }
+            Some(_) if signature.legacy == FailoverIntent::Leaving => vec![
+                StoreEvent::Waiting(waiting),
+                StoreEvent::Held(now, signature),
+            ],
             Some(_) => vec![StoreEvent::Held(now, signature)],
             None => {
                 self.holder = Some(side);
@@ -207,6 +211,19 @@ impl<const N: usize> Set<N> {
         let lost = StoreEvent::Lost("the lease has run out".to_owned());
         self.brokers[side].input(Input::Store(lost));
         late
+    }
+
+    /// Whether each broker has asked that its closed acceptors listen.
+    fn listens(&self) -> [bool; N] {
+        self.brokers.each_ref().map(|broker| {
+            let mut commands = broker.host_commands.iter();
+            commands.rfind(|it| {
+                matches!(
+                    it,
+                    HostCommand::Listen(_) | HostCommand::Close | HostCommand::Ajar
+                )
+            }) == Some(&HostCommand::Listen(true))
+        })
     }
 
     fn serves(&self) -> [bool; N] {
@@ -596,4 +613,58 @@ fn a_host_that_reports_only_the_peer_still_gets_its_topology_and_failback() {
     assert_eq!(pair.announced(BACKUP), (Some("backup"), Some("primary")));
     let last = pair.brokers[BACKUP].ha_events.last();
     assert_eq!(last, Some(&HaEvent::PrimaryReturns));
+}
+
+#[test]
+fn only_the_successor_listens_during_a_stop_and_a_failback() {
+    let mut set = Set::<3>::serving(true);
+    assert_eq!(set.listens(), [false; 3]);
+    // A client that has not left keeps the lock with its broker.
+    set.brokers[PRIMARY].connect(1, "client");
+    set.stop(PRIMARY);
+    set.settle();
+    assert_eq!(
+        (set.holder, set.listens()),
+        (Some(PRIMARY), [false, true, false])
+    );
+    set.kill(PRIMARY);
+    set.settle();
+    set.brokers[BACKUP].connect(1, "client");
+    set.start(PRIMARY);
+    set.settle();
+    assert_eq!(
+        (set.holder, set.listens()),
+        (Some(BACKUP), [true, false, false])
+    );
+}
+
+#[test]
+fn after_a_kill_the_backup_listens_before_it_serves() {
+    let mut pair = Pair::serving(false);
+    pair.kill(PRIMARY);
+    pair.look(BACKUP);
+    let expected = [
+        HostCommand::Ajar,
+        HostCommand::Listen(true),
+        HostCommand::Open,
+    ];
+    assert_eq!(pair.brokers[BACKUP].host_commands, expected);
+}
+
+#[test]
+fn a_successor_closes_its_ports_again_if_the_primary_returns_first() {
+    for order in [[PRIMARY, BACKUP], [BACKUP, PRIMARY]] {
+        let mut pair = Pair::serving(true);
+        pair.brokers[PRIMARY].connect(1, "client");
+        pair.stop(PRIMARY);
+        pair.look(BACKUP);
+        assert!(pair.listens()[BACKUP]);
+        pair.kill(PRIMARY);
+        pair.start(PRIMARY);
+        order.into_iter().for_each(|side| pair.look(side));
+        assert!(
+            pair.serves()[PRIMARY] && !pair.listens()[BACKUP],
+            "{order:?}"
+        );
+    }
 }

@@ -169,8 +169,7 @@ impl Changes {
         };
         log(&self.unavailable, "Cannot bind the acceptors", waits);
         if active != ActiveAt::Here {
-            let why =
-                ", so that the other brokers of this pair can connect. They serve no clients yet.";
+            let why = ": no other broker is known to stay active. They serve no clients yet.";
             log(&self.opened, "Opened the acceptors", why);
         }
         let why = match active {
