@@ -7,6 +7,7 @@ import re
 import subprocess
 import tomllib
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,7 @@ from api_server import PROGRAMS, ApiServer, KubectlFailure
 from release import CHART, EARLIER_CHARTS, HelmFailure, Release
 
 from conftest import REPOSITORY, needs
+from support.manual import BASH, Terminal, examples, filled
 
 EVERY_KNOB = {
     "tls": {"secretName": "tls"},
@@ -81,6 +83,19 @@ def admit_pod(release: Release) -> None:
     template["spec"]["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data"}})
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": template["metadata"] | {"name": "pod"}, "spec": template["spec"]}
     release.server.kubectl("create", f"--namespace={release.namespace}", "--dry-run=server", "--filename=-", stdin=json.dumps(pod))
+
+
+def test_the_manuals_commands_install_a_pair_and_delete_a_pending_rollback(server: ApiServer, hind: Path, tmp_path: Path) -> None:
+    page, shell = "docs/getting-started/kubernetes.md", [*server.prefix, *BASH]
+    with closing(Terminal(hind, tmp_path, seconds=300)) as terminal:
+        terminal.environment |= {"KUBECONFIG": str(server.kubeconfig), "HOME": str(tmp_path)}
+        terminal.run(filled(examples(page, "# Kubernetes"), {"packaging/chart": str(CHART), "REGISTRY/": ""}), shell)
+        assert server.get("statefulset", "hind")["spec"]["replicas"] == 2
+        server.kubectl("create", "secret", "generic", "pending")
+        server.kubectl("label", "secret", "pending", "owner=helm", "name=hind", "status=pending-rollback")
+        terminal.run(examples(page, "### Rollback"), shell)
+        revisions = server.get("secrets", "--selector=owner=helm,name=hind")["items"]
+        assert [it["metadata"]["labels"]["status"] for it in revisions] == ["deployed"]
 
 
 def test_the_chart_has_the_programs_version() -> None:

@@ -62,9 +62,16 @@ def test_a_bridge_is_created_by_management(service):
     assert "b" in re.findall(r"\w+", service.run("hind manage broker getBridgeNames"))
 
 
-def test_the_checks_for_production_pass(service):
+@pytest.mark.needs("openssl")
+def test_the_secure_instance_passes_the_checks_for_production(terminal):
+    script = examples("docs/guides/security.md", "## A first secure instance")
+    assert "Produced: 1 messages" in terminal.run(filled(script, {"create secure": "create secure --host 127.0.0.1"}))
+    checks = examples("docs/getting-started/production.md", "# Production checklist")
+    assert "journal-buffer-timeout" in terminal.run(filled(checks, {"INSTANCE": "secure"}))
+
+
+def test_the_load_for_sizing_runs(service):
     page = "docs/getting-started/production.md"
-    assert "journal-buffer-timeout" in service.run(examples(page, "# Production checklist"))
     assert "SUMMARY" in service.run(filled(examples(page, "## Sizing"), {"--duration 10": "--duration 1"}))
 
 
