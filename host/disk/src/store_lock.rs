@@ -26,6 +26,8 @@ use super::serving_lock::ServingLock;
 
 /// How often a passive broker tries the lock.
 const RETRY_PERIOD: Duration = Duration::from_millis(50);
+/// The same during a hand-over, so that the successor has the lock before a backup that failed back has restarted.
+const HAND_OVER_RETRY_PERIOD: Duration = Duration::from_millis(5);
 /// How often the holder verifies the lock, and checks which brokers wait.
 const CHECK_PERIOD: Duration = Duration::from_millis(250);
 /// The default of `journal-lock-monitor-timeout`.
@@ -232,7 +234,14 @@ impl StoreLock {
         if std::mem::take(&mut state.is_released) {
             return Some((None, RELEASE_PAUSE));
         }
-        Some((self.try_lock(&mut state, now), RETRY_PERIOD))
+        let event = self.try_lock(&mut state, now);
+        let pause = match &event {
+            Some(StoreEvent::Held(_, it)) if it.legacy == FailoverIntent::Leaving => {
+                HAND_OVER_RETRY_PERIOD
+            }
+            _ => RETRY_PERIOD,
+        };
+        Some((event, pause))
     }
 
     fn try_lock(&self, state: &mut State, now: Instant) -> Option<StoreEvent> {

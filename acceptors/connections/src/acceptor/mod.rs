@@ -275,7 +275,7 @@ impl Acceptor {
     ) -> Option<Box<Connection>> {
         let peer = origin.peer;
         if self.refuses_tls_while_passive()
-            && let ServedBy::Other(_) = self.served(&handshakes).await
+            && let ServedBy::Other(_) = self.served(false, &handshakes).await
         {
             return None;
         }
@@ -303,7 +303,11 @@ impl Acceptor {
         if wire.socket().is_some_and(Socket::is_proved) {
             machine.admit_member();
         }
-        match self.served(&handshakes).await {
+        let is_held = !*self.context.serves.borrow();
+        let served = self.served(protocol == Protocol::Core, &handshakes).await;
+        // The hold can be longer than `handshake-timeout`.
+        let handshake = if is_held { self.handshake() } else { handshake };
+        match served {
             ServedBy::ThisBroker => {
                 Some(self.connection(wire, protocol, (id, machine), read, origin, handshake))
             }

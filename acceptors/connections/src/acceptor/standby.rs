@@ -30,9 +30,7 @@ pub(super) enum ServedBy {
 impl Acceptor {
     /// Finds out which broker serves a new client. While that is unknown the client is held briefly: redirected to a broker
     /// that has just died, it would wait longer.
-    pub(super) async fn served(&self, closing: &CancellationToken) -> ServedBy {
-        /// How long a client waits for a node that may serve in a moment, and for one that waits for its peer itself.
-        const HOLD: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(1)];
+    pub(super) async fn served(&self, is_core: bool, closing: &CancellationToken) -> ServedBy {
         /// The interval at which the state of the peer is polled.
         const POLL_INTERVAL: Duration = Duration::from_millis(50);
         let mut serves = self.context.serves.subscribe();
@@ -45,7 +43,7 @@ impl Acceptor {
             if elsewhere.is_some_and(|asked| asked > arrived) && is_known {
                 return ServedBy::Other(topology);
             }
-            let hold = HOLD[usize::from(!self.context.turn.may_serve_soon())];
+            let hold = self.hold_time(is_core);
             if closing.is_cancelled() || self.context.clock.monotonic().since(arrived) > hold {
                 return ServedBy::Other(Arc::new(topology.without_active()));
             }
@@ -57,6 +55,18 @@ impl Acceptor {
             }
         }
         ServedBy::ThisBroker
+    }
+
+    /// How long a client is held while no broker is known to serve.
+    fn hold_time(&self, is_core: bool) -> Duration {
+        let turn = &self.context.turn;
+        let arbiter_answers = || turn.snapshot.node().pair.and_then(|it| it.arbiter_answers);
+        Duration::from_secs(match turn.may_serve_soon() {
+            // Only the peer's lock is in the way. This outlasts ZooKeeper's default session, but not the client's call timeout.
+            true if is_core && arbiter_answers() == Some(true) => 20,
+            true => 5,
+            false => 1,
+        })
     }
 
     /// The topology from which a passive broker's redirect is made.
