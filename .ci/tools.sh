@@ -171,7 +171,7 @@ install_tools() {
 # interop PATH OPTION…: runs a file or folder of conformance/interop.
 interop() { run_pytest "$(cd conformance/interop && realpath "$1")" "${@:2}"; }
 
-# The first seed of each kind of simulation beside the plain one; docs/internals/contributing.md lists the kinds.
+# The first seed of each kind of simulation beside the plain one; conformance/src/simulator/README.md lists the kinds.
 seed_kinds=(1000000 2000000 3000000 4000000 5000000 6000000 10000000 11000000 12000000 13000000 14000000 15000000 16000000
     20000000 30000000 40000000 43000000 50000000 60000000 63000000 64000000 65000000 66000000 1000000000
     1500000 11500000 15500000 20500000 31500000 41500000 50500000)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine: owns the subsystems and passes each input to the one that handles it.
+//!
+//! A function takes only the subsystems that it uses, so its signature shows what it can change. Work that spans subsystems,
+//! such as closing a session, is done here.
 
 /// Lends an engine's parts to a [`Router`](crate::routing::Router). A method would borrow the other subsystems too.
 macro_rules! router {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An ordered map for ids, which are mostly added in ascending order and removed oldest first.
+//!
+//! A hash table of a million entries would stall the turn when it grows, and keep its memory when it empties.
 
 use std::cell::Cell;
 use std::collections::VecDeque;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Records the steps of sampled messages as spans.
+//!
+//! Sampling follows from a message's `traceparent` alone, so it needs no stored state and survives paging, a failover or a
+//! hop. OpenTelemetry's SDK is not used: it reads clocks and allocates for each attribute, which a turn must not.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

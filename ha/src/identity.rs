@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A broker's identity, epoch history and promises: the content of `node.state`, the one small file beside the journal.
 //!
-//! The fields are those of `docs/internals/ha-protocol.md`, §2; the bytes are in `engine/src/storage/FORMAT.md`, "node.state". The
+//! The fields are those of `ha/PROTOCOL.md`, §2; the bytes are in `engine/src/storage/FORMAT.md`, "node.state". The
 //! host replaces the file as a whole, so that it is never half-written: what does not verify is damage.
 
 use std::fmt;

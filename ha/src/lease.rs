@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The duration of a lease that a broker or a voter grants. `docs/internals/ha-protocol.md`, L1.
+//! The duration of a lease that a broker or a voter grants. `ha/PROTOCOL.md`, L1.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker as one pure value, [`Node`], and its high availability: activation, replication, quorum and cluster
-//! membership. The rules are in `docs/internals/ha-protocol.md`.
+//! membership. The rules are in `ha/PROTOCOL.md`.
 //!
 //! Reading order: [`node`], [`input`] and [`effect`], [`activation`], [`identity`], [`pair`], [`replication`],
 //! [`arbiter`] and [`quorum`].

@@ -543,7 +543,7 @@ impl Node {
         self.end_if_stopped(effects);
     }
 
-    /// The invariants `gate` and `one_serving` of `docs/internals/ha-protocol.md`, §10, as far as one serving broker can check them.
+    /// The invariants `gate` and `one_serving` of `ha/PROTOCOL.md`, §10, as far as one serving broker can check them.
     fn assert_gate(&self) {
         let open_to = self.engine.gate().durable();
         assert!(

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A primary and its backups over one disk: the holder of the store's lock serves (`docs/internals/ha-protocol.md`, §5, "Shared store").
+//! A primary and its backups over one disk: the holder of the store's lock serves (`ha/PROTOCOL.md`, §5, "Shared store").
 //!
 //! ```text
 //! AwaitingLock ─ locked, and not reserved ─▶ recovers ─▶ Serving ─ the primary is back ─▶ Stopping ─▶ restarts

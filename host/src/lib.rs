@@ -2,7 +2,7 @@
 //! The real host: a whole broker with sockets, files, threads and a clock.
 //!
 //! This crate starts and supervises a broker ([`broker::Broker`]). The parts of that broker are the crates in the folders
-//! beside `src` and in `acceptors`, which docs/internals/architecture.md lists.
+//! beside `src` and in `acceptors`, which their READMEs list.
 //! Programs name them through the re-exports here.
 //!
 //! To embed a broker, use the crate `hind`.

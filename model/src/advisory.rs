@@ -5,6 +5,9 @@
 //! OpenWire connections encode the advisories about themselves and their consumers, and leave them with the engine, which
 //! also sees a connection break. The engine makes the advisories about destinations itself, while at least one
 //! connection has left it a [`Presence`].
+//!
+//! A notification bypasses queues and the gate. A subscription for each client would cost connections × destinations, and
+//! could deliver a request before the advisory about its reply address.
 
 use std::sync::Arc;
 

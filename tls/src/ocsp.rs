@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! OCSP (RFC 6960): the request for one certificate, and the verification of a response.
+//!
+//! The request has no nonce. A response must be signed by the issuer, or by a responder that the issuer has certified for
+//! `OCSPSigning`, and not with SHA-1.
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@
 //!                 machine)       node)             group commit)
 //! ```
 //!
-//! The modules form a strict order, which docs/internals/architecture.md lists: each imports only from those below it.
+//! The modules form a strict order, which acceptors/README.md lists: each imports only from those below it.
 #![forbid(unsafe_code)]
 
 pub mod acceptor;

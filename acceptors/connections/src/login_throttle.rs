@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Limits how fast a client can guess passwords.
+//!
+//! A repeated wrong password counts once, except with SCRAM, where the broker does not see it. A user who has logged in from
+//! an address is subject only to the per-user limit there. A broker's greeting and an MQTT re-authentication cannot wait, so
+//! that limit refuses them.
 
 mod shared;
 

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The rates at which users may send (`max-messages-per-second`, `max-bytes-per-second`), shared by all their connections.
+//!
+//! Connections take turns of 5 ms of the rate, or one message; an idle user may send one second of it at once. A message
+//! counts with its body, address, properties and 64 bytes. Held messages are released at a stop, when management closes their
+//! connection, and 0.5 s after an MQTT client has reconnected.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::num::NonZeroU64;

@@ -3,6 +3,8 @@
 //!
 //! `key`, `policy`, `cache` and `router` are pure, and make the decision. `pool` finds and checks the other brokers,
 //! `deployment` runs the configured routers, and `routed` joins a client's protocol machine to one of them.
+//!
+//! They run in the host, because they need the socket's facts and no turn. The engine only stores their caches.
 #![forbid(unsafe_code)]
 
 mod cache;

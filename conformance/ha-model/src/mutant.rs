@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Mutants: the protocol with one rule removed or weakened.
 
-/// One planted defect. Each variant cites the rule of `docs/internals/ha-protocol.md` that it breaks.
+/// One planted defect. Each variant cites the rule of `ha/PROTOCOL.md` that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
     /// A1: the active broker acknowledges without waiting for the replica.

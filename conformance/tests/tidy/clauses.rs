@@ -69,7 +69,7 @@ pub fn findings(files: &[File]) -> Vec<String> {
 }
 
 /// The page whose table counts the clauses.
-pub const COUNTS_PAGE: &str = "docs/internals/contributing.md";
+pub const COUNTS_PAGE: &str = "conformance/README.md";
 
 /// The row of that table for each list that `page` does not have: statements, how many are shown, how many
 /// have only a stated exception.

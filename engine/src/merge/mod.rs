@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Merges the states of a pair after a split brain, in which both brokers accepted messages. `docs/internals/ha-protocol.md`, M2 to M6.
+//! Merges the states of a pair after a split brain, in which both brokers accepted messages. `ha/PROTOCOL.md`, M2 to M6.
 //!
 //! The *source* is the broker that gives way; the *target* stays active. The source first lists which of the common messages it
 //! still has ([`Item::Left`], [`Item::LeftInPages`]), so that those it has delivered are not delivered again. It then sends

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Adds routed messages to the open pages of their histories. From there on, these are written and sealed like all pages.
+//!
+//! A history's journal entry refers to the record that enqueues the message, so the body is in the journal once. The record
+//! of a sealed page has its index, so the start reads no page and a seek needs one read.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Keeps a message that requires a role from the consumers that lack it (Artemis's `BrokerMessageAuthorizationPlugin`).
+//!
+//! Other brokers get a consumer's roles as part of its selector, so clusters and federation need no second rule.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

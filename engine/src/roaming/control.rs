@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The messages by which Hind nodes find and move MQTT sessions. `docs/internals/mqtt-sessions.md` gives the bytes.
+//! The messages by which Hind nodes find and move MQTT sessions. `engine/src/roaming/README.md` gives the bytes.
 
 use std::sync::Arc;
 

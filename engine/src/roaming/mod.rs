@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Moves an MQTT session to the node that its client connects to. `docs/internals/mqtt-sessions.md` has the protocol.
+//! Moves an MQTT session to the node that its client connects to. `engine/src/roaming/README.md` has the protocol.
 //!
 //! ```text
 //! target                      source                      every other node

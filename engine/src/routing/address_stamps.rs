@@ -3,6 +3,11 @@
 //!
 //! A send is stamped before any filter sees it. On an address with any stamp, all four names belong to the broker: what a
 //! producer has set under them is removed.
+//!
+//! Stamps are written into a stored AMQP encoding too, so that delivery needs no check.
+//!
+//! The time is that of the send, not of the commit. A diverted, dead-lettered or expired message keeps its stamps, and its
+//! new address adds those that it lacks and can know. A mirrored, moved or retried one is unchanged.
 
 use std::sync::Arc;
 

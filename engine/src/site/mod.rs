@@ -2,6 +2,8 @@
 //! The links to other sites: which ones the policies want, and their retries; see [`hind_model::site`].
 //!
 //! [`Bridges`](crate::bridge::Bridges) makes the connections. Messages do not pass through here.
+//!
+//! After its handshake a broker connection is an ordinary one, so credit, settlement and large messages exist once.
 
 mod demand;
 mod link;

@@ -2,6 +2,8 @@
 //! The checksum of a message's body, computed before the turn that stores it.
 //!
 //! A CRC is linear: that of a whole record follows from those of its start and its body with one multiplication.
+//!
+//! That spreads the work over all workers. For a small body, sharing it costs as much as copying it, so the turn does both.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The mirrors of which this broker is the source, as far as routing and the removal of messages need them.
+//!
+//! An event is a copy of its message that shares the body and has no priority or expiry. That of an acknowledgement is
+//! written unpaged, so that it is atomic with its cause where the pages are out of reach.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! All durable state, and the only way to change it: [`State::apply`]. The active broker, recovery and a backup apply the same
 //! records, so they reach the same state.
+//!
+//! Compaction can move a queue's record behind its messages. `State` tolerates that, rather than the journal's reader,
+//! because a backup that is fed from the middle of a journal needs it too.
 
 mod accessors;
 mod arriving;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What an arbiter stores for a node id, and the requests that a pair sends to it. `docs/internals/ha-protocol.md`, §2 and §5.
+//! What an arbiter stores for a node id, and the requests that a pair sends to it. `ha/PROTOCOL.md`, §2 and §5.
 //!
 //! An arbiter (a lock manager, a witness, or the voters of a cluster) keeps one [`Register`] and one lease for each node
 //! id. It offers only compare-and-set and a timer; the brokers enforce the rules. [`crate::quorum`] implements the

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Damaged and lost files: how a broker notices them, and how it repairs them. `docs/internals/ha-protocol.md`, §15.
+//! Damaged and lost files: how a broker notices them, and how it repairs them. `ha/PROTOCOL.md`, §15.
 //!
 //! | file | when | job |
 //! |---|---|---|

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The active broker: how its replica joins, is counted in, leaves and takes over. `docs/internals/ha-protocol.md`, A1 to A5, S4, S7.
+//! The active broker: how its replica joins, is counted in, leaves and takes over. `ha/PROTOCOL.md`, A1 to A5, S4, S7.
 
 use std::sync::Arc;
 

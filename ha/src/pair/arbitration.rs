@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Failover with an arbiter. `docs/internals/ha-protocol.md`, §5.
+//! Failover with an arbiter. `ha/PROTOCOL.md`, §5.
 //!
 //! A broker in the register's in-sync set may become the holder once the previous holder's lease has expired. The holder
 //! serves while its lease runs. The replica renews that lease too, so an in-sync pair does not need its arbiter. Without

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The rules for a broker that has lost data: it is damaged, empty, or restored from a backup. Its peer's copy then counts,
-//! whichever of them served last. `docs/internals/ha-protocol.md`, D3 to D9.
+//! whichever of them served last. `ha/PROTOCOL.md`, D3 to D9.
 
 use std::sync::Arc;
 

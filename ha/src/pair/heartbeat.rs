@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The heartbeats of a link, which also carry the leases between the brokers. `docs/internals/ha-protocol.md`, L1.
+//! The heartbeats of a link, which also carry the leases between the brokers. `ha/PROTOCOL.md`, L1.
 
 use std::collections::VecDeque;
 use std::time::Duration;

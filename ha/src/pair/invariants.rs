@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The rules of `docs/internals/ha-protocol.md` that one broker can check on its own state.
+//! The rules of `ha/PROTOCOL.md` that one broker can check on its own state.
 //!
 //! They hold whatever the peer or the arbiter sends, so a failure is a bug in this crate. They are checked in release
 //! builds too: a broker that stops lets its peer take over, and one that continues could lose acknowledged messages.

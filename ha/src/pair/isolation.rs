@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Failover without an arbiter: the isolation policies, and the leases between the brokers. `docs/internals/ha-protocol.md`, §6.
+//! Failover without an arbiter: the isolation policies, and the leases between the brokers. `ha/PROTOCOL.md`, §6.
 //!
 //! | policy | continues after a cut | holds a lease | the lease permits |
 //! |---|---|---|---|

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The addresses of a set's brokers, which the active one passes on. `docs/internals/ha-protocol.md`, §17.
+//! The addresses of a set's brokers, which the active one passes on. `ha/PROTOCOL.md`, §17.
 //!
 //! An AMQP client learns addresses only when it connects. A replica that has just taken over has no link to a closed spare
 //! yet, and must name it nevertheless.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! With an arbiter a broker serves only under a lease, from the arbiter or the replica. `docs/internals/ha-protocol.md`, L2.
+//! With an arbiter a broker serves only under a lease, from the arbiter or the replica. `ha/PROTOCOL.md`, L2.
 
 use std::time::Duration;
 

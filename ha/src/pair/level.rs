@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The format level at which the two brokers of a pair work. `docs/internals/ha-protocol.md`, §3.
+//! The format level at which the two brokers of a pair work. `ha/PROTOCOL.md`, §3.
 
 use hind_engine::storage::Level;
 

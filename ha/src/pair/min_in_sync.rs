@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `min-in-sync` 2: nothing is acknowledged from one disk. `docs/internals/ha-protocol.md`, A9.
+//! `min-in-sync` 2: nothing is acknowledged from one disk. `ha/PROTOCOL.md`, A9.
 
 use super::{Pair, Progress};
 

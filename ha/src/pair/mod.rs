@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state machine of one broker of a replicated pair: it decides whether the broker serves, replicates or waits.
-//! `docs/internals/ha-protocol.md`, §4 to §6. After the loss of the link, `arbitration` decides if there is an arbiter, and
+//! `ha/PROTOCOL.md`, §4 to §6. After the loss of the link, `arbitration` decides if there is an arbiter, and
 //! `isolation` otherwise.
 //!
 //! ```text

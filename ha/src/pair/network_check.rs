@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Failover by network check, for a pair without an arbiter or an isolation policy. `docs/internals/ha-protocol.md`, N1 to N4.
+//! Failover by network check, for a pair without an arbiter or an isolation policy. `ha/PROTOCOL.md`, N1 to N4.
 //!
 //! The pair follows `safe`, except after the loss of a link over which both brokers sent
 //! [`Message::ChecksNetwork`]. Then each broker serves alone if its own check passes. If both checks pass, the result is

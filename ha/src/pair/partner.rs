@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which of the linked brokers a passive broker deals with. `docs/internals/ha-protocol.md`, §17.
+//! Which of the linked brokers a passive broker deals with. `ha/PROTOCOL.md`, §17.
 
 use hind_engine::storage::Level;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The passive broker: how it joins, resolves its tail, takes part in an election and takes over. `docs/internals/ha-protocol.md`,
+//! The passive broker: how it joins, resolves its tail, takes part in an election and takes over. `ha/PROTOCOL.md`,
 //! §6.
 
 use std::sync::Arc;

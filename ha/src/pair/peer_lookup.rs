@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A starting broker asks its peer before it takes a node id or serves: its data directory may be new, or restored from a
-//! backup, while the peer serves. `docs/internals/ha-protocol.md`, D1 and D2.
+//! backup, while the peer serves. `ha/PROTOCOL.md`, D1 and D2.
 
 use std::time::Duration;
 

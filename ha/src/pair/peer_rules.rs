@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which broker may be this one's peer, and whose consent counts in an election. `docs/internals/ha-protocol.md`, D2, R1 and R2.
+//! Which broker may be this one's peer, and whose consent counts in an election. `ha/PROTOCOL.md`, D2, R1 and R2.
 
 use hind_engine::storage::{Branch, Level, Position};
 use hind_model::ordered::OrderedMap;

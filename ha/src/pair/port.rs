@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! When a broker with `whilePassive=closed` listens although it does not serve. `docs/internals/ha-protocol.md`, §18.
+//! When a broker with `whilePassive=closed` listens although it does not serve. `ha/PROTOCOL.md`, §18.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whether the peer behind a closed link is dead: its host refuses a new connection. `docs/internals/ha-protocol.md`, S6.
+//! Whether the peer behind a closed link is dead: its host refuses a new connection. `ha/PROTOCOL.md`, S6.
 
 use std::sync::Arc;
 use std::time::Duration;

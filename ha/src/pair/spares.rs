@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The replica's place in a set of more than two brokers: the active broker gives it to one, and the others wait as spares.
-//! `docs/internals/ha-protocol.md`, R3 and R5.
+//! `ha/PROTOCOL.md`, R3 and R5.
 //!
 //! ```text
 //! active broker                     passive broker

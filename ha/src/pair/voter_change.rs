@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Changes of the pair's voter set. `docs/internals/ha-protocol.md`, §7. [`crate::quorum`] decides which voters are wanted.
+//! Changes of the pair's voter set. `ha/PROTOCOL.md`, §7. [`crate::quorum`] decides which voters are wanted.
 //!
 //! The set is stored in `node.state`. Only a sole broker changes it, because no other broker can claim at that time. The
 //! replica stores the new set in the same write as its mark `IN`. So every broker that may take over asks the same voters,

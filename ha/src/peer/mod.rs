@@ -131,7 +131,7 @@ pub struct Rank {
     pub broker: BrokerId,
 }
 
-/// A message between the brokers of a pair. `docs/internals/ha-protocol.md`, §3.
+/// A message between the brokers of a pair. `ha/PROTOCOL.md`, §3.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
     /// The highest format level that the sender supports. It precedes the first [`Hello`] of a link; a broker of

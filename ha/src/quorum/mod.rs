@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Quorum voting: an [arbiter](crate::arbiter) that consists of witnesses or of the cluster's brokers.
-//! `docs/internals/ha-protocol.md`, §7.
+//! `ha/PROTOCOL.md`, §7.
 //!
 //! A backup needs the votes of a [`majority`] of its pair's voter set to become active: 1 of 1, 2 of 3, 3 of 4 or 5. The
 //! active broker needs as many to continue without its backup. The voter set is the list of `<witness>` elements, or

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Version 3 of the [vote protocol](super::codec), by which a voter with closed ports is reached.
-//! `docs/internals/ha-protocol.md`, §7.
+//! `ha/PROTOCOL.md`, §7.
 //!
 //! ```text
 //! greeting   "HINDVOTE", u32 3, text user, text password, a frame with the purpose

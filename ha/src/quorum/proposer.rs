@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The proposer: reads and changes one register over several [voters](super::voter) by two-phase ballots, as in Paxos.
-//! The register's value is what a majority accepted. `docs/internals/ha-protocol.md`, §7.
+//! The register's value is what a majority accepted. `ha/PROTOCOL.md`, §7.
 //!
 //! ```text
 //! read     Look: a majority accepted one value in one ballot ─────────────────────▶ report it

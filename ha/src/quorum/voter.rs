@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One voter: the state that a witness or a voting broker keeps for each node id. `docs/internals/ha-protocol.md`, §7.
+//! One voter: the state that a witness or a voting broker keeps for each node id. `ha/PROTOCOL.md`, §7.
 //!
 //! A voter only compares ballots and times leases. The [proposer](super::proposer) makes one register of several voters.
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Chooses a pair's [`VoterSet`] from the brokers of the cluster. `docs/internals/ha-protocol.md`, §7.
+//! Chooses a pair's [`VoterSet`] from the brokers of the cluster. `ha/PROTOCOL.md`, §7.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The network pinger: whether this broker is cut off from the network.
 //!
-//! The periodic check can only stop a broker, which starts normally when the network returns (`docs/internals/ha-protocol.md`,
+//! The periodic check can only stop a broker, which starts normally when the network returns (`ha/PROTOCOL.md`,
 //! P1). A pair without an arbiter can also ask for one check after it loses its link (N2).
 #![forbid(unsafe_code)]
 

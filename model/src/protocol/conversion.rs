@@ -5,6 +5,8 @@
 //! and validates the result, and the second produces it. Each pass works in steps of at most [`STEP`] bytes, and each step
 //! waits for an [`Event::Window`](crate::event::Event::Window). That bounds the work of one call, and stops the conversion
 //! while the consumer's socket is full.
+//!
+//! Converting at delivery keeps the stored form independent of these rules.
 
 use std::fmt;
 use std::sync::Arc;

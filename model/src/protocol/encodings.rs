@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Lets the connections of one worker share the encoding of a message that many of them receive.
+//!
+//! A cache for each worker needs no lock. A message with one consumer bypasses it.
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;

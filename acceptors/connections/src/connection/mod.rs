@@ -4,6 +4,9 @@
 //! The task is one hand-written `poll`. It reads input, passes the node's events to the machine, submits the machine's
 //! commands and writes its output, and repeats that while it makes progress. An idle connection holds no buffer: bytes are
 //! read into one that its worker shares among all connections, and only an unfinished frame is kept.
+//!
+//! The socket, the timer and the acceptor's token are polled only after they have woken the task. In a fan-out, polling them
+//! all would cost more than the encoding.
 
 mod admission;
 mod alarm;

@@ -3,6 +3,8 @@
 //!
 //! A held send is not answered, and neither is a request for credit behind it. That slows a producer by its protocol's own flow
 //! control. One that has none is stopped by the bound on the held commands, beyond which its socket is not read.
+//!
+//! The engine's blocking would not do, because it accepts all that is in flight.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Session reattach: a client's new socket is connected to the state machine behind its old one.
+//!
+//! The engine does not notice the break, so it cannot lose or duplicate anything.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The connections that the node makes to other brokers, and the discovery groups in which it finds them.
+//!
+//! Such a connection reads even while its output or the node's backlog is full. Two brokers that forward to each other would
+//! otherwise wait for each other.
 
 mod attempt;
 pub mod searches;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The proof of a peer's death: a refused connection at the address where it listened (`docs/internals/ha-protocol.md`, S6).
+//! The proof of a peer's death: a refused connection at the address where it listened (`ha/PROTOCOL.md`, S6).
 //!
 //! A peer announces `host:port`. The name may have addresses at which the peer never listened, or move to another host, and a
 //! refusal from those proves nothing. The socket address is therefore determined while the link is up.

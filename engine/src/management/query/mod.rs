@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Management without a session: runs a [`Query`](hind_model::management::Query) on the tables that management messages
 //! use, and holds its answer until what it has changed is durable.
+//!
+//! A read is answered at once, so a broker with a stuck disk can be inspected. No count, list or notification shows a query.
 
 mod availability;
 mod permission;

@@ -15,6 +15,9 @@
 //! - The source sends only a message that is on its queue at that moment.
 //! - The target removes only a message that the keys lack and of which the source is [`Certain`].
 //! - The target replies only when the source has its acknowledgements, so a message that it has consumed does not return.
+//!
+//! A source cannot tell a restart from a restore, so it begins a new run of ids at each start. An id between two runs may be
+//! that of a lost message, which the target must keep.
 
 mod message;
 mod reconciliation;

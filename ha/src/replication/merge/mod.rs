@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The merge after a split brain: the records that only the yielding broker acknowledged are added to the active broker.
-//! `docs/internals/ha-protocol.md`, M2 to M10.
+//! `ha/PROTOCOL.md`, M2 to M10.
 //!
 //! ```text
 //! yielding broker                    active broker

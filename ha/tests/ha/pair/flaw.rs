@@ -2,7 +2,7 @@
 //! The mutants: each breaks one rule or assumption of the protocol, and the walks have to catch it.
 //!
 //! The machine under test is the very one that ships: a mutant changes its input, what its disk keeps, or how
-//! its host carries out its orders. Some rules of `docs/internals/ha-protocol.md` hold by the shape of the machine, so that
+//! its host carries out its orders. Some rules of `ha/PROTOCOL.md` hold by the shape of the machine, so that
 //! leaving them out does no harm: *AskNoPromise*, because a consent ends with its link and a claimant gives no
 //! consent; *ProofOutlivesJoin*, because a proof is asked for and used in one state; *HandoverNoCatchUp*, because whatever
 //! is acknowledged is on both disks. Those about leases are looked for where leases decide who serves.
@@ -12,7 +12,7 @@ use hind_ha::policy::IsolationPolicy::{self, Available, Safe, SafeStandby};
 
 use super::network_check::Checks;
 
-/// A broken rule or assumption; names of `docs/internals/ha-protocol.md`.
+/// A broken rule or assumption; names of `ha/PROTOCOL.md`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Flaw {
     /// Acknowledges what is on its own disk only.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machine of a pair against every fault that `docs/internals/ha-protocol.md` §9 names, by random walks: two machines, their
+//! The machine of a pair against every fault that `ha/PROTOCOL.md` §9 names, by random walks: two machines, their
 //! disks, the links between them, clocks of different rates. Nothing acknowledged is ever missing on a serving broker,
 //! two brokers never serve at once, and when the faults end the pair is in sync again without an operator.
 //!

@@ -3,6 +3,8 @@
 //!
 //! [`Space`] measures every file system that the broker writes to, and the engine charges its writes against the result.
 //! The disk threads use an [`Account`] to trigger the next measurement, and to draw on the reserve when a write fails.
+//!
+//! Only the engine knows what is on its way to the disk, so a late measurement cannot let producers overrun the reserve.
 
 mod account;
 mod merged_copy;

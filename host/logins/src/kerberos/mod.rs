@@ -3,6 +3,9 @@
 //!
 //! Only the accepting side is here, which never contacts a KDC. A step costs a few symmetric operations, so it runs in the
 //! connection's task. No security layer is offered; TLS encrypts.
+//!
+//! The replay cache is in memory. With mutual authentication the client must also prove a new key, so a recorded login fails
+//! at another broker and after a restart too.
 
 mod context;
 mod crypto;
