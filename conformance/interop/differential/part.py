@@ -39,7 +39,7 @@ class Observed:
 class Difference:
     """An intended difference. It states Hind's value, so a listed field is checked like any other."""
 
-    # Words of its row in docs/reference/differences.md, which gives the reason.
+    # Words of its row in docs/reference/differences.md, or its key in harmless.py. Either gives the reason.
     words: str
     # Shell patterns, separated by `|`.
     cells: str

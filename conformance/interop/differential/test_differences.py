@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares Hind's answers with Artemis's recorded ones, and fails on any difference that docs/reference/differences.md does not list.
+"""Compares Hind's answers with Artemis's recorded ones, and fails on any difference that is not listed with its reason.
 
 `--set only=PATTERN|PATTERN` runs the cells whose names match. Artemis's distribution provides the jars of the Java clients.
 """
@@ -9,6 +9,7 @@ from collections import Counter, defaultdict
 import pytest
 
 from differential import recording
+from differential.harmless import HARMLESS
 from differential.part import Observed
 from differential.parts import PARTS, answers_of
 from support.paths import REPOSITORY
@@ -36,7 +37,7 @@ def problems_of(part, recorded, answers, is_whole):
     problems = [f"{what}\n    in {len(cells)} cells: {' '.join(cells[:4])}" for what, cells in unlisted.items()]
     listed_words = {it.words for it in part.differences}
     page = PAGE.read_text(encoding="utf-8")
-    problems += [f"{PAGE.name} does not say: {words}" for words in listed_words if words not in page]
+    problems += [f"neither {PAGE.name} nor harmless.py says: {words}" for words in listed_words - HARMLESS.keys() if words not in page]
     if is_whole:
         problems += [f"listed, but in no cell: {words}" for words in listed_words if not used[words]]
         problems += [f"recorded, but not run: {cell}" for cell in recorded if cell not in answers]

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where a drain through Hind differs on purpose. Hind has each of these without an import too, which `--control` checks.
 
-An entry quotes its row in docs/reference/differences.md, which gives the reason, or has the reason in a comment.
+An entry quotes its row in docs/reference/differences.md or its key in differential/harmless.py, or has the reason in a comment.
 """
 
 import re

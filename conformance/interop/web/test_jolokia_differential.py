@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The same Jolokia requests to Artemis and to Hind give the same answers. Each exception has a row in docs/reference/differences.md."""
+"""The same Jolokia requests to Artemis and to Hind give the same answers.
+
+An exception that can break a migration has a row in docs/reference/differences.md.
+"""
 
 import json
 import re

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The intended differences, each with the words by which its row in docs/reference/differences.md begins.
+//! The intended differences, each with the words by which its row in docs/reference/differences.md begins,
+//! unless it is [`HARMLESS`].
 
 use super::Difference;
 use super::Outcome::{ArtemisRefuses, HindRefuses, Value};
@@ -52,6 +53,18 @@ pub const LISTED: &[Rule] = &[
         "Some files that Artemis refuses are accepted",
         is_accepted_by_hind_only,
     ),
+];
+
+/// The differences that cannot break a migration, and so need no row.
+pub const HARMLESS: &[&str] = &[
+    // Hind does not deploy it. Artemis does, but no client can use it.
+    "An address with an empty name",
+    // Files for Artemis before 2.29 have such addresses.
+    "An address without a routing type",
+    // Hind 0.1.0 started on these files.
+    "Faults in `<jms>` are warnings",
+    // Their meaning is clear, and Hind 0.1.0 started on them.
+    "Some files that Artemis refuses are accepted",
 ];
 
 fn hind_refuses(difference: &Difference, text: &str) -> bool {

@@ -237,7 +237,7 @@ fn every_edit_is_read_as_artemis_reads_it_or_differs_as_documented() {
             "no edit differs by {row:?} any more"
         );
         assert!(
-            page.contains(row),
+            page.contains(row) || listed::HARMLESS.contains(row),
             "docs/reference/differences.md lacks {row:?}"
         );
     }
