@@ -14,8 +14,7 @@ use hind_model::protocol::{CoreText, Transcoder};
 use crate::codec::{self, Descriptor, Encoder};
 use crate::convert::core_body;
 use crate::convert::core_body::streaming::{Compound, Object};
-use crate::delivery::Remainder;
-use crate::upload::section_boundaries::SectionBoundaries;
+use crate::section_boundaries::SectionBoundaries;
 
 const DATA: Descriptor<'static> = Descriptor::Code(0x75);
 const SEQUENCE: Descriptor<'static> = Descriptor::Code(0x76);
@@ -23,6 +22,22 @@ const VALUE: Descriptor<'static> = Descriptor::Code(0x77);
 
 /// Longer text or bytes are split into several data sections, in bytes. AMQP's own limit for one is 4 GiB.
 const SECTION_MAX: usize = 1 << 30;
+
+/// The parts of a message that follow the bytes that [`write()`] has appended.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Remainder<'a> {
+    /// The body, if it is in memory and has not been written.
+    pub body: Option<&'a Bytes>,
+    /// The bytes after the body.
+    pub tail: Option<&'a [u8]>,
+}
+
+impl Remainder<'_> {
+    /// The length in bytes.
+    pub fn len(&self) -> usize {
+        self.body.map_or(0, Bytes::len) + self.tail.map_or(0, <[u8]>::len)
+    }
+}
 
 /// Whether the body has to stream through a conversion: it is compressed, or lies in a file in Core's layout.
 pub(crate) fn needs_conversion(message: &Message) -> bool {

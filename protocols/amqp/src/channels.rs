@@ -15,12 +15,12 @@ use hind_model::security::user::Identity;
 use hind_model::site::{BROKER_CONNECTION, SiteTask};
 use hind_model::time::{Instant, Now};
 
-use crate::codec::{Begin, End, Performative, Transfer};
-use crate::context::{Context, Ending, IdGenerator, write_frame};
+use crate::codec::{Begin, End, Performative, Transfer, write_frame};
+use crate::context::{Context, Ending, IdGenerator};
 use crate::fault::{Fault, Scope, condition};
-use crate::handshake::open::RemoteOpen;
+use crate::open::RemoteOpen;
 use crate::options::Options;
-use crate::partial::budget::PartialBudget;
+use crate::partial_budget::PartialBudget;
 use crate::payload::Payload;
 use crate::session::{self, Session};
 use crate::site::describe;

@@ -15,15 +15,16 @@ use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
 use crate::channels::Channels;
-use crate::codec::{Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader};
-use crate::context::{Ending, write_frame};
+use crate::codec::{
+    Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, write_frame,
+};
+use crate::context::Ending;
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
-use crate::handshake::LoginKind;
-use crate::handshake::sasl::Chosen;
 use crate::idle_timeout::IdleTimeout;
 use crate::options::Options;
 use crate::payload::Payload;
+use crate::sasl::{Chosen, LoginKind};
 use crate::site::describe;
 use crate::ticket::Request;
 

@@ -3,7 +3,6 @@
 
 use std::hash::Hasher;
 
-use bytes::BytesMut;
 use hind_model::command::{Command, ConsumerCommand, ResourceCommand};
 use hind_model::id::{ConsumerId, SessionId};
 use hind_model::protocol::Outbound;
@@ -11,13 +10,13 @@ use hind_model::time::{Instant, Now};
 use hind_model::uuid::Uuid;
 use rustc_hash::FxHasher;
 
-use crate::codec::{Composite, Encoder, Frame, FrameKind};
-use crate::handshake::open::RemoteOpen;
+use crate::codec::{Composite, Symbols, write_frame};
+use crate::open::RemoteOpen;
 use crate::options::Options;
-use crate::partial::budget::PartialBudget;
+use crate::partial_budget::PartialBudget;
 use crate::ticket::Request;
 use crate::transaction::Transactions;
-use crate::tunnel::Tunnel;
+use crate::tunnel::{self, Tunnel};
 
 /// The time, options and output buffers of one call of the state machine.
 pub(crate) struct Context<'a> {
@@ -108,6 +107,12 @@ impl Context<'_> {
         self.ids.next()
     }
 
+    /// The tunnel of a link whose other end has these capabilities: a sender's desired ones, or a receiver's offered ones.
+    pub fn agreed_tunnel(&self, of_peer: &Symbols<'_>) -> Tunnel {
+        self.tunnel
+            .filter(|_| of_peer.0.contains(&tunnel::CAPABILITY))
+    }
+
     /// Sends a performative to the client.
     pub fn send<'p>(&mut self, channel: u16, performative: &impl Composite<'p>) {
         write_frame(channel, performative, self.out.bytes.head());
@@ -132,11 +137,4 @@ impl Context<'_> {
     ) {
         self.submit(Command::Resource(session, command, request.ticket()));
     }
-}
-
-/// Appends a frame with a performative and no payload.
-pub(crate) fn write_frame<'p>(channel: u16, performative: &impl Composite<'p>, out: &mut BytesMut) {
-    Frame::write(FrameKind::Amqp, channel, out, |out| {
-        performative.write(&mut Encoder::new(out));
-    });
 }

@@ -26,9 +26,9 @@ use hind_model::trace::{TRACE_PARENT, TRACE_STATE};
 use hind_model::uuid::Uuid;
 
 use crate::codec::{Body, Encoder, Malformed, Map, Properties, Sections, Value};
-use crate::link::terminus::Node;
 use crate::options::Options;
 use crate::payload::Payload;
+use crate::terminus::Node;
 
 pub(crate) use hind_model::message::content::JAVA_OBJECT;
 

@@ -5,7 +5,7 @@
 //! expiry of a copy. Any other message is built from its properties and body, following Artemis and the JMS mapping of
 //! AMQP.
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use hind_model::event::Delivery;
 use hind_model::history::stream;
 use hind_model::message::content::ORIGINAL_ENCODING;
@@ -21,29 +21,13 @@ use hind_model::protocol::Encodings;
 use hind_model::time::Now;
 use smallvec::SmallVec;
 
-use crate::body;
+use crate::body::{self, Remainder};
 use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Symbol};
 use crate::convert::message_id::Id;
 use crate::convert::{JAVA_OBJECT, TYPE, annotation, pairs};
 
 const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
 const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
-
-/// The parts of a message that follow the bytes that [`write()`] has appended.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Remainder<'a> {
-    /// The body, if it is in memory and has not been written.
-    pub body: Option<&'a Bytes>,
-    /// The bytes after the body.
-    pub tail: Option<&'a [u8]>,
-}
-
-impl Remainder<'_> {
-    /// The length in bytes.
-    pub fn len(&self) -> usize {
-        self.body.map_or(0, Bytes::len) + self.tail.map_or(0, <[u8]>::len)
-    }
-}
 
 /// The sections between header and body of a message that arrived over another protocol.
 struct SharedSections(BytesMut);

@@ -17,8 +17,8 @@ use hind_model::value::amqp::raw;
 
 use crate::codec::{Composite, Descriptor, Encoder, Header, Value};
 use crate::convert::{self, Target, annotation, pairs};
-use crate::link::terminus::Node;
 use crate::options::Options;
+use crate::terminus::Node;
 use crate::upload::streamed::Streamed;
 use crate::{body, delivery};
 

@@ -1,18 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The handshake of a connection: protocol headers, SASL, login and the exchange of open frames [AMQP 2.2, 2.4.1, 5.3].
 
-pub(crate) mod open;
-pub(crate) mod sasl;
-
 use std::mem;
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, BytesMut};
 use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::id::SessionId;
 use hind_model::protocol::{Close as Closing, Login, Outbound, PeerViolation};
-use hind_model::security::login::{LoginExpiry, Proof};
+use hind_model::security::login::LoginExpiry;
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
@@ -21,24 +18,15 @@ use crate::codec::{self, ErrorCondition, ProtocolHeader, ProtocolId, SaslPerform
 use crate::connection::{Connection, State};
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
-use crate::handshake::open::RemoteOpen;
-use crate::handshake::sasl::NextStep;
 use crate::idle_timeout::IdleTimeout;
+use crate::open::{self, RemoteOpen};
+use crate::sasl::{self, LoginKind, NextStep};
 use crate::ticket::Request;
 
 /// The engine session of the connection itself. The session on channel `n` has the id `n + 1`.
 const CONNECTION_SESSION: SessionId = SessionId(0);
 /// The metadata key by which the engine detects two connections of one container.
 const CONTAINER: &str = "amqp-container-id";
-
-/// How the login in progress was started.
-#[derive(Debug)]
-pub(crate) enum LoginKind {
-    /// By SASL, with the `additional-data` for a successful outcome.
-    Sasl(Proof, Option<Bytes>),
-    /// By a plain AMQP header, without credentials.
-    WithoutSasl,
-}
 
 impl Connection {
     pub(crate) fn refuse_header(&mut self, out: &mut Outbound) -> Result<(), PeerViolation> {

@@ -17,11 +17,11 @@ use hind_model::topology::host_and_port;
 use crate::channels::Channels;
 use crate::codec::{
     self, Begin, Frame, FrameKind, Performative, ProtocolHeader, ProtocolId, Symbols, Value,
+    write_frame,
 };
 use crate::connection::{Connection, State};
-use crate::context::write_frame;
-use crate::handshake::open::{CONNECTION_INFO, CONNECTION_NAME, RemoteOpen, SHARED_SUBSCRIPTIONS};
 use crate::idle_timeout::IdleTimeout;
+use crate::open::{CONNECTION_INFO, CONNECTION_NAME, RemoteOpen, SHARED_SUBSCRIPTIONS};
 use crate::options::Options;
 use crate::session;
 use crate::site::{Entries, describe};

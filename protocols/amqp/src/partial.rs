@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A message that arrives in several transfers [AMQP 2.6.14].
 
-pub(crate) mod budget;
-
 use bytes::BytesMut;
 use hind_model::id::TransactionId;
 
 use crate::codec::Transfer;
 use crate::context::Context;
-use crate::partial::budget::Share;
+use crate::partial_budget::Share;
 use crate::upload::Upload;
 
 /// An incoming message whose last transfer has not arrived, or whose body is still being stored.

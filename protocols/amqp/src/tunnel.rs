@@ -15,7 +15,6 @@ use hind_model::message::Message;
 use hind_model::protocol::{Scratch, Tunnelling, Untunnelled};
 
 use crate::codec::{Body, BodyHead, Malformed, Sections, Symbols};
-use crate::context::Context;
 use crate::convert::{InvalidMessage, Target};
 use crate::payload::Payload;
 use arriving::Arriving;
@@ -37,11 +36,6 @@ const MALFORMED: InvalidMessage = InvalidMessage::Malformed(Malformed::encoding(
 
 /// Set on a link whose two ends have agreed on tunnelling.
 pub(crate) type Tunnel = Option<&'static dyn Tunnelling>;
-
-/// The tunnel of a link whose other end has these capabilities: a sender's desired ones, or a receiver's offered ones.
-pub(crate) fn agreed(of_peer: &Symbols<'_>, cx: &Context<'_>) -> Tunnel {
-    cx.tunnel.filter(|_| of_peer.0.contains(&CAPABILITY))
-}
 
 /// The capabilities by which this end asks for a tunnel, or agrees to it.
 pub(crate) fn capabilities(tunnel: Tunnel) -> Symbols<'static> {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An incoming large message, whose body is streamed to a file as its transfers arrive.
 
-pub(crate) mod section_boundaries;
 pub(crate) mod streamed;
 
 use bytes::{Bytes, BytesMut};

@@ -11,12 +11,12 @@ use hind_model::event::{Concluded, Conclusion, Refusal};
 use hind_model::id::{ConsumerId, DeliveryId, TransactionId};
 use smallvec::SmallVec;
 
-use crate::client::Client;
 use crate::codec::{self, AckType, MessageAck, Throwable};
 use crate::consumer::{Consumer, Consumers};
 use crate::context::Context;
 use crate::dispatched::Named;
-use crate::requests::{Purpose, UNREPORTED};
+use crate::requests::{Purpose, TransactedAck};
+use crate::ticket::UNREPORTED;
 
 /// A dead-lettered message stores at most this many bytes of the client's reason.
 const CAUSE_BYTES_MAX: usize = 4096;
@@ -24,40 +24,8 @@ const CAUSE_BYTES_MAX: usize = 4096;
 /// The settlements for one acknowledgement, each with its engine consumer.
 type Settlements = SmallVec<[(ConsumerId, Deliveries); 2]>;
 
-/// An acknowledgement that the engine has been asked to add to a transaction.
-#[derive(Debug)]
-pub(crate) struct TransactedAck {
-    transaction: TransactionId,
-    deliveries: Vec<(ConsumerId, DeliveryId)>,
-}
-
-impl Client {
-    /// Handles a `MessageAck`. One that cannot be carried out fails its transaction.
-    pub fn acknowledge(&mut self, ack: &MessageAck, cx: &mut Context<'_>) {
-        let settles = outcome(ack.ack_type).is_some();
-        let id = ack.transaction_id.as_ref().filter(|_| settles);
-        let work = id.map(|id| self.transactions.work(id)).transpose();
-        let result = work.and_then(|work| {
-            let transaction = work.map(|work| {
-                work.is_replayed = false;
-                work.id
-            });
-            self.consumers
-                .acknowledge(ack, transaction, cx)
-                .map_err(Throwable::from)
-        });
-        if let Err(exception) = result {
-            if let Some(id) = id {
-                self.transactions.fail(id, self.sessions.root, cx);
-            }
-            // Not a ConnectionError: stale acknowledgements are normal after a failover.
-            cx.send_exception_response(ack.header, exception);
-        }
-    }
-}
-
 /// The outcome that an acknowledgement reports. `None`: its messages stay outstanding.
-const fn outcome(ack_type: AckType) -> Option<Outcome> {
+pub(crate) const fn outcome(ack_type: AckType) -> Option<Outcome> {
     match ack_type {
         AckType::Standard | AckType::Individual | AckType::Unmatched => Some(Outcome::Accepted),
         AckType::Poison => Some(Outcome::Rejected),
@@ -67,7 +35,7 @@ const fn outcome(ack_type: AckType) -> Option<Outcome> {
 }
 
 impl Consumers {
-    fn acknowledge(
+    pub fn acknowledge(
         &mut self,
         ack: &MessageAck,
         transaction: Option<TransactionId>,

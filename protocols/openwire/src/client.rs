@@ -1,23 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A client that has logged in: dispatches its commands, and the engine's replies to them.
 
+mod sending;
+mod transaction;
+mod work;
+mod xa;
+
 use std::sync::Arc;
 
 use hind_model::command::{self, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::security::user::Identity;
 
+use crate::acknowledgement;
 use crate::advisory::{self, temporary::TemporaryAdvisories};
-use crate::codec::{Command, ConnectionInfo, Header, Id, RemoveInfo, Throwable};
+use crate::client::transaction::Transactions;
+use crate::codec::{Command, ConnectionInfo, Header, Id, MessageAck, RemoveInfo, Throwable};
 use crate::consumer::Consumers;
 use crate::context::Context;
-use crate::deferred::{DeferredSends, Lane};
+use crate::deferred::DeferredSends;
 use crate::producer::Producers;
 use crate::refusal::{ILLEGAL_STATE, INVALID_CLIENT_ID, throwable};
-use crate::requests::{Purpose, Request};
+use crate::requests::{Lane, Purpose, Request};
 use crate::resource::{self, TemporaryDestinations};
 use crate::session::Sessions;
-use crate::transaction::Transactions;
 
 /// The metadata key that keeps client ids unique. As in Artemis, they are not compared with those of other protocols.
 const CLIENT_ID: &str = "openwire-client-id";
@@ -164,6 +170,29 @@ impl Client {
         }
         cx.respond(info.header);
         Ok(())
+    }
+
+    /// Handles a `MessageAck`. One that cannot be carried out fails its transaction.
+    fn acknowledge(&mut self, ack: &MessageAck, cx: &mut Context<'_>) {
+        let settles = acknowledgement::outcome(ack.ack_type).is_some();
+        let id = ack.transaction_id.as_ref().filter(|_| settles);
+        let work = id.map(|id| self.transactions.work(id)).transpose();
+        let result = work.and_then(|work| {
+            let transaction = work.map(|work| {
+                work.is_replayed = false;
+                work.id
+            });
+            self.consumers
+                .acknowledge(ack, transaction, cx)
+                .map_err(Throwable::from)
+        });
+        if let Err(exception) = result {
+            if let Some(id) = id {
+                self.transactions.fail(id, self.sessions.root, cx);
+            }
+            // Not a ConnectionError: stale acknowledgements are normal after a failover.
+            cx.send_exception_response(ack.header, exception);
+        }
     }
 
     /// Handles the last reply to a request.

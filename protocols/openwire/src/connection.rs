@@ -31,7 +31,8 @@ use crate::handshake;
 use crate::inactivity::InactivityMonitor;
 use crate::options::Options;
 use crate::refusal::{ILLEGAL_STATE, INVALID_CLIENT_ID, IO, SECURITY, throwable};
-use crate::requests::{LOGIN, Purpose, Request, Requests};
+use crate::requests::{Purpose, Request, Requests};
+use crate::ticket::LOGIN;
 use crate::upload::Upload;
 
 /// The longest frame, and the size of the marshalling cache, before the login; in bytes.

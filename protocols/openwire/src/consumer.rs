@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Opens and closes consumers and browsers.
 
+mod prefetch;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -13,9 +15,9 @@ use hind_model::time::{Instant, Now};
 
 use crate::attempts::{Attempt, LastDelivered};
 use crate::codec::{self, ConsumerInfo, Destination, DestinationKind, Header, Throwable};
+use crate::consumer::prefetch::{Browse, Pull};
 use crate::context::Context;
 use crate::dispatched::{Dispatched, Omissions, SEQUENCE_STEP};
-use crate::prefetch::{Browse, Pull};
 use crate::refusal::{ILLEGAL_STATE, throwable};
 use crate::requests::{Purpose, Request};
 use crate::session::{ROOT, Sessions};

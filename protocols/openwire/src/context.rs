@@ -1,20 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Per-call context of the command and event handlers: time, options, pending requests and output.
 
+use std::sync::Arc;
+
 use hind_model::command::{Command, ConsumerCommand};
-use hind_model::event::Refusal;
+use hind_model::event::{Answer, Prepared, Refusal};
 use hind_model::id::{ConsumerId, Ticket};
 use hind_model::protocol::Outbound;
 use hind_model::time::Now;
 
-use crate::advisory::temporary::TemporaryAdvisories;
+use crate::advisory::temporary::{TemporaryAdvisories, is_temporary};
 use crate::codec::{
-    ConnectionError, Encoder, ExceptionResponse, Header, RemoveInfo, Response, Structure, Throwable,
+    ConnectionError, DataArrayResponse, Destination, Encoder, ExceptionResponse, Header, Id,
+    IntegerResponse, MessageDispatch, Object, ProducerInfo, RemoveInfo, Response, Structure,
+    Throwable, TransactionId,
 };
+use crate::destination;
 use crate::options::Options;
 use crate::refusal::{ROLLED_BACK, throwable};
 use crate::requests::{Purpose, Request, Requests};
-use crate::xa;
+use crate::xid::from_xid;
+
+/// `XAResource.XA_OK`.
+const XA_OK: i32 = 0;
+/// `XAResource.XA_RDONLY`.
+const XA_RDONLY: i32 = 3;
 
 /// What every handler needs to send frames to the client and commands to the engine.
 #[derive(Debug)]
@@ -80,7 +90,7 @@ impl Context<'_> {
             self.send(ack);
         }
         let exception = match (request.purpose, request.refusal) {
-            (Purpose::Xa, None) => return xa::respond(header, request.answers.pop(), self),
+            (Purpose::Xa, None) => return self.respond_xa(header, request.answers.pop()),
             (_, None)
             | (Purpose::Delete, Some(Refusal::QueueMissing(_) | Refusal::AddressMissing(_))) => {
                 return self.respond(header);
@@ -99,6 +109,73 @@ impl Context<'_> {
             (_, Some(refusal)) => refusal.into(),
         };
         self.fail(header, exception);
+    }
+
+    /// Sends the response to an XA operation that has succeeded.
+    fn respond_xa(&mut self, command: Header, answer: Option<Answer>) {
+        let (header, correlation_id) = (Header::default(), command.command_id);
+        match answer.filter(|_| command.response_required) {
+            Some(Answer::Xa(prepared)) => {
+                let result = match prepared {
+                    Prepared::Ready => XA_OK,
+                    Prepared::ReadOnly => XA_RDONLY,
+                };
+                self.send(&IntegerResponse {
+                    header,
+                    correlation_id,
+                    result,
+                });
+            }
+            Some(Answer::Branches(xids)) => {
+                let object =
+                    |xid| Object::Id(Id::Transaction(TransactionId::Xa(Arc::new(from_xid(xid)))));
+                let data = Some(xids.iter().map(object).collect());
+                self.send(&DataArrayResponse {
+                    header,
+                    correlation_id,
+                    data,
+                });
+            }
+            _ => self.respond(command),
+        }
+    }
+
+    /// Runs a method of [`TemporaryAdvisories`], and sends the dispatches that it returns.
+    pub fn advise<D: IntoIterator<Item = MessageDispatch>>(
+        &mut self,
+        method: impl FnOnce(&mut TemporaryAdvisories, &mut Vec<Command>) -> D,
+    ) {
+        for dispatch in method(self.temporary, &mut self.out.commands) {
+            self.send(&dispatch);
+        }
+    }
+
+    /// Advises the client of the temporary destinations of its new producer, and returns them.
+    pub fn advise_for_producer(&mut self, info: &ProducerInfo) -> Vec<Destination> {
+        let parts = info
+            .destination
+            .as_ref()
+            .and_then(|it| destination::split(it).ok());
+        let temporary = Vec::from_iter(parts.into_iter().flatten().filter(is_temporary));
+        for part in &temporary {
+            self.advise(|it, commands| it.watch(part, 1, commands));
+        }
+        temporary
+    }
+
+    /// Responds to a `ProducerInfo`: for an anonymous producer, once the client has been advised of all destinations.
+    pub fn respond_when_advised(&mut self, info: &ProducerInfo) {
+        if info.destination.is_some() {
+            return self.respond(info.header);
+        }
+        let lacks_some = self.temporary.lacks_some();
+        let ticket = lacks_some
+            .then(|| self.ticket_if_required(info.header, 1))
+            .flatten();
+        self.temporary.watch_all(ticket, &mut self.out.commands);
+        if ticket.is_none() {
+            self.respond(info.header);
+        }
     }
 
     /// The last sequence number that has reached the application, or `None` if the client does not know or cannot tell.

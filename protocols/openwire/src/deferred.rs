@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hind_model::command::{Command, Send, SessionCommand, TransactionCommand};
 use hind_model::event::Refusal;
-use hind_model::id::{SessionId, Ticket, TransactionId};
+use hind_model::id::{SessionId, Ticket};
 
 use crate::codec::Header;
 use crate::context::Context;
-use crate::requests::Purpose;
+use crate::requests::{Lane, Purpose};
 
 /// Reading pauses at this many deferred bytes, if the connection has consumers whose acknowledgements may free the address.
 const BYTES_MAX_WITH_CONSUMERS: u64 = 2 * 1024 * 1024;
@@ -19,15 +19,6 @@ const BYTES_MAX: u64 = 256 * 1024;
 const RELEASED_BYTES_MAX: u64 = 64 * 1024;
 /// What a command costs in addition to its message, in bytes.
 const OVERHEAD: u64 = 512;
-
-/// A sequence of commands that must keep their order. Different lanes do not wait for each other.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Lane {
-    /// A session's sends outside transactions, and its close.
-    Session(SessionId),
-    /// A transaction's sends, and its end.
-    Transaction(TransactionId),
-}
 
 /// The deferred commands of a connection.
 ///

@@ -3,24 +3,17 @@
 
 use std::sync::Arc;
 
-use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::message::reply_to::{self, ReplyKind};
 
 use crate::codec::{Destination, DestinationKind};
 use crate::options::Options;
+use crate::wildcards::WILDCARDS;
 
 /// The most destinations in a composite.
 pub(crate) const PARTS_MAX: usize = 256;
 
-/// The wildcard syntax of OpenWire clients.
-pub(crate) const WILDCARDS: WildcardSyntax = WildcardSyntax {
-    delimiter: '.',
-    any_words: '>',
-    single_word: '*',
-    routing_enabled: true,
-};
 const ADVISORY: &str = "ActiveMQ.Advisory.";
 
 /// What one destination means on an acceptor.

@@ -12,7 +12,7 @@ use rustc_hash::FxBuildHasher;
 
 use crate::codec::{AckType, Message, MessageAck, MessageId};
 use crate::reordering::{self, Meant, Place};
-use crate::requests::UNREPORTED;
+use crate::ticket::UNREPORTED;
 
 /// The distance between the sequence ids of one consumer. The remainder tells the consumers of a connection apart, and the
 /// quotient counts the messages of each, so that the highest id of several consumers is a close bound for all of them.

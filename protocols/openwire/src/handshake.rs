@@ -13,7 +13,7 @@ use crate::codec::{
 use crate::context::Context;
 use crate::inactivity::InactivityMonitor;
 use crate::options::Options;
-use crate::requests::LOGIN;
+use crate::ticket::LOGIN;
 
 /// A smaller marshalling cache is declined: the Java client keeps 100 entries free, and loops for ever if it has fewer.
 const CACHE_ENTRIES_MIN: i32 = 128;

@@ -7,7 +7,7 @@
 //!                     ├─ handshake, inactivity   wire format, login, keep-alives
 //!                     └─ client
 //!                          ├─ session, resource  sessions, destinations, unsubscribing
-//!                          ├─ producer           convert; upload if large or compressed; deferred while the destination is full
+//!                          ├─ producer, sending  convert; upload if large or compressed; deferred while the destination is full
 //!                          ├─ consumer           source, virtual_topic; prefetch for windows, pulls and browsers
 //!                          ├─ advisory           announcements; temporary destinations that the client may send to
 //!                          ├─ acknowledgement    dispatched, reordering; attempts when a consumer closes
@@ -37,7 +37,6 @@ mod failover;
 mod handshake;
 mod inactivity;
 mod options;
-mod prefetch;
 mod producer;
 mod refusal;
 mod reordering;
@@ -46,10 +45,11 @@ mod requests;
 mod resource;
 mod session;
 mod source;
-mod transaction;
+mod ticket;
 mod upload;
 mod virtual_topic;
-mod xa;
+mod wildcards;
+mod xid;
 
 pub use connection::Connection;
 pub use convert::persisted::restore_persisted;

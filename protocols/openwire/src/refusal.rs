@@ -75,3 +75,11 @@ impl From<Refusal> for Throwable {
         exception(&refusal)
     }
 }
+
+/// The exception for a command without its destination or subscription.
+pub(crate) fn missing(what: &str) -> Throwable {
+    throwable(
+        INVALID_DESTINATION,
+        format_args!("The command names no {what}."),
+    )
+}

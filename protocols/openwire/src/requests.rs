@@ -4,17 +4,11 @@
 use std::collections::BTreeMap;
 
 use hind_model::event::{Answer, Refusal};
-use hind_model::id::{ConsumerId, Ticket, Xid};
+use hind_model::id::{ConsumerId, DeliveryId, SessionId, Ticket, TransactionId, Xid};
 
-use crate::acknowledgement::TransactedAck;
 use crate::codec::{Destination, Header, ProducerAck};
-use crate::deferred::Lane;
 use crate::source::Source;
-
-/// The ticket of a command whose result, even a refusal, is ignored.
-pub(crate) const UNREPORTED: Ticket = Ticket(0);
-/// The ticket of a login.
-pub(crate) const LOGIN: Ticket = Ticket(1);
+use crate::ticket::LOGIN;
 
 /// What a request was for, and what its completion needs to know.
 #[derive(Debug)]
@@ -53,6 +47,22 @@ pub(crate) enum Purpose {
     End(Xid),
     /// Any other XA operation.
     Xa,
+}
+
+/// A sequence of commands that must keep their order. Different lanes do not wait for each other.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Lane {
+    /// A session's sends outside transactions, and its close.
+    Session(SessionId),
+    /// A transaction's sends, and its end.
+    Transaction(TransactionId),
+}
+
+/// An acknowledgement that the engine has been asked to add to a transaction.
+#[derive(Debug)]
+pub(crate) struct TransactedAck {
+    pub transaction: TransactionId,
+    pub deliveries: Vec<(ConsumerId, DeliveryId)>,
 }
 
 /// A client's command, for which the engine has received one or more commands with the same ticket.

@@ -17,9 +17,10 @@ use crate::codec::{
 };
 use crate::context::Context;
 use crate::destination::Address;
-use crate::refusal::{INVALID_DESTINATION, throwable};
-use crate::requests::{Purpose, UNREPORTED};
+use crate::refusal::missing;
+use crate::requests::Purpose;
 use crate::session::Sessions;
+use crate::ticket::UNREPORTED;
 
 /// The most temporary destinations of one connection.
 const TEMPORARY_MAX: usize = 100_000;
@@ -148,12 +149,4 @@ pub(crate) fn unsubscribe(
         ticket,
     ));
     Ok(())
-}
-
-/// The exception for a command without its destination or subscription.
-pub(crate) fn missing(what: &str) -> Throwable {
-    throwable(
-        INVALID_DESTINATION,
-        format_args!("The command names no {what}."),
-    )
 }

@@ -17,9 +17,8 @@ use crate::advisory::Announcement;
 use crate::codec::{ConsumerInfo, Destination, Throwable};
 use crate::destination::{self, Address};
 use crate::options::Options;
-use crate::refusal::{ILLEGAL_STATE, throwable};
-use crate::requests::UNREPORTED;
-use crate::resource::missing;
+use crate::refusal::{ILLEGAL_STATE, missing, throwable};
+use crate::ticket::UNREPORTED;
 
 /// One part of a new consumer's destination.
 #[derive(Debug)]

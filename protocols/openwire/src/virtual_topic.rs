@@ -4,7 +4,7 @@
 use hind_model::address::name::QUALIFIER;
 
 use crate::codec::{Destination, DestinationKind};
-use crate::destination::WILDCARDS;
+use crate::wildcards::WILDCARDS;
 
 /// The rules of `virtualTopicConsumerWildcards`. The first that matches a name applies.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -4,6 +4,8 @@
 use bytes::{BufMut, BytesMut};
 use hind_model::value::amqp::{Cursor, Malformed};
 
+use super::{Composite, Encoder};
+
 /// The protocol layer that a protocol header announces.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProtocolId {
@@ -113,4 +115,11 @@ impl<'a> Frame<'a> {
         let length = u32::try_from(out.len() - start).expect("a frame is far below 4 GiB");
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
+}
+
+/// Appends a frame with a performative and no payload.
+pub(crate) fn write_frame<'p>(channel: u16, performative: &impl Composite<'p>, out: &mut BytesMut) {
+    Frame::write(FrameKind::Amqp, channel, out, |out| {
+        performative.write(&mut Encoder::new(out));
+    });
 }

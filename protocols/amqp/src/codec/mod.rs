@@ -20,6 +20,7 @@ mod state;
 mod terminus;
 
 pub use composite::{Composite, Field, Role, Symbol, Symbols};
+pub(crate) use frame::write_frame;
 pub use frame::{Frame, FrameKind, ProtocolHeader, ProtocolId};
 pub use hind_model::value::amqp::{
     Array, Described, Descriptor, Encoder, Items, Malformed, Map, Value,

@@ -15,7 +15,7 @@ use hind_model::command::{
     Subscription,
 };
 use hind_model::event::{AddressFacts, QueueFacts, Refusal};
-use hind_model::id::{ConsumerId, SessionId, TransactionId};
+use hind_model::id::TransactionId;
 use hind_model::selector::no_local;
 use hind_model::site::SiteCommand;
 use hind_model::site::mirror::is_mirror_queue;
@@ -23,18 +23,18 @@ use hind_model::terminus::{End, Expiry, Resumed};
 
 use crate::codec::{self, Map, Performative, Role, Symbols, TargetOrCoordinator, Value};
 use crate::context::Context;
+use crate::endpoint::Endpoint;
 use crate::fault::{Fault, Scope, condition};
-pub(crate) use crate::link::attach::reply::{DELETE_ON_CLOSE, FAILED, OUTCOMES, send_refusal};
-use crate::link::filter::Filters;
+use crate::filter::Filters;
+pub(crate) use crate::link::attach::reply::send_refusal;
 use crate::link::receiver::Receiver;
 use crate::link::resume;
 use crate::link::sender::{RequestedCredit, Sender};
-use crate::link::terminus::{Node, wanted_routing};
 use crate::refusal;
 use crate::site::mirror;
 use crate::site::served::Served;
 use crate::subscription;
-use crate::ticket::Request;
+use crate::terminus::{Node, wanted_routing};
 
 /// A filter that no message passes. A dynamic topic is created together with a queue, which must stay empty.
 const MATCH_NOTHING: &str = "_AMQX=-1";
@@ -99,27 +99,6 @@ enum Step {
 pub(crate) enum Attached {
     Sender(Box<Sender>),
     Receiver(Box<Receiver>),
-}
-
-/// Identifies the broker's endpoint of a link within its connection.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Endpoint {
-    pub channel: u16,
-    pub session: SessionId,
-    /// The broker's handle.
-    pub handle: u32,
-}
-
-impl Endpoint {
-    /// The engine's id for the link's consumer: the channel in the upper half and the handle in the lower.
-    pub fn consumer(self) -> ConsumerId {
-        ConsumerId(u64::from(self.channel) << 32 | u64::from(self.handle))
-    }
-
-    /// The request for the link's next attach or detach step.
-    pub fn request(self) -> Request {
-        Request::Link(self.channel, self.handle)
-    }
 }
 
 /// The fault for a transfer on a link on which the client may not send, or not yet.

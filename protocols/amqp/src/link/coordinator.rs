@@ -11,8 +11,8 @@ use crate::codec::{
 };
 use crate::context::Context;
 use crate::disposition::send_outcome;
+use crate::endpoint::Endpoint;
 use crate::fault::{Fault, Scope, condition};
-use crate::link::attach::Endpoint;
 use crate::ticket::Request;
 use crate::transaction;
 

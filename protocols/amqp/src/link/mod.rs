@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The links of a session: attaching, the three kinds of endpoint, and their termini [AMQP 2.6].
+//! The links of a session: attaching, resuming and the three kinds of endpoint [AMQP 2.6].
 
 pub(crate) mod attach;
 pub(crate) mod coordinator;
-pub(crate) mod filter;
 mod filter_expression;
 pub(crate) mod receiver;
 pub(crate) mod resume;
 pub(crate) mod sender;
+pub(crate) mod site_outcome;
 mod stream;
-pub(crate) mod terminus;

@@ -18,7 +18,7 @@ use crate::codec::{
 };
 use crate::context::Context;
 use crate::disposition::Settlement;
-use crate::link::attach::Endpoint;
+use crate::endpoint::Endpoint;
 use crate::options::Options;
 
 /// The longest time for which a retained terminus withholds messages from other consumers, in seconds.

@@ -6,10 +6,10 @@ use hind_model::event::Refusal;
 use hind_model::history::stream::{self, Start, StreamOptions};
 use hind_model::selector::{self, Selector};
 
-use super::filter::Filters;
 use super::filter_expression;
 use crate::codec::{Attach, Descriptor, Encoder, Source, Value};
 use crate::convert;
+use crate::filter::Filters;
 
 /// A kind of filter that applies only to a stream.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

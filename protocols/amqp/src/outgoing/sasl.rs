@@ -6,7 +6,7 @@ use hind_model::security::exchange::ClientExchange;
 use hind_model::security::user::Credentials;
 
 use crate::codec::{SaslInit, SaslPerformative, SaslResponse, Symbol};
-use crate::handshake::sasl::write_frame;
+use crate::sasl::write_frame;
 use crate::site::excerpt;
 
 /// The ways to log in that the host provides, beside PLAIN and ANONYMOUS.

@@ -12,8 +12,9 @@ use crate::context::Context;
 use crate::disposition::{Settlement, decide};
 use crate::fault::{Fault, Scope, condition};
 use crate::link::sender::Sender;
+use crate::link::site_outcome;
 use crate::outbox::{Queued, Sent, TransferFields};
-use crate::site::{identity, outbound, stamp};
+use crate::site::{identity, stamp};
 use crate::ticket::Request;
 use crate::{body, delivery, transaction};
 
@@ -218,7 +219,11 @@ impl Session {
             if sender.site.is_none() || transaction.is_some() {
                 return remote.apply(number, outgoing, sender, cx);
             }
-            let settlement = Some(outbound::settlement(sender, disposition.state.as_ref(), cx));
+            let settlement = Some(site_outcome::settlement(
+                sender,
+                disposition.state.as_ref(),
+                cx,
+            ));
             RemoteDisposition {
                 settlement,
                 ..remote

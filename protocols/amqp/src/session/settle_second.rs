@@ -5,8 +5,8 @@
 use super::{IncomingDelivery, Link, Session};
 use crate::codec::Transfer;
 use crate::context::Context;
+use crate::endpoint::Endpoint;
 use crate::fault::Fault;
-use crate::link::attach::Endpoint;
 use crate::partial::Partial;
 
 impl Session {

@@ -19,7 +19,8 @@ use super::{Link, Session};
 use crate::codec::Flow;
 use crate::context::{Context, Ending};
 use crate::fault::{Fault, Scope, condition};
-use crate::site::outbound::{self, Outbound};
+use crate::link::site_outcome;
+use crate::site::outbound::Outbound;
 use crate::site::served::Served;
 use crate::site::{mirror, policy};
 use federation::Federation;
@@ -222,7 +223,7 @@ impl Session {
         }
         match self.link(handle) {
             Some(Link::Opening(opening)) => opening.expire(cx),
-            Some(Link::Sender(sender)) => outbound::expire(sender, cx),
+            Some(Link::Sender(sender)) => site_outcome::expire(sender, cx),
             _ => {}
         }
     }

@@ -9,7 +9,7 @@ use hind_model::id::TransactionId;
 use super::Session;
 use crate::context::Context;
 use crate::disposition::{decide, send_settled};
-use crate::link::attach::Endpoint;
+use crate::endpoint::Endpoint;
 use crate::ticket::OutcomeKind;
 use crate::transaction::End;
 

@@ -13,7 +13,8 @@ use crate::codec::{
     Attach, Flow, Role, Source, Symbol, Symbols, Target, TargetOrCoordinator, Transfer, Value,
 };
 use crate::context::Context;
-use crate::link::attach::{DELETE_ON_CLOSE, Endpoint};
+use crate::endpoint::Endpoint;
+use crate::terminus::DELETE_ON_CLOSE;
 
 /// The link property with the version of the federation protocol.
 pub(crate) const VERSION: &str = "federation_version";

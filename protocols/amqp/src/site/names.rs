@@ -16,8 +16,9 @@ use crate::codec::{
     Attach, Items, Map, Role, Source, Symbol, Symbols, Target, TargetOrCoordinator, Value,
 };
 use crate::context::Context;
-use crate::link::attach::{Endpoint, FAILED, OUTCOMES};
-use crate::link::filter::Filters;
+use crate::endpoint::Endpoint;
+use crate::filter::Filters;
+use crate::terminus::{FAILED, OUTCOMES};
 use crate::tunnel;
 
 /// The link property with the settings of the queue that the other site keeps for a federated address.

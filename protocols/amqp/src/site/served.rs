@@ -13,7 +13,7 @@ use hind_model::site::{Resource, Scope, SiteTask};
 use super::names::SOURCE_PROPERTIES;
 use super::{capability, policy};
 use crate::codec::{Attach, Role, Value};
-use crate::link::filter::Filters;
+use crate::filter::Filters;
 
 /// What such a link asks for.
 #[derive(Clone, Debug)]

@@ -6,10 +6,10 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::message::{ApplicationProperties, Kind, Message, Original};
 use hind_model::time::Now;
 
-use super::section_boundaries::SectionBoundaries;
 use crate::codec::{BodyHead, Sections};
 use crate::convert::{self, InvalidMessage, JAVA_OBJECT, Target};
 use crate::options::Options;
+use crate::section_boundaries::SectionBoundaries;
 
 /// A message whose body is a string or a binary, and has begun to arrive.
 #[derive(Debug)]

@@ -17,9 +17,8 @@ use hind_model::message::reply_to::ReplyKind;
 use super::{JMS_TYPE, destination_info};
 use crate::codec::{
     ConsumerId, ConsumerInfo, Destination, DestinationKind, Message, MessageDispatch, MessageId,
-    Object, ProducerId, ProducerInfo,
+    Object, ProducerId,
 };
-use crate::context::Context;
 use crate::destination;
 
 /// The session of a client's own consumer.
@@ -87,6 +86,11 @@ impl TemporaryAdvisories {
         self.consumer.as_ref() == Some(id)
     }
 
+    /// Whether the client has the consumer, and is not yet advised of all destinations.
+    pub fn lacks_some(&self) -> bool {
+        self.consumer.is_some() && self.scope != Scope::All
+    }
+
     /// Opens the client's own consumer.
     pub fn subscribe(
         &mut self,
@@ -141,7 +145,7 @@ impl TemporaryAdvisories {
     }
 
     /// With a ticket, the engine replies once the client has been advised of all destinations.
-    fn watch_all(&mut self, ticket: Option<Ticket>, commands: &mut Vec<Command>) {
+    pub fn watch_all(&mut self, ticket: Option<Ticket>, commands: &mut Vec<Command>) {
         self.needs_all = true;
         if self.consumer.is_some() && (self.scope == Scope::Named || ticket.is_some()) {
             self.scope = Scope::AwaitingAll;
@@ -199,7 +203,7 @@ impl TemporaryAdvisories {
     }
 
     /// Advises of a destination without waiting for the engine, which corrects that if it does not exist.
-    fn watch(
+    pub fn watch(
         &mut self,
         destination: &Destination,
         producers: u32,
@@ -288,47 +292,7 @@ impl TemporaryAdvisories {
     }
 }
 
-impl Context<'_> {
-    /// Runs a method of [`TemporaryAdvisories`], and sends the dispatches that it returns.
-    pub fn advise<D: IntoIterator<Item = MessageDispatch>>(
-        &mut self,
-        method: impl FnOnce(&mut TemporaryAdvisories, &mut Vec<Command>) -> D,
-    ) {
-        for dispatch in method(self.temporary, &mut self.out.commands) {
-            self.send(&dispatch);
-        }
-    }
-
-    /// Advises the client of the temporary destinations of its new producer, and returns them.
-    pub fn advise_for_producer(&mut self, info: &ProducerInfo) -> Vec<Destination> {
-        let parts = info
-            .destination
-            .as_ref()
-            .and_then(|it| destination::split(it).ok());
-        let temporary = Vec::from_iter(parts.into_iter().flatten().filter(is_temporary));
-        for part in &temporary {
-            self.advise(|it, commands| it.watch(part, 1, commands));
-        }
-        temporary
-    }
-
-    /// Responds to a `ProducerInfo`: for an anonymous producer, once the client has been advised of all destinations.
-    pub fn respond_when_advised(&mut self, info: &ProducerInfo) {
-        if info.destination.is_some() {
-            return self.respond(info.header);
-        }
-        let lacks_some = self.temporary.consumer.is_some() && self.temporary.scope != Scope::All;
-        let ticket = lacks_some
-            .then(|| self.ticket_if_required(info.header, 1))
-            .flatten();
-        self.temporary.watch_all(ticket, &mut self.out.commands);
-        if ticket.is_none() {
-            self.respond(info.header);
-        }
-    }
-}
-
-const fn is_temporary(destination: &Destination) -> bool {
+pub(crate) const fn is_temporary(destination: &Destination) -> bool {
     matches!(
         destination.kind,
         DestinationKind::TempQueue | DestinationKind::TempTopic

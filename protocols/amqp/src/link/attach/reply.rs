@@ -8,42 +8,23 @@ use hind_model::address::name::QUALIFIER;
 use hind_model::command::{ConsumerOpen, Subscription};
 use hind_model::site::Scope;
 
-use super::{Attached, Attaching, Endpoint, message_size_max, read};
+use super::{Attached, Attaching, message_size_max, read};
 use crate::codec::{
-    self, Described, Descriptor, Items, Map, Outcome, Role, Source, Symbol, Symbols,
-    TargetOrCoordinator, Value,
+    self, Items, Map, Outcome, Role, Source, Symbol, Symbols, TargetOrCoordinator, Value,
 };
 use crate::context::Context;
-use crate::link::filter::Filters;
+use crate::endpoint::Endpoint;
+use crate::filter::Filters;
 use crate::link::receiver::{Receiver, RetainedTags};
 use crate::link::sender::Sender;
-use crate::link::terminus::Node;
 use crate::link::{resume, stream};
 use crate::site::mirror::{self, Incoming};
 use crate::site::outbound::Outbound;
 use crate::site::served::Served;
 use crate::site::{Entries, capability, identity};
+use crate::terminus::{DELETE_ON_CLOSE, FAILED, Node, OUTCOMES};
 use crate::ticket::OutcomeKind;
 use crate::{convert, tunnel};
-
-pub(crate) const OUTCOMES: [&str; 4] = [
-    "amqp:accepted:list",
-    "amqp:rejected:list",
-    "amqp:released:list",
-    "amqp:modified:list",
-];
-
-/// The default outcome unless the client names another: `modified` with `delivery-failed`. It counts as a delivery
-/// attempt, so that the message is not redelivered for ever.
-pub(crate) const FAILED: Described<'static> = Described {
-    descriptor: Descriptor::Code(0x27),
-    encoded: &[0xc0, 2, 1, 0x41],
-};
-/// The lifetime policy of a dynamic node [AMQP 3.5.10].
-pub(crate) const DELETE_ON_CLOSE: Map<'static> = Map(Items {
-    count: 2,
-    encoded: b"\xa3\x0flifetime-policy\0\x53\x2b\x45",
-});
 
 impl Attaching {
     /// Sends the broker's attach as the receiver, and returns the link.
@@ -88,7 +69,7 @@ impl Attaching {
             target.dynamic_node_properties = Some(DELETE_ON_CLOSE);
         }
         let delayed = "DELAYED_DELIVERY";
-        receiver.tunnel = tunnel::agreed(&attach.desired_capabilities, cx);
+        receiver.tunnel = cx.agreed_tunnel(&attach.desired_capabilities);
         let mut offered = tunnel::capabilities(receiver.tunnel);
         if attach.desired_capabilities.0.contains(&delayed) {
             offered.0.insert(0, delayed);
@@ -133,8 +114,9 @@ impl Attaching {
         let mut sender = Sender::new(endpoint.consumer());
         sender.is_settled = attach.snd_settle_mode == Some(1);
         // A tunnelled message has no message annotations for its offset.
-        sender.tunnel =
-            tunnel::agreed(&attach.offered_capabilities, cx).filter(|_| !self.is_stream);
+        sender.tunnel = cx
+            .agreed_tunnel(&attach.offered_capabilities)
+            .filter(|_| !self.is_stream);
         sender.message_size_max = message_size_max(&attach);
         sender.names_messages = identity::is_desired(&attach) && !self.is_stream;
         let served = self.served.as_ref();

@@ -9,9 +9,10 @@ use hind_model::command::{ConsumerOpen, ResourceCommand, Subscription};
 use hind_model::event::Refusal;
 use hind_model::history::stream::{CONSUMER, rabbitmq_queue};
 
-use super::{Attaching, Endpoint, Step, read};
+use super::{Attaching, Step, read};
 use crate::codec::{Attach, Source};
 use crate::context::Context;
+use crate::endpoint::Endpoint;
 use crate::fault::{Fault, Scope};
 use crate::link::stream;
 use crate::refusal;

@@ -14,16 +14,16 @@ use super::{Link, Session};
 use crate::codec::{Attach, Role};
 use crate::context::Context;
 use crate::convert::Target;
-use crate::link::attach::{Endpoint, message_size_max};
+use crate::endpoint::Endpoint;
+use crate::link::attach::message_size_max;
 use crate::link::receiver::Receiver;
 use crate::link::sender::Sender;
-use crate::link::terminus::Node;
 use crate::site::control::Purpose;
 use crate::site::inbound::Inbound;
 use crate::site::names::{Names, local_target, qualified, required_capability};
 use crate::site::outbound::Outbound;
 use crate::site::{capability, identity, mirror};
-use crate::tunnel;
+use crate::terminus::Node;
 
 /// A link that is not attached at both ends yet.
 #[derive(Debug)]
@@ -219,8 +219,10 @@ impl Session {
         if let Some(node) = target.clone() {
             cx.submit(Command::Site(SiteCommand::MirrorTarget(node, is_hind)));
         }
-        let agreed =
-            |theirs| tunnel::agreed(theirs, cx).filter(|_| link.policy.tuning.tunnels_core);
+        let agreed = |theirs| {
+            cx.agreed_tunnel(theirs)
+                .filter(|_| link.policy.tuning.tunnels_core)
+        };
         self.links[handle as usize] = Some(match link.policy.direction {
             Direction::To => {
                 let mut sender = Sender::new(endpoint.consumer());

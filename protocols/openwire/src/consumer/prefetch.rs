@@ -7,8 +7,8 @@ use hind_model::command::{ConsumerCommand, Credit};
 use hind_model::id::ConsumerId;
 use hind_model::time::Instant;
 
+use super::{Consumer, Consumers, Part};
 use crate::codec::{ConsumerControl, Header, MessageDispatch, MessagePull, Throwable};
-use crate::consumer::{Consumer, Consumers, Part};
 use crate::context::Context;
 use crate::refusal::{ILLEGAL_STATE, throwable};
 use crate::requests::Purpose;

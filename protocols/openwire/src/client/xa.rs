@@ -2,27 +2,19 @@
 //! XA branches: maps OpenWire's `BEGIN` and `END`, which name no session, to the engine's associations.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use bytes::Bytes;
 use hind_model::command::{Command, XaCommand};
-use hind_model::event::{Answer, Prepared, Refusal};
+use hind_model::event::Refusal;
 use hind_model::id::{SessionId, Xid};
 use hind_model::xa::XaError;
 
-use crate::client::Client;
-use crate::codec::{
-    DataArrayResponse, Header, Id, IntegerResponse, Object, Throwable, TransactionId,
-    TransactionOperation, XaTransactionId,
-};
+use super::Client;
+use super::work::{TRANSACTIONS_MAX, Work};
+use crate::codec::{Header, Throwable, TransactionOperation, XaTransactionId};
 use crate::context::Context;
-use crate::requests::{Purpose, UNREPORTED};
-use crate::transaction::{TRANSACTIONS_MAX, Work};
-
-/// `XAResource.XA_OK`.
-const XA_OK: i32 = 0;
-/// `XAResource.XA_RDONLY`.
-const XA_RDONLY: i32 = 3;
+use crate::requests::Purpose;
+use crate::ticket::UNREPORTED;
+use crate::xid::{from_xid, to_xid};
 
 /// A branch that this connection works on.
 #[derive(Debug)]
@@ -225,51 +217,4 @@ pub(crate) fn fail_idle(id: &XaTransactionId, session: SessionId, cx: &mut Conte
 pub(crate) fn recover(header: Header, session: SessionId, cx: &mut Context<'_>) {
     let ticket = cx.requests.expect(header, Purpose::Xa, 1);
     cx.submit(Command::Xa(session, XaCommand::Recover, ticket));
-}
-
-/// Sends the response to an XA operation that has succeeded.
-pub(crate) fn respond(command: Header, answer: Option<Answer>, cx: &mut Context<'_>) {
-    let (header, correlation_id) = (Header::default(), command.command_id);
-    match answer.filter(|_| command.response_required) {
-        Some(Answer::Xa(prepared)) => {
-            let result = match prepared {
-                Prepared::Ready => XA_OK,
-                Prepared::ReadOnly => XA_RDONLY,
-            };
-            cx.send(&IntegerResponse {
-                header,
-                correlation_id,
-                result,
-            });
-        }
-        Some(Answer::Branches(xids)) => {
-            let object =
-                |xid| Object::Id(Id::Transaction(TransactionId::Xa(Arc::new(from_xid(xid)))));
-            let data = Some(xids.iter().map(object).collect());
-            cx.send(&DataArrayResponse {
-                header,
-                correlation_id,
-                data,
-            });
-        }
-        _ => cx.respond(command),
-    }
-}
-
-fn to_xid(id: &XaTransactionId) -> Xid {
-    let bytes =
-        |part: &Option<Vec<u8>>| Bytes::copy_from_slice(part.as_deref().unwrap_or_default());
-    Xid {
-        format: id.format_id,
-        global: bytes(&id.global_transaction_id),
-        branch: bytes(&id.branch_qualifier),
-    }
-}
-
-fn from_xid(xid: &Xid) -> XaTransactionId {
-    XaTransactionId {
-        format_id: xid.format,
-        global_transaction_id: Some(xid.global.to_vec()),
-        branch_qualifier: Some(xid.branch.to_vec()),
-    }
 }

@@ -1,16 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Translates the address and capabilities of a source or target to an address and a routing type [AMQP 3.5].
+//! Sources and targets: the address and routing type that one names, and the defaults that the broker states [AMQP 3.5].
 
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
 
-use crate::codec::{Symbols, Value};
+use crate::codec::{Described, Descriptor, Items, Map, Symbols, Value};
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 
 /// A parameter that may follow `?` in the address of a source.
 const PRIORITY: &str = "consumer-priority=";
+
+/// The outcomes that a source supports.
+pub(crate) const OUTCOMES: [&str; 4] = [
+    "amqp:accepted:list",
+    "amqp:rejected:list",
+    "amqp:released:list",
+    "amqp:modified:list",
+];
+
+/// The default outcome unless the client names another: `modified` with `delivery-failed`. It counts as a delivery
+/// attempt, so that the message is not redelivered for ever.
+pub(crate) const FAILED: Described<'static> = Described {
+    descriptor: Descriptor::Code(0x27),
+    encoded: &[0xc0, 2, 1, 0x41],
+};
+
+/// The lifetime policy of a dynamic node [AMQP 3.5.10].
+pub(crate) const DELETE_ON_CLOSE: Map<'static> = Map(Items {
+    count: 2,
+    encoded: b"\xa3\x0flifetime-policy\0\x53\x2b\x45",
+});
 
 /// The address that a link sends to or receives from.
 #[derive(Clone, PartialEq, Eq, Debug)]

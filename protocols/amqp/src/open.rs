@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 
-use crate::codec::{self, Encoder, Items, Map, Symbols, Value};
-use crate::context::write_frame;
+use crate::codec::{self, Encoder, Items, Map, Symbols, Value, write_frame};
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;

@@ -20,6 +20,15 @@ const NOT_OFFERED: &str =
 
 const GSSAPI: &str = "GSSAPI";
 
+/// How the login in progress was started.
+#[derive(Debug)]
+pub(crate) enum LoginKind {
+    /// By SASL, with the `additional-data` for a successful outcome.
+    Sasl(Proof, Option<Bytes>),
+    /// By a plain AMQP header, without credentials.
+    WithoutSasl,
+}
+
 /// The mechanism that a client has chosen, while its response is awaited.
 #[derive(Debug)]
 pub(crate) enum Chosen {
