@@ -34,7 +34,8 @@ struct SharedSections(BytesMut);
 
 /// Appends a message up to the content of its body, with an encoded `delivery-annotations` section or none.
 pub(crate) fn write<'a>(
-    (delivery, for_next_hop): (&'a Delivery, &[u8]),
+    delivery: &'a Delivery,
+    for_next_hop: &[u8],
     now: Now,
     encodings: Option<&mut Encodings>,
     out: &mut BytesMut,
@@ -74,7 +75,7 @@ pub(crate) fn write<'a>(
 /// The encoded length of a message in bytes.
 pub(crate) fn length(delivery: &Delivery, now: Now) -> u64 {
     let mut head = BytesMut::new();
-    let rest = write((delivery, &[]), now, None, &mut head);
+    let rest = write(delivery, &[], now, None, &mut head);
     let in_file = delivery.message.body.large().map_or(0, |large| {
         let boundaries = body::boundaries(&delivery.message).into_iter();
         large.size

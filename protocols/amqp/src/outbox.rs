@@ -166,7 +166,7 @@ impl Outbox {
         self.next_delivery = number.wrapping_add(1);
         if !fields.is_converted
             && self.window > 0
-            && self.send_whole(&delivery, (fields, number), annotations, cx)
+            && self.send_whole(&delivery, fields, number, annotations, cx)
         {
             return Sent::Whole(number);
         }
@@ -194,7 +194,8 @@ impl Outbox {
     fn send_whole(
         &mut self,
         delivery: &Delivery,
-        (fields, number): (TransferFields, u32),
+        fields: TransferFields,
+        number: u32,
         annotations: &[u8],
         cx: &mut Context<'_>,
     ) -> bool {
@@ -207,7 +208,8 @@ impl Outbox {
         frame_head(self.channel, head);
         transfer(fields, number, true, false, head);
         let rest = delivery::write(
-            (delivery, annotations),
+            delivery,
+            annotations,
             cx.now,
             Some(&mut cx.out.scratch.encodings),
             head,
@@ -344,7 +346,7 @@ impl Sending {
     /// Encodes all of the message but a body that streams.
     fn prepare(&mut self, delivery: &Delivery, cx: &Context<'_>) {
         let mut head = BytesMut::new();
-        let rest = delivery::write((delivery, &self.annotations), cx.now, None, &mut head);
+        let rest = delivery::write(delivery, &self.annotations, cx.now, None, &mut head);
         self.ready.push_back(head.freeze());
         self.ready.extend(rest.body.cloned());
         self.tail = rest.tail.map(Bytes::copy_from_slice);

@@ -37,6 +37,14 @@ const MALFORMED: InvalidMessage = InvalidMessage::Malformed(Malformed::encoding(
 /// Set on a link whose two ends have agreed on tunnelling.
 pub(crate) type Tunnel = Option<&'static dyn Tunnelling>;
 
+/// What it takes to decode one tunnelled delivery.
+#[derive(Clone, Copy)]
+pub(crate) struct Decoder {
+    pub tunnelling: &'static dyn Tunnelling,
+    /// Its `message-format`: [`WHOLE`] or [`LARGE`].
+    pub format: u32,
+}
+
 /// The capabilities by which this end asks for a tunnel, or agrees to it.
 pub(crate) fn capabilities(tunnel: Tunnel) -> Symbols<'static> {
     Symbols(Vec::from_iter(tunnel.map(|_| CAPABILITY)))
@@ -55,11 +63,12 @@ pub(crate) fn section_head(length: usize, out: &mut BytesMut) {
 /// # Errors
 /// The message is malformed or has no address.
 pub(crate) fn message(
-    (tunnelling, format): (&dyn Tunnelling, u32),
+    decoder: Decoder,
     encoded: Payload<'_>,
     target: &Target,
     scratch: &mut Scratch,
 ) -> Result<(Arc<Message>, Option<RoutingType>), InvalidMessage> {
+    let Decoder { tunnelling, format } = decoder;
     let (message, routing) = match format {
         LARGE => large_in_memory(tunnelling, encoded, target, scratch)?,
         _ => {

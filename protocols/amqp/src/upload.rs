@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use hind_model::command::Send;
 use hind_model::id::{SessionId, UploadId};
 use hind_model::message::Message;
-use hind_model::protocol::{Tunnelling, UploadWindow};
+use hind_model::protocol::UploadWindow;
 
 use crate::context::Context;
 use crate::convert::{InvalidMessage, Target};
@@ -37,7 +37,8 @@ impl Upload {
     /// The sections before the body are malformed, or the message has no address.
     pub fn begin(
         received: &mut BytesMut,
-        (target, tunnelled): (&Target, Option<(&dyn Tunnelling, u32)>),
+        target: &Target,
+        tunnelled: Option<tunnel::Decoder>,
         id: UploadId,
         session: SessionId,
         request: Request,
@@ -46,8 +47,8 @@ impl Upload {
         let begun = match tunnelled {
             None => Streamed::begin(received, target, cx.options, cx.now)?
                 .map(|(it, rest)| (Encoding::Amqp(Box::new(it)), rest)),
-            Some((core, tunnel::LARGE)) => {
-                Arriving::begin(core, received, target, &mut cx.out.scratch)?
+            Some(core) if core.format == tunnel::LARGE => {
+                Arriving::begin(core.tunnelling, received, target, &mut cx.out.scratch)?
                     .map(|(it, rest)| (Encoding::Core(it), rest))
             }
             // Its properties follow its body.

@@ -190,8 +190,8 @@ impl Entry {
             Reply::PubRel(id) => acknowledge(Kind::PubRel, *id),
             Reply::PubComp(id) => acknowledge(Kind::PubComp, *id),
             Reply::SubAck(results) => {
-                let content = (&results.reasons()[..], results.text.as_deref());
-                codec::explained_sub_ack(results.packet_id, content, version, out);
+                let text = results.text.as_deref();
+                codec::explained_sub_ack(results.packet_id, &results.reasons(), text, version, out);
             }
             Reply::UnsubAck(results) => {
                 codec::unsub_ack(results.packet_id, &results.reasons(), version, out);

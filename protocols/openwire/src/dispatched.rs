@@ -239,7 +239,7 @@ impl Dispatched {
             Some(id) => match self.position(id, own) {
                 Some(first) if is_own(id) && ack.last_message_id.as_ref().is_some_and(is_own) => {
                     self.note_order(ack, first);
-                    match self.out_of_order(ack, (first, last), count) {
+                    match self.out_of_order(ack, first, last, count) {
                         Some(named) => return named,
                         None => first,
                     }
@@ -293,7 +293,8 @@ impl Dispatched {
     fn out_of_order(
         &mut self,
         ack: &MessageAck,
-        (first, last): (usize, usize),
+        first: usize,
+        last: usize,
         count: usize,
     ) -> Option<Named> {
         if !self.is_complete(ack) {
@@ -316,16 +317,15 @@ impl Dispatched {
             return None;
         }
         let mut places = Vec::from_iter(self.list.iter().map(|it| it.place));
-        let meant =
-            reordering::meant(&places, (places[first], places[last]), count).or_else(|| {
-                // Older clients do not report a first redelivery. It shows in messages that the first one has overtaken.
-                let first = places[first];
-                let overtaken = places
-                    .iter_mut()
-                    .filter(|it| it.batch == 0 && it.precedes(first));
-                overtaken.for_each(|it| it.batch = u32::MAX);
-                reordering::meant(&places, (first, places[last]), count)
-            });
+        let meant = reordering::meant(&places, places[first], places[last], count).or_else(|| {
+            // Older clients do not report a first redelivery. It shows in messages that the first one has overtaken.
+            let first = places[first];
+            let overtaken = places
+                .iter_mut()
+                .filter(|it| it.batch == 0 && it.precedes(first));
+            overtaken.for_each(|it| it.batch = u32::MAX);
+            reordering::meant(&places, first, places[last], count)
+        });
         match meant {
             Some(meant) => self.name_meant(&meant),
             None => {

@@ -46,7 +46,8 @@ pub(crate) enum Meant {
 /// `None`: no order of delivery explains the acknowledgement.
 pub(crate) fn meant(
     outstanding: &[Place],
-    (first, last): (Place, Place),
+    first: Place,
+    last: Place,
     count: usize,
 ) -> Option<Vec<Meant>> {
     let by_order = |place: &Place| match *place {
@@ -110,7 +111,7 @@ mod tests {
             let [first, .., last] = delivered[..] else {
                 continue;
             };
-            let verdicts = meant(&places, (first, last), delivered.len()).expect("an explanation");
+            let verdicts = meant(&places, first, last, delivered.len()).expect("an explanation");
             for (place, verdict) in places.iter().zip(verdicts) {
                 let wrong = if delivered.contains(place) {
                     Meant::No

@@ -101,6 +101,14 @@ pub(crate) enum Attached {
     Receiver(Box<Receiver>),
 }
 
+/// The fields by which a source or a target asks for a dynamic node.
+struct DynamicNode<'a> {
+    is_wanted: bool,
+    address: Option<Value<'a>>,
+    properties: Option<Map<'a>>,
+    capabilities: &'a Symbols<'a>,
+}
+
 /// The fault for a transfer on a link on which the client may not send, or not yet.
 pub(crate) fn unexpected_transfer(handle: u32) -> Fault {
     let detail =
@@ -175,12 +183,13 @@ impl Attaching {
                 detail,
             ));
         };
-        let dynamic = (
-            target.dynamic,
-            target.address,
-            target.dynamic_node_properties,
-        );
-        if self.create_dynamic_node(dynamic, &target.capabilities, endpoint, cx)? {
+        let dynamic = DynamicNode {
+            is_wanted: target.dynamic,
+            address: target.address,
+            properties: target.dynamic_node_properties,
+            capabilities: &target.capabilities,
+        };
+        if self.create_dynamic_node(&dynamic, endpoint, cx)? {
             let node = Node {
                 address: self.dynamic.clone().unwrap_or_default(),
                 routing: wanted_routing(&target.capabilities).or(Some(RoutingType::Anycast)),
@@ -261,12 +270,13 @@ impl Attaching {
             .distribution_mode
             .as_ref()
             .is_some_and(|mode| mode.0 == "copy");
-        let dynamic = (
-            source.dynamic,
-            source.address,
-            source.dynamic_node_properties,
-        );
-        if self.create_dynamic_node(dynamic, &source.capabilities, endpoint, cx)? {
+        let dynamic = DynamicNode {
+            is_wanted: source.dynamic,
+            address: source.address,
+            properties: source.dynamic_node_properties,
+            capabilities: &source.capabilities,
+        };
+        if self.create_dynamic_node(&dynamic, endpoint, cx)? {
             open.address = self.dynamic.clone().unwrap_or_default();
             open.subscription = match wanted_routing(&source.capabilities) {
                 Some(RoutingType::Multicast) => Subscription::Temporary,
@@ -289,7 +299,7 @@ impl Attaching {
             // A named subscription always consumes, even with the distribution mode `copy`.
             open.browse = false;
         }
-        self.find_source(open, (attach, source), endpoint, cx)
+        self.find_source(open, attach, source, endpoint, cx)
     }
 
     /// Opens the consumer of a queue or topic, after a check of the routing type that it asks for.
@@ -327,14 +337,13 @@ impl Attaching {
     /// Creates a dynamic node if the terminus asks for one, and returns whether it does.
     fn create_dynamic_node(
         &mut self,
-        (is_wanted, address, properties): (bool, Option<Value<'_>>, Option<Map<'_>>),
-        capabilities: &Symbols<'_>,
+        node: &DynamicNode<'_>,
         endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<bool, Fault> {
-        if !is_wanted {
+        if !node.is_wanted {
             let detail = "dynamic-node-properties is set on a terminus that is not dynamic";
-            return match properties {
+            return match node.properties {
                 Some(_) => Err(invalid(
                     endpoint.handle,
                     "AMQP 3.5.3 dynamic-node-properties",
@@ -343,12 +352,12 @@ impl Attaching {
                 None => Ok(false),
             };
         }
-        if address.is_some() {
+        if node.address.is_some() {
             let detail = "a dynamic terminus must not have an address; the broker assigns it";
             return Err(invalid(endpoint.handle, "AMQP 3.5.3 address", detail));
         }
         let name: Arc<str> = cx.new_node_name().into();
-        let routing = wanted_routing(capabilities).unwrap_or(RoutingType::Anycast);
+        let routing = wanted_routing(node.capabilities).unwrap_or(RoutingType::Anycast);
         let create = CreateQueue {
             queue: Arc::clone(&name),
             address: Arc::clone(&name),

@@ -196,8 +196,8 @@ fn token(rest: &mut &str) -> Result<String, String> {
         return Ok(symbol.replace("!=", "<>"));
     }
     match text.chars().next() {
-        Some(quote @ ('\'' | '"')) => enclosed(rest, (quote, quote)).map(|it| literal(&it)),
-        Some('[') => application_property(&enclosed(rest, ('[', ']'))?).map(identifier),
+        Some(quote @ ('\'' | '"')) => enclosed(rest, quote, quote).map(|it| literal(&it)),
+        Some('[') => application_property(&enclosed(rest, '[', ']')?).map(identifier),
         Some('0'..='9' | '.') => number(rest),
         Some(first) if first.is_alphabetic() || first == '_' => {
             let end = text.find(|it: char| !it.is_alphanumeric() && !matches!(it, '_' | '.'));
@@ -209,7 +209,7 @@ fn token(rest: &mut &str) -> Result<String, String> {
                     Err(unsupported(&format!("{word}()")))
                 }
                 None if word.ends_with('.') && rest.starts_with('[') => {
-                    field(&format!("{word}{}", enclosed(rest, ('[', ']'))?))
+                    field(&format!("{word}{}", enclosed(rest, '[', ']')?))
                 }
                 None => field(word),
             }
@@ -219,7 +219,7 @@ fn token(rest: &mut &str) -> Result<String, String> {
 }
 
 /// Takes a text between two marks, in which a doubled mark stands for one.
-fn enclosed(rest: &mut &str, (open, close): (char, char)) -> Result<String, String> {
+fn enclosed(rest: &mut &str, open: char, close: char) -> Result<String, String> {
     let (mut letters, mut text) = (rest[1..].chars(), String::new());
     while let Some(letter) = letters.next() {
         if [open, close].contains(&letter) && letters.as_str().starts_with(letter) {

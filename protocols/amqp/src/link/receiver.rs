@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use hind_model::command::{Command, Send, SessionCommand};
 use hind_model::id::{SessionId, TransactionId};
-use hind_model::protocol::Tunnelling;
 use hind_model::site::SiteCommand;
 use hind_model::terminus::{Tag, TerminusCommand};
 use hind_model::time::Instant;
@@ -147,10 +146,13 @@ impl Receiver {
         Ok(())
     }
 
-    /// The decoder and the format of the latest delivery, if that is tunnelled.
-    pub fn tunnelled(&self) -> Option<(&'static dyn Tunnelling, u32)> {
+    /// The decoder of the latest delivery, if that is tunnelled.
+    pub fn tunnelled(&self) -> Option<tunnel::Decoder> {
         let is_core = matches!(self.format, tunnel::WHOLE | tunnel::LARGE);
-        Some((self.tunnel.filter(|_| is_core)?, self.format))
+        Some(tunnel::Decoder {
+            tunnelling: self.tunnel.filter(|_| is_core)?,
+            format: self.format,
+        })
     }
 
     /// Whether a pre-settled message that cannot be routed detaches this link [ANONTERM 2.2.2]. In a transaction the

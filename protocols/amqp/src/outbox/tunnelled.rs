@@ -45,7 +45,8 @@ impl Outbox {
         &mut self,
         delivery: Delivery,
         mut fields: TransferFields,
-        (tunnelling, annotations): (&dyn Tunnelling, &[u8]),
+        tunnelling: &dyn Tunnelling,
+        annotations: &[u8],
         cx: &mut Context<'_>,
     ) -> Sent {
         let number = self.next_delivery;
@@ -57,7 +58,7 @@ impl Outbox {
             Tunnelled::Large(_) => tunnel::LARGE,
         };
         if let Tunnelled::Whole(pieces) = &tunnelled
-            && self.send_pieces(annotations, pieces, (fields, number), cx)
+            && self.send_pieces(annotations, pieces, fields, number, cx)
         {
             return Sent::Whole(number);
         }
@@ -89,7 +90,8 @@ impl Outbox {
         &mut self,
         annotations: &[u8],
         [lengths, body, head]: &[Bytes; 3],
-        (fields, number): (TransferFields, u32),
+        fields: TransferFields,
+        number: u32,
         cx: &mut Context<'_>,
     ) -> bool {
         let content = lengths.len() + body.len() + head.len();

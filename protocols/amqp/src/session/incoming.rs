@@ -315,7 +315,7 @@ impl Session {
         }
         let request = Request::Transfer(channel, partial.number);
         let upload = UploadId(cx.ids.next_body_id(channel));
-        match Upload::begin(received, (target, tunnelled), upload, session, request, cx) {
+        match Upload::begin(received, target, tunnelled, upload, session, request, cx) {
             Ok(None) => Ok(()),
             Ok(Some(begun)) => {
                 partial.share.hold(begun.held(), usize::MAX);

@@ -62,7 +62,7 @@ impl Session {
         let free = handle as usize;
         self.handles.insert(attach.handle, handle);
         self.detached.remove(&attach.handle);
-        if self.attach_federated(handle, (attach, frame), cx)? {
+        if self.attach_federated(handle, attach, frame, cx)? {
             return Ok(());
         }
         let endpoint = self.endpoint(handle);

@@ -90,7 +90,7 @@ impl Session {
         };
         let (Sent::Whole(number) | Sent::Begun(number)) = match tunnel {
             Some(tunnel) => {
-                (self.outbox).send_tunnelled(delivery, fields, (tunnel, &annotations), cx)
+                (self.outbox).send_tunnelled(delivery, fields, tunnel, &annotations, cx)
             }
             None => self.outbox.send(delivery, fields, &annotations, cx),
         };

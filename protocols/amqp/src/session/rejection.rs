@@ -119,7 +119,7 @@ impl Session {
             return;
         };
         if self.is_own(handle) {
-            return self.site_message_refused(handle, (number, delivery.is_settled), refusal, cx);
+            return self.site_message_refused(handle, number, delivery.is_settled, refusal, cx);
         }
         // Without credit, a transacted producer would wait for capacity before it reaches the commit that must fail.
         if !delivery.is_settled && delivery.transaction.is_none() {
@@ -164,7 +164,8 @@ impl Session {
     fn site_message_refused(
         &mut self,
         handle: u32,
-        (number, is_settled): (u32, bool),
+        number: u32,
+        is_settled: bool,
         refusal: &Refusal,
         cx: &mut Context<'_>,
     ) {

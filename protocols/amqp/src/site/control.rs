@@ -58,7 +58,8 @@ impl Purpose {
     /// Sends the attach frame that begins such a link.
     pub fn attach(
         self,
-        (name, is_sender): (&str, bool),
+        name: &str,
+        is_sender: bool,
         properties: &Entries,
         endpoint: Endpoint,
         cx: &mut Context<'_>,

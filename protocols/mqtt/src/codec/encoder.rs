@@ -181,13 +181,14 @@ pub fn acknowledge(
 /// Appends a SUBACK with one reason for each filter. In MQTT 3.1.1 every refusal is 0x80 [MQTT-3.9.3-2]. MQTT 3.1 has no
 /// failure code, so it gets "QoS 0 granted".
 pub fn sub_ack(packet_id: u16, reasons: &[Reason], version: Version, out: &mut BytesMut) {
-    explained_sub_ack(packet_id, (reasons, None), version, out);
+    explained_sub_ack(packet_id, reasons, None, version, out);
 }
 
 /// Appends a SUBACK, in MQTT 5.0 with this Reason String.
 pub(crate) fn explained_sub_ack(
     packet_id: u16,
-    (reasons, text): (&[Reason], Option<&str>),
+    reasons: &[Reason],
+    text: Option<&str>,
     version: Version,
     out: &mut BytesMut,
 ) {

@@ -22,7 +22,8 @@ impl Attaching {
     pub(super) fn find_source(
         &mut self,
         open: Box<ConsumerOpen>,
-        (attach, source): (&Attach<'_>, &Source<'_>),
+        attach: &Attach<'_>,
+        source: &Source<'_>,
         endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {

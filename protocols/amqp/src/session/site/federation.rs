@@ -108,8 +108,15 @@ impl Session {
         properties.symbol(VERSION, Value::Int(2));
         properties.symbol(CONFIGURATION, Value::Map(configuration.map()));
         properties.symbol(NAME, Value::String(&federation.name));
-        let name = ("control-link", &*federation.name);
-        if let Some(handle) = self.open_control(Purpose::Policies, name, true, &properties, cx) {
+
+        if let Some(handle) = self.open_control(
+            Purpose::Policies,
+            "control-link",
+            &federation.name,
+            true,
+            &properties,
+            cx,
+        ) {
             self.begin_federation(Federation::new(federation.name, handle), cx);
         }
     }
@@ -117,7 +124,8 @@ impl Session {
     fn open_control(
         &mut self,
         purpose: Purpose,
-        (role, federation): (&str, &str),
+        role: &str,
+        federation: &str,
         is_sender: bool,
         properties: &Entries,
         cx: &mut Context<'_>,
@@ -128,7 +136,7 @@ impl Session {
         };
         let unique = cx.new_node_name();
         let name = format!("federation-{role}:{federation}:{}:{unique}", cx.node_id);
-        purpose.attach((&name, is_sender), properties, self.endpoint(handle), cx);
+        purpose.attach(&name, is_sender, properties, self.endpoint(handle), cx);
         let mut opening = Opening::new(What::Control(purpose));
         opening.sent(Some(ATTACH_TIMEOUT), cx);
         self.links[handle as usize] = Some(Link::Opening(Box::new(opening)));
@@ -178,7 +186,8 @@ impl Session {
                 if is_needed
                     && let Some(handle) = self.open_control(
                         Purpose::Events,
-                        (role, &name),
+                        role,
+                        &name,
                         is_sender,
                         &Entries::default(),
                         cx,
@@ -240,7 +249,8 @@ impl Session {
     pub(in crate::session) fn attach_federated(
         &mut self,
         handle: u32,
-        (attach, frame): (&Attach<'_>, &[u8]),
+        attach: &Attach<'_>,
+        frame: &[u8],
         cx: &mut Context<'_>,
     ) -> Result<bool, Fault> {
         let endpoint = self.endpoint(handle);

@@ -60,7 +60,7 @@ fn sent(entry: &Message, target: &str) -> Option<BytesMut> {
         monotonic: Instant::from_nanos(0),
         wall: 0,
     };
-    let rest = delivery::write((&delivery, &annotations), now, None, &mut out);
+    let rest = delivery::write(&delivery, &annotations, now, None, &mut out);
     out.extend_from_slice(rest.body.map_or(&[], |it| it));
     Some(out)
 }

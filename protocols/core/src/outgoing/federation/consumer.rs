@@ -220,7 +220,7 @@ impl Consumer {
                 let address = self.destination.address(head);
                 let (message, _) = from_broker(&receive.message, address, &mut cx.out.scratch);
                 self.attempts = attempts(receive.delivery_count);
-                self.send(message, None, (head.id, cost), upstream, cx);
+                self.send(message, None, head.id, cost, upstream, cx);
             }
             (Packet::ReceiveLarge(receive), false) => self.begin_large(&receive, cx),
             (Packet::ReceiveContinuation(part), true) => self.append(&part, upstream, cx),
@@ -240,7 +240,8 @@ impl Consumer {
         &mut self,
         mut message: Message,
         upload: Option<UploadId>,
-        (id, cost): (i64, usize),
+        id: i64,
+        cost: usize,
         upstream: &Upstream,
         cx: &mut Context<'_>,
     ) {
@@ -318,7 +319,7 @@ impl Consumer {
             self.window.large_ended();
             let upload = large.has_content.then(|| large.upload.id());
             let (message, _) = Box::new(large.reader).finish();
-            self.send(message, upload, (large.id, 0), upstream, cx);
+            self.send(message, upload, large.id, 0, upstream, cx);
         }
     }
 

@@ -52,7 +52,8 @@ impl Branch {
     /// Begins in an XA session.
     pub fn begin(
         session: SessionChannel,
-        (xid, messages): (id::Xid, Vec<BranchMessage>),
+        xid: id::Xid,
+        messages: Vec<BranchMessage>,
         encoder: Encoder,
         cx: &mut Context<'_>,
     ) -> Self {

@@ -273,12 +273,7 @@ impl ScaleDown {
                 };
                 let encoder = Encoder::for_target(&forward, cx.client, self.embedding.clone());
                 let session = self.sessions().branches;
-                Work::Branch(Box::new(Branch::begin(
-                    session,
-                    (xid, messages),
-                    encoder,
-                    cx,
-                )))
+                Work::Branch(Box::new(Branch::begin(session, xid, messages, encoder, cx)))
             }
             scale_down::Step::Announce => {
                 let announcement = Packet::ScaleDownAnnouncement(ScaleDownAnnouncement {
