@@ -35,6 +35,10 @@ impl Member {
         if let Some(first) = name.get_mut(..1) {
             first.make_ascii_uppercase();
         }
+        // The overview's totals replace this attribute, which existing rules may name.
+        if name == "ClientTotals" {
+            "TotalMessageCount".clone_into(&mut name);
+        }
         let is_flag = class
             .attribute(&name)
             .is_some_and(|it| it.of.0 == "boolean");
@@ -85,6 +89,12 @@ mod tests {
     use hind_model::management::Kind;
 
     use super::*;
+
+    #[test]
+    fn the_totals_of_the_overview_fall_under_the_rules_for_the_total_message_count() {
+        let member = Member::read(Class::of(Kind::Broker), "ClientTotals");
+        assert_eq!(member.method, "getTotalMessageCount");
+    }
 
     #[test]
     fn a_call_with_a_revision_has_the_signature_of_the_call_without() {

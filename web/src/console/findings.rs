@@ -59,19 +59,22 @@ impl Subject {
     }
 }
 
-/// The findings about a queue.
+/// The findings and notes about a queue.
 pub async fn of_queue(cx: &Context<'_>, queue: &Resource) -> Vec<Notice> {
     let with = vec![Json::from(&queue.name), Json::Null];
-    let findings = match cx.ask("explainQueue", with).await {
-        Ok(answer) => answer.list("findings"),
+    let (findings, notes) = match cx.ask("explainQueue", with).await {
+        Ok(answer) => (answer.list("findings"), answer.words("notes")),
         Err(fault) if fault.cause == Cause::Denied => return Vec::new(),
         Err(fault) => return vec![Notice::failure(&fault.message)],
     };
-    if findings.is_empty() {
+    if findings.is_empty() && notes.is_empty() {
         let text = "Nothing holds up this queue's consumers or producers.";
         return vec![Notice::new("good", text)];
     }
-    findings.iter().map(notice).collect()
+    let notes = notes
+        .iter()
+        .map(|it| Notice::new("info", text::line(it, TEXT_MAX)));
+    findings.iter().map(notice).chain(notes).collect()
 }
 
 /// The most severe findings about the broker, for the overview. `None` if the user may not ask.
