@@ -10,6 +10,8 @@ mod instance;
 mod interruption;
 mod json;
 mod position;
+#[cfg(test)]
+mod reference_page;
 mod table;
 mod template;
 mod terminal;

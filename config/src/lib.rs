@@ -17,6 +17,8 @@ pub mod logging;
 mod nearest;
 mod percent;
 pub mod properties_file;
+#[cfg(test)]
+mod reference_page;
 pub mod security;
 mod settings;
 #[doc(hidden)]

@@ -11,9 +11,9 @@ use std::sync::LazyLock;
 use crate::value::Value;
 
 const ELEMENTS: &str = include_str!("../vocabulary/elements.tsv");
-const ADDITIONS: &str = include_str!("../vocabulary/additions.tsv");
+pub(crate) const ADDITIONS: &str = include_str!("../vocabulary/additions.tsv");
 const STATUSES: &str = include_str!("../vocabulary/statuses.tsv");
-const PARAMETERS: &str = include_str!("../vocabulary/acceptor-parameters.tsv");
+pub(crate) const PARAMETERS: &str = include_str!("../vocabulary/acceptor-parameters.tsv");
 
 /// The type of `<core>`.
 pub(crate) const ROOT: &str = "configurationType";
@@ -183,7 +183,7 @@ fn word(row: &[&'static str], status: Option<&[&'static str]>) -> Word {
 }
 
 /// `side name value default status harmless reason`.
-fn parameter(row: &[&'static str]) -> Word {
+pub(crate) fn parameter(row: &[&'static str]) -> Word {
     Word {
         place: Place::Attribute,
         name: row[1],

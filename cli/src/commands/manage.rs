@@ -9,7 +9,7 @@ use crate::{json, terminal};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Arguments {
-    /// The resource: broker, queue.NAME, address.NAME, acceptor.NAME or divert.NAME.
+    /// The resource: broker, queue.NAME, address.NAME, acceptor.NAME, divert.NAME, bridge.NAME or another KIND.NAME.
     resource: String,
     /// The operation, such as resetAllGroups, or the getter of an attribute, such as getMessageCount.
     operation: String,

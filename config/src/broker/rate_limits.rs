@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 
 use hind_model::security::rates::{RateSetting, RateSettings};
 
-use crate::error::{Effective, Findings};
+use crate::error::Findings;
 use crate::xml::Element;
 use crate::xml::reader::Reader;
 
@@ -30,10 +30,10 @@ pub(crate) fn read(core: &Element, findings: &mut Findings) -> RateSettings {
     }
 }
 
-/// Whether a value is one of these settings, which all apply without a restart.
-pub(crate) fn includes(value: &Effective) -> bool {
+/// Whether an effective name is that of one of these settings, which all apply without a restart.
+pub(crate) fn includes(name: &str) -> bool {
     matches!(
-        value.name.rsplit('/').next(),
+        name.rsplit('/').next(),
         Some(MESSAGES | BYTES | LOGIN_THROTTLING | STRICT_THROTTLING)
     )
 }

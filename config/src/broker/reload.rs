@@ -9,7 +9,7 @@ use crate::error::Effective;
 use crate::settings::Settings;
 
 /// The elements that always apply without a restart.
-const RELOADABLE: [&str; 8] = [
+pub(crate) const RELOADABLE: [&str; 8] = [
     "address-settings",
     "addresses",
     "bridges",
@@ -50,7 +50,7 @@ impl Settings {
             element => !is_reloadable(element),
         });
         let applies =
-            |value: &Effective| is_reloadable(element(value)) || rate_limits::includes(value);
+            |value: &Effective| is_reloadable(element(value)) || rate_limits::includes(&value.name);
         let mut settings = self.clone();
         settings.addresses.clone_from(&anew.addresses);
         settings.diverts.clone_from(&anew.diverts);

@@ -259,7 +259,7 @@ def test_prometheus_has_data_for_the_whole_dashboard_and_raises_the_alerts(hind,
                   "artemis_address_dropped_messages_total", "artemis_bridge_up", "artemis_bridge_waiting_messages",
                   "artemis_broker_connection_up", "artemis_broker_connection_wanted", "artemis_mirror_lag_seconds"}
         assert set(re.findall(r"\b(?:artemis|process)_\w+", RULES.read_text())) - absent <= names
-        documented = set(re.findall(r"`(\w+)", (REPOSITORY / "docs/guides/monitoring.md").read_text()))
+        documented = set(re.findall(r"`(\w+)", (REPOSITORY / "docs/reference/metrics.md").read_text()))
         families = re.findall(r"^# TYPE (\w+)", scrape(pair.primary), re.MULTILINE)
         assert [name for name in families if name not in documented] == []
 

@@ -4,6 +4,8 @@
 pub mod class;
 mod names;
 pub mod object_name;
+#[cfg(test)]
+mod reference_page;
 
 pub use names::Names;
 pub(crate) use names::{KINDS, naming_attributes};

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `/metrics` for Prometheus, with the names and labels of Artemis's Micrometer gauges. `docs/guides/monitoring.md` lists them.
+//! `/metrics` for Prometheus, with the names and labels of Artemis's Micrometer gauges. `docs/reference/metrics.md` lists them.
 //!
 //! The text of 50,000 queues exceeds 100 MB. So a scrape copies the values into a compact `Table`, a portion per turn, and
 //! the text is written while it is sent.
 
 mod broker;
 mod families;
+#[cfg(test)]
+mod reference_page;
 mod table;
 #[cfg(test)]
 mod tests;

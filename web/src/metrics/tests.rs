@@ -14,9 +14,14 @@ use super::*;
 use crate::broker::{Broker, Pending};
 use crate::status::Status;
 
+/// One item, with the members that any of the three lists of states needs.
+const STATES: &str = r#"[{"mirror":{},"policies":[{}],"connected":true,"lag":0,"lagMillis":0,"retentionPercent":0}]"#;
+
 /// Each queue has an address of its name. Every number is 1,500, and names that start with `hidden` have no metrics.
 #[derive(Default)]
-struct Scripted {
+pub(super) struct Scripted {
+    /// Replaces the status of a plain active broker. The broker then also has a bridge, a site and a stream consumer.
+    pub monitor: Option<Box<dyn Monitor>>,
     queues: Vec<String>,
     turn_busy: Option<Duration>,
     seconds: AtomicU64,
@@ -29,7 +34,12 @@ impl Broker for Scripted {
             let values = attributes.iter().map(|attribute| match attribute.as_str() {
                 "Address" => name.into(),
                 "MetricsEnabled" => (!name.starts_with("hidden")).into(),
-                "MessagesReplaced" => Json::Null,
+                "MessagesReplaced" if self.monitor.is_none() => Json::Null,
+                "BridgeStates" | "SiteStates" | "StreamConsumerStates"
+                    if self.monitor.is_some() =>
+                {
+                    Json::parse(STATES).expect("JSON")
+                }
                 _ => Json::Number(1_500),
             });
             let (name, values) = (name.into(), values.collect());
@@ -66,7 +76,7 @@ impl Monitor for Scripted {
 }
 
 impl Scripted {
-    fn with(queues: impl IntoIterator<Item = impl ToString>) -> Self {
+    pub fn with(queues: impl IntoIterator<Item = impl ToString>) -> Self {
         Self {
             queues: queues.into_iter().map(|it| it.to_string()).collect(),
             ..Self::default()
@@ -85,14 +95,18 @@ impl Scripted {
         };
         let request = http::Request::builder().header("accept", accept);
         let request = request.body(bytes::Bytes::new()).expect("a request");
-        let scrape = pin!(metrics.handle(management, self, &request));
+        let scrape = pin!(metrics.handle(
+            management,
+            self.monitor.as_deref().unwrap_or(self),
+            &request
+        ));
         match scrape.poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(response) => response,
             Poll::Pending => panic!("the scripted broker answers at once"),
         }
     }
 
-    fn text(&self, accept: &str) -> String {
+    pub fn text(&self, accept: &str) -> String {
         let (mut head, body) = self.scrape(&Metrics::default(), accept).into_parts();
         let rest = head.extensions.remove::<Remainder>().into_iter().flatten();
         let pieces: Vec<_> = std::iter::once(body).chain(rest).collect();

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Generates `docs/reference/log-messages.md` from the catalogue, and tests that the committed page is current.
 
-use std::path::Path;
-use std::{env, fs};
+use expect_test::expect_file;
 
 use super::{Entry, SUBJECTS, Subject};
 
-const REGENERATE: &str = "HIND_UPDATE_DOCS=1 cargo test -p hind-logging catalogue";
+const REGENERATE: &str = "UPDATE_EXPECT=1 cargo test -p hind-logging catalogue";
 
 const INTRODUCTION: &str = "\
 Every WARN and ERROR line of the broker starts with an id:
@@ -47,12 +46,5 @@ fn row(entry: &Entry) -> String {
 
 #[test]
 fn the_reference_page_matches_the_catalogue() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/log-messages.md");
-    if env::var_os("HIND_UPDATE_DOCS").is_some() {
-        fs::write(&path, page()).expect("the page is writable");
-    }
-    assert!(
-        fs::read_to_string(&path).expect("the page is readable") == page(),
-        "docs/reference/log-messages.md is out of date. Regenerate it with: {REGENERATE}"
-    );
+    expect_file!["../../../../docs/reference/log-messages.md"].assert_eq(&page());
 }
