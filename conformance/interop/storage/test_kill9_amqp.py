@@ -17,6 +17,7 @@ import threading
 
 import pytest
 
+from support.kill9 import Findings
 from support.raw_amqp import (
     ACCEPTED,
     ATTACH,
@@ -128,7 +129,7 @@ class Round:
         self.sent = 0
         self.kept, self.gone, self.open = set(), set(), []  # certain to come, certain not to, and groups of which all or none do
         self.consumed, self.done = set(), set()  # all that came, and what must not come again
-        self.findings = []
+        self.findings = Findings()
 
     def killer(self):
         timer = threading.Timer(self.random.uniform(0.05, self.longest), self.broker.kill9)
@@ -220,11 +221,9 @@ class Round:
         self.consume()
         self.broker.start()
         self.drain()
-        lost, ghosts = self.kept - self.consumed, self.gone & self.consumed
-        halves = [group for group in self.open if 0 < len(set(group) & self.consumed) < len(group)]
-        for what, wrong in (("lost", lost), ("rolled back, and came", ghosts), ("half a transaction", halves)):
-            if wrong:
-                self.findings.append(f"{what}: {len(wrong)}, first {sorted(wrong)[:5]}")
+        self.findings.check("lost", self.kept - self.consumed)
+        self.findings.check("rolled back, and came", self.gone & self.consumed)
+        self.findings.check("half a transaction", [group for group in self.open if 0 < len(set(group) & self.consumed) < len(group)])
         return (f"{self.sent} sent, {len(self.kept)} certain, {len(self.gone)} rolled back, {len(self.open)} in doubt, "
                 f"{len(self.done)} settled before the second kill")
 

@@ -13,7 +13,6 @@ reconnect. In the end:
 Settings: `kills` and `messages` of a round, `window` (messages in flight), `size` of a body, and `seed`.
 """
 
-import itertools
 import random
 import threading
 import time
@@ -24,10 +23,9 @@ from paho.mqtt.client import CallbackAPIVersion, Client, MQTTv5, MQTTv311
 from paho.mqtt.packettypes import PacketTypes
 
 from support.broker import PASSWORD, USER
-from support.kill9 import body_of, repeated
+from support.kill9 import STALL_SECONDS, Findings, body_of, number_of, out_of_order, repeated
 from support.paho import properties
 
-STALL_SECONDS = 30
 SESSION_SECONDS = 3600
 
 
@@ -106,7 +104,7 @@ class Subscriber(Peer):
             raise AssertionError("no SUBACK")
 
     def message(self, _client, _userdata, message):
-        number = int(message.payload.split(b" ", 1)[0])
+        number = number_of(message.payload.decode())
         if message.payload.decode() != body_of(number, len(message.payload)):
             self.changed.append(number)
         self.how.setdefault(number, []).append(f"connection {len(self.presents)}, id {message.mid}{', DUP' if message.dup else ''}")
@@ -180,22 +178,17 @@ class Round:
                 raise AssertionError(f"nothing came for {STALL_SECONDS} s while waiting for {what}; {said()}")
 
     def judge(self, once, exactly, publisher):
-        findings = []
-
-        def check(name, wrong):
-            if wrong:
-                findings.append(f"{name}: {len(wrong)} messages, first {sorted(wrong)[:5]}")
-
+        findings = Findings()
         messages = self.options.messages
         twos = [number for number in exactly.came if number % 2 and number < messages]
-        check("QoS 2 twice", repeated(twos))
+        findings.check("QoS 2 twice", repeated(twos))
         findings.extend(f"  {number}: {'; '.join(exactly.how[number])}" for number in sorted(repeated(twos))[:5])
         for subscriber in (once, exactly):
-            check("changed", set(subscriber.changed))
-            check("never sent", {number for number in subscriber.came if number > messages + 2})
+            findings.check("changed", set(subscriber.changed))
+            findings.check("never sent", {number for number in subscriber.came if number > messages + 2})
             for qos in (1, 2):
                 firsts = list(dict.fromkeys(number for number in subscriber.came if number % 2 == qos - 1 and number < messages))
-                check(f"out of order at QoS {qos}", {later for earlier, later in itertools.pairwise(firsts) if later < earlier})
+                findings.check(f"out of order at QoS {qos}", out_of_order(firsts))
             if not all(subscriber.presents[1:]) or len(subscriber.presents) <= self.options.kills:
                 findings.append(f"a session was not there after a restart: {subscriber.presents}")
         if not all(publisher.presents[1:]):

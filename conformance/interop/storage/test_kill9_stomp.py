@@ -15,7 +15,6 @@ Settings: `messages` of a round, `window` (receipts awaited at once), `size` of 
 leaves the instance and its data of before the last start.
 """
 
-import itertools
 import random
 import threading
 import time
@@ -24,10 +23,9 @@ from types import SimpleNamespace
 import pytest
 import stomp
 
-from support.kill9 import body_of, repeated
+from support.kill9 import STALL_SECONDS, Findings, body_of, number_of, out_of_order, repeated
 from support.stomp_py import Broken, Client, text
 
-STALL_SECONDS = 30
 WINDOW_BYTES = 1 << 20  # what a consumer may have unacknowledged: enough that a round takes seconds
 
 
@@ -148,7 +146,7 @@ class Round:
             while not numbers or numbers[-1] != self.sent - 1:
                 link.wait(lambda: len(link.frames) > len(numbers), "messages")
                 for frame in link.frames[len(numbers):]:
-                    number = int(text(frame).split(" ", 1)[0])
+                    number = number_of(text(frame))
                     assert text(frame) == body_of(number, self.options.size), f"message {number} was changed"
                     numbers.append(number)
                     link.client.post("ACK", {"id": frame.headers["ack"], "receipt": str(number)})
@@ -187,20 +185,14 @@ class Round:
 
     def judge(self, killed_at, acknowledged_before):
         first, second = self.delivered
-        findings = []
-
-        def check(name, wrong):
-            if wrong:
-                findings.append(f"{name}: {len(wrong)} messages, first {sorted(wrong)[:5]}")
-
+        findings = Findings()
         consumed = set(first) | set(second)
-        check("lost (receipt arrived, never consumed)", self.receipted - consumed)
-        check("consumed again after the receipt of its acknowledgement", acknowledged_before & set(second))
-        check("never sent", {number for number in consumed if number >= self.sent})
+        findings.check("lost (receipt arrived, never consumed)", self.receipted - consumed)
+        findings.check("consumed again after the receipt of its acknowledgement", acknowledged_before & set(second))
+        findings.check("never sent", {number for number in consumed if number >= self.sent})
         for name, numbers in (("before", first), ("after", second)):
-            check(f"twice by one start of the broker ({name} the second kill)", repeated(numbers))
-            out_of_order = {later for earlier, later in itertools.pairwise(numbers) if later < earlier}
-            check(f"out of order ({name} the second kill)", out_of_order)
+            findings.check(f"twice by one start of the broker ({name} the second kill)", repeated(numbers))
+            findings.check(f"out of order ({name} the second kill)", out_of_order(numbers))
         again = len(set(first) & set(second))
         starts = ", ".join(f"{seconds:.2f}" for seconds in self.restarts)
         line = (f"{self.sent} sent, killed at {killed_at}, {len(self.receipted)} receipted, {len(consumed)} consumed, "

@@ -3,18 +3,23 @@
 
 import random
 import resource
+import socket
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Self
 
 import pytest
 
 from support.broker import Broker, Change, wait_until
+from support.raw_amqp import RawAmqp
+from support.raw_mqtt import RawMqtt
 from support.raw_stomp import RawStomp
 
 SILENT = 10_000
 SPARE_FILES = 500
+HANDSHAKE_SECONDS = 10  # the acceptor's default
 SILENT_KIB_MAX = 8  # resident memory per connection that says nothing
 GROWTH_KIB_MAX = 64 * 1024  # that may stay, and that may be there for a moment, over what was resident before
 BODY_KIB_MAX = 100 * 1024  # a client that is let in may send one body of this size (and be refused beyond it)
@@ -82,11 +87,60 @@ def mutated(original: bytes, randomness: random.Random) -> bytes:
     return bytes(data)
 
 
+def noise(randomness: random.Random) -> bytes:
+    """Random bytes, from one to several TCP segments."""
+    return randomness.randbytes(randomness.choice([1, 7, 100, 2000, 20_000]))
+
+
+def throw(client: RawAmqp | RawMqtt | RawStomp, data: bytes, randomness: random.Random) -> None:
+    """Sends and closes the client: at once, or after an answer or a short wait. The broker may close first, or stay silent."""
+    with client, suppress(OSError):
+        client.send(data)
+        if randomness.random() < 0.2:
+            client.socket.settimeout(0.05)
+            client.socket.recv(4096)
+
+
 def silent_count() -> int:
     """How many connections a phase holds at once. Skips the test if this process may not open so many."""
     if resource.getrlimit(resource.RLIMIT_NOFILE)[0] - SPARE_FILES < SILENT:
         pytest.skip(f"{SILENT} connections need more open files than the system allows")
     return SILENT
+
+
+@contextmanager
+def held_connections(broker: Broker, protocol: str, sent: Callable[[int], bytes] | None = None) -> Iterator[tuple[list[socket.socket], str]]:
+    """Holds `SILENT` connections that each send `sent(number)` or nothing, and checks their memory. Yields them and a summary."""
+    count = silent_count()
+    before = broker.memory_kib()
+    held = []
+    with ExitStack() as stack:
+        for number in range(count):
+            # Loopback has 28,000 ports for one pair of addresses; several addresses leave no port in TIME_WAIT behind us.
+            one = socket.create_connection(("127.0.0.1", broker.port(protocol)), 10, (f"127.0.0.{2 + number % 8}", 0))
+            held.append(stack.enter_context(one))
+            if sent:
+                one.sendall(sent(number))
+        per_connection = (broker.memory_kib() - before) / count
+        assert per_connection <= SILENT_KIB_MAX, f"{per_connection:.1f} KiB resident per connection without a login"
+        yield held, f"{count} connections, {per_connection:.2f} KiB each"
+
+
+def unfinished_logins(broker: Broker, protocol: str, login: Callable[[int], bytes]) -> str:
+    """Holds connections that each send only a part of `login(number)`, until the broker has closed them all."""
+
+    def part(number: int) -> bytes:
+        whole = login(number)
+        return whole[:1 + number % (len(whole) - 1)]
+
+    with held_connections(broker, protocol, part) as (held, summary):
+        end = time.monotonic() + 3 * HANDSHAKE_SECONDS
+        for one in held:
+            one.settimeout(max(0.01, end - time.monotonic()))
+            with suppress(ConnectionError):
+                while one.recv(1000):
+                    pass
+        return f"{summary}, all closed by the broker"
 
 
 class Watch:

@@ -5,14 +5,13 @@ Half-finished logins by the thousand, slow ones, random bytes, mutated conversat
 nested 100,000 deep, sessions and links without number, clients that read nothing or say nothing.
 """
 
-import socket
 import struct
 import time
 from contextlib import suppress
 
 import pytest
 
-from support.abuse import BODY_KIB_MAX, GROWTH_KIB_MAX, SILENT_KIB_MAX, Watch, mutated, silent_count
+from support.abuse import BODY_KIB_MAX, GROWTH_KIB_MAX, HANDSHAKE_SECONDS, Watch, mutated, noise, throw, unfinished_logins
 from support.broker import acceptor_parameters
 from support.raw_amqp import (
     ACCEPTED,
@@ -43,7 +42,6 @@ from support.raw_amqp import (
 )
 from support.raw_stomp import RawStomp
 
-HANDSHAKE_SECONDS = 10  # the acceptor's default
 IDLE_MILLIS = 1000  # on the shared port
 CONVERSATIONS = 2000
 DEPTH = 100_000
@@ -92,29 +90,7 @@ def nested(depth):
 
 def half_finished(broker, randomness):
     """10,000 logins that stop in the middle, all held at once; the broker closes them in its own time."""
-    count = silent_count()
-    before = broker.memory_kib()
-    held = []
-    try:
-        for number in range(count):
-            # Loopback has 28,000 ports for one pair of addresses; several addresses leave no port in TIME_WAIT behind us.
-            one = socket.create_connection(("127.0.0.1", broker.port("amqp")), 10, (f"127.0.0.{2 + number % 8}", 0))
-            held.append(one)
-            one.sendall(UNTIL_LOGIN[:1 + number % (len(UNTIL_LOGIN) - 1)])
-        per_connection = (broker.memory_kib() - before) / count
-        assert per_connection <= SILENT_KIB_MAX, f"{per_connection:.1f} KiB resident per half login"
-        end = time.monotonic() + 3 * HANDSHAKE_SECONDS
-        for one in held:
-            one.settimeout(max(0.01, end - time.monotonic()))
-            try:
-                while one.recv(1000):
-                    pass
-            except ConnectionError:
-                pass
-        return f"{count} connections, {per_connection:.2f} KiB each, all closed by the broker"
-    finally:
-        for one in held:
-            one.close()
+    return unfinished_logins(broker, "amqp", lambda _: UNTIL_LOGIN)
 
 
 def slow(broker, randomness):
@@ -141,10 +117,10 @@ def slow(broker, randomness):
 def random_bytes(broker, randomness):
     """Random bytes from the first one on, instead of the login, behind it, and in frames."""
     for number in range(CONVERSATIONS):
-        data = randomness.randbytes(randomness.choice([1, 7, 100, 2000, 20_000]))
+        data = noise(randomness)
         if number % 2:
             data = struct.pack(">IBBH", len(data) + 8, 2, number % 4 // 2, 0) + data
-        throw(broker, (b"", SASL, LOGIN, HELLO, HELLO + begin())[number % 5] + data, randomness)
+        throw(RawAmqp(broker.port("amqp"), seconds=5), (b"", SASL, LOGIN, HELLO, HELLO + begin())[number % 5] + data, randomness)
     return f"{CONVERSATIONS} connections"
 
 
@@ -153,20 +129,8 @@ def mutations(broker, randomness):
     for number in range(2 * CONVERSATIONS):
         # Half of them wrong only behind the login.
         kept = len(HELLO) * (number % 2)
-        throw(broker, CONVERSATION[:kept] + mutated(CONVERSATION[kept:], randomness), randomness)
+        throw(RawAmqp(broker.port("amqp"), seconds=5), CONVERSATION[:kept] + mutated(CONVERSATION[kept:], randomness), randomness)
     return f"{2 * CONVERSATIONS} conversations"
-
-
-def throw(broker, data, randomness):
-    """Sends and goes away: at once, or after an answer or a little waiting."""
-    with RawAmqp(broker.port("amqp"), seconds=5) as client:
-        try:
-            client.send(data)
-            if randomness.random() < 0.2:
-                client.socket.settimeout(0.05)
-                client.socket.recv(4096)
-        except OSError:
-            pass  # closed on us, or silent: both are fine
 
 
 def end_of(broker, data):

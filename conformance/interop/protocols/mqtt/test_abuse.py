@@ -5,13 +5,11 @@ Half-finished CONNECTs by the thousand, random bytes, mutated conversations of e
 acknowledges while a megabyte a second is published to it, retained topics without number.
 """
 
-import socket
 import struct
-import time
 
 import pytest
 
-from support.abuse import SILENT_KIB_MAX, Watch, mutated, silent_count
+from support.abuse import Watch, mutated, noise, throw, unfinished_logins
 from support.raw_mqtt import (
     CONNECT,
     DISCONNECT,
@@ -28,7 +26,6 @@ from support.raw_mqtt import (
     written,
 )
 
-HANDSHAKE_SECONDS = 10  # the acceptor's default, and a little
 CONVERSATIONS = 2000
 
 
@@ -54,37 +51,14 @@ def conversation(version, client):
 
 def half_finished(broker, randomness):
     """10,000 CONNECTs that stop in the middle, all held at once; the broker closes them in its own time."""
-    count = silent_count()
-    before = broker.memory_kib()
-    held = []
-    try:
-        for number in range(count):
-            # Loopback has 28,000 ports for one pair of addresses; several addresses leave no port in TIME_WAIT behind us.
-            one = socket.create_connection(("127.0.0.1", broker.port("mqtt")), 10, (f"127.0.0.{2 + number % 8}", 0))
-            held.append(one)
-            whole = hello(4 + number % 2, f"half-{number}")
-            one.sendall(whole[:1 + number % (len(whole) - 1)])
-        per_connection = (broker.memory_kib() - before) / count
-        assert per_connection <= SILENT_KIB_MAX, f"{per_connection:.1f} KiB resident per half CONNECT"
-        end = time.monotonic() + 3 * HANDSHAKE_SECONDS
-        for one in held:
-            one.settimeout(max(0.01, end - time.monotonic()))
-            try:
-                while one.recv(100):
-                    pass
-            except ConnectionError:
-                pass
-        return f"{count} connections, {per_connection:.2f} KiB each, all closed by the broker"
-    finally:
-        for one in held:
-            one.close()
+    return unfinished_logins(broker, "mqtt", lambda number: hello(4 + number % 2, f"half-{number}"))
 
 
 def random_bytes(broker, randomness):
     """2,000 connections with random bytes, half of them after a good CONNECT."""
     for number in range(CONVERSATIONS):
-        data = randomness.randbytes(randomness.choice([1, 7, 100, 2000, 20_000]))
-        throw(broker, (hello(4 + number % 4 // 2, "random") if number % 2 else b"") + data, randomness)
+        data = noise(randomness)
+        throw(RawMqtt(broker.port("mqtt"), seconds=5), (hello(4 + number % 4 // 2, "random") if number % 2 else b"") + data, randomness)
     return f"{CONVERSATIONS} connections"
 
 
@@ -92,20 +66,8 @@ def mutations(broker, randomness):
     """Good conversations of each version with a few bytes changed, removed or doubled."""
     for number in range(3 * CONVERSATIONS):
         good = conversation(3 + number % 3, f"mutated-{number % 50}")
-        throw(broker, mutated(good, randomness), randomness)
+        throw(RawMqtt(broker.port("mqtt"), seconds=5), mutated(good, randomness), randomness)
     return f"{3 * CONVERSATIONS} conversations"
-
-
-def throw(broker, data, randomness):
-    """Sends and goes away: at once, or after an answer or a little waiting."""
-    with RawMqtt(broker.port("mqtt"), seconds=5) as client:
-        try:
-            client.send(data)
-            if randomness.random() < 0.2:
-                client.socket.settimeout(0.05)
-                client.socket.recv(4096)
-        except OSError:
-            pass  # closed on us, or silent: both are fine
 
 
 def endless(broker, randomness):

@@ -6,13 +6,12 @@ Through all of it a witness sends and receives; every one of its messages must c
 """
 
 import queue
-import socket
 import threading
 import time
 
 import pytest
 
-from support.abuse import BODY_KIB_MAX, SILENT_KIB_MAX, Watch, mutated, silent_count
+from support.abuse import BODY_KIB_MAX, Watch, held_connections, mutated, noise, throw
 from support.broker import wait_until
 from support.raw_stomp import RawStomp, login
 
@@ -21,19 +20,8 @@ CONNECT = login()
 
 def silent(broker, randomness):
     """10,000 connections that say nothing, all held at once; the broker closes them in its own time."""
-    count = silent_count()
-    before = broker.memory_kib()
-    held = []
-    try:
-        for number in range(count):
-            # Loopback has 28,000 ports for one pair of addresses; several addresses leave no port in TIME_WAIT behind us.
-            held.append(socket.create_connection(("127.0.0.1", broker.port("stomp")), 10, (f"127.0.0.{2 + number % 8}", 0)))
-        per_connection = (broker.memory_kib() - before) / count
-        assert per_connection <= SILENT_KIB_MAX, f"{per_connection:.1f} KiB resident per silent connection"
-        return f"{count} connections, {per_connection:.2f} KiB each"
-    finally:
-        for connection in held:
-            connection.close()
+    with held_connections(broker, "stomp") as (_, summary):
+        return summary
 
 
 def slow(broker, randomness):
@@ -59,8 +47,8 @@ def slow(broker, randomness):
 def random_bytes(broker, randomness):
     """2,000 connections with random bytes, half of them after a good CONNECT."""
     for number in range(2000):
-        data = randomness.randbytes(randomness.choice([1, 7, 100, 2000, 20_000]))
-        throw(broker, (CONNECT if number % 2 else b"") + data, randomness)
+        data = noise(randomness)
+        throw(RawStomp(broker.port("stomp"), seconds=5), (CONNECT if number % 2 else b"") + data, randomness)
     return "2000 connections"
 
 
@@ -70,20 +58,8 @@ def mutations(broker, randomness):
             b"BEGIN\ntransaction:t\n\n\0SEND\ndestination:abuse.mutated\ntransaction:t\ncontent-length:3\n\nabc\0"
             b"COMMIT\ntransaction:t\n\n\0ACK\nid:1\n\n\0UNSUBSCRIBE\nid:1\n\n\0DISCONNECT\nreceipt:r\n\n\0")
     for _ in range(2000):
-        throw(broker, mutated(good, randomness), randomness)
+        throw(RawStomp(broker.port("stomp"), seconds=5), mutated(good, randomness), randomness)
     return "2000 conversations"
-
-
-def throw(broker, data, randomness):
-    """Sends and goes away: at once, or after an answer or a little waiting."""
-    with RawStomp(broker.port("stomp"), seconds=5) as client:
-        try:
-            client.send(data)
-            if randomness.random() < 0.2:
-                client.socket.settimeout(0.05)
-                client.socket.recv(4096)
-        except OSError:
-            pass  # closed on us, or silent: both are fine
 
 
 def refused(broker, data, allowed_seconds=20):
