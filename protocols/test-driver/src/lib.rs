@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 mod fan_out;
+pub mod fuzz;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -23,6 +23,7 @@ use hind_model::protocol::{Close as Closing, Connection as _, Outbound};
 use hind_model::security::user::Identity;
 use hind_model::terminus::{self, Resumed, TerminusCommand};
 use hind_model::time::Now;
+use hind_test_driver::fuzz::{self, Endings, for_each_seed};
 
 use crate::driver::{
     begin, detach, flow, frame, link, map, message, open, part, receives_from, sends_to, settles,
@@ -31,25 +32,14 @@ use crate::driver::{
 use crate::rendering::Sent;
 use crate::resuming::retained;
 
-/// Xorshift: the same numbers from the same seed, everywhere.
+/// Random numbers of 32 bits, the width of AMQP's handles and counters.
 #[derive(Debug)]
-struct Random(u64);
+struct Random(fuzz::Random);
 
 impl Random {
-    fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
     /// A number below `limit`.
     fn below(&mut self, limit: u32) -> u32 {
-        (self.next() >> 33) as u32 % limit
+        (self.0.number() >> 33) as u32 % limit
     }
 
     /// True with a probability of one in `times`.
@@ -89,7 +79,7 @@ fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
             bytes.drain(at..end);
         }
         _ => bytes[at..end].iter_mut().for_each(|byte| {
-            *byte = random.next() as u8;
+            *byte = random.0.number() as u8;
         }),
     }
 }
@@ -265,9 +255,7 @@ fn disposition(random: &mut Random) -> Disposition<'static> {
 /// Counts how the cases ended, to detect a fuzzer whose input is always refused.
 #[derive(Default, Debug)]
 struct Tally {
-    refused: u64,
-    left: u64,
-    open: u64,
+    endings: Endings,
     output: BTreeMap<String, u64>,
 }
 
@@ -453,7 +441,7 @@ impl Case {
             return self.notify(Event::Detached(consumer, refusal));
         }
         if random.once_in(30) {
-            return self.notify(Event::DownloadFailed(DownloadId(random.next() % 4)));
+            return self.notify(Event::DownloadFailed(DownloadId(random.0.number() % 4)));
         }
         self.delivered += 1;
         let (id, size) = (LargeId(1), 20);
@@ -515,7 +503,7 @@ fn handshake(random: &mut Random, max_frame_size: Option<u32>) -> Vec<u8> {
 
 /// Runs one case and counts its result.
 fn run(seed: u64, tally: &mut Tally) {
-    let mut random = Random::new(seed);
+    let mut random = Random(fuzz::Random::new(seed));
     let mut max_frame_size = random.one(&[None, Some(512), Some(10_000)]);
     let mut client = Client {
         has_session: true,
@@ -558,11 +546,7 @@ fn run(seed: u64, tally: &mut Tally) {
     }
     case.check_memory();
     check(&case.output, max_frame_size, tally);
-    match &case.close {
-        Some(Closing::Refused(_)) => tally.refused += 1,
-        Some(Closing::Orderly) => tally.left += 1,
-        None => tally.open += 1,
-    }
+    tally.endings.count(case.close.as_ref());
 }
 
 /// Checks that the output consists of whole frames within the client's limit, in a valid order.
@@ -610,20 +594,12 @@ fn check(output: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
 #[test]
 fn mutated_and_misordered_frames_cause_no_panic_leak_or_invalid_output() {
     let mut tally = Tally::default();
-    let seed = std::env::var("HIND_AMQP_SEED").ok();
-    if let Some(seed) = seed.and_then(|seed| seed.parse().ok()) {
-        run(seed, &mut tally);
+    if !for_each_seed("HIND_AMQP_SEED", std::env::var, 5_000, |seed| {
+        run(seed, &mut tally)
+    }) {
         return;
     }
-    for seed in 0..5_000 {
-        let case = std::panic::AssertUnwindSafe(|| run(seed, &mut tally));
-        let result = std::panic::catch_unwind(case);
-        assert!(
-            result.is_ok(),
-            "seed {seed}: HIND_AMQP_SEED={seed} runs it alone"
-        );
-    }
-    assert!(tally.refused > 500 && tally.left > 100 && tally.open > 1_000);
+    assert!(tally.endings.refused > 500 && tally.endings.left > 100 && tally.endings.open > 1_000);
     for name in ["transfer", "disposition", "flow", "detach", "end", "close"] {
         assert!(tally.output[name] > 1_000, "{tally:?}");
     }

@@ -4,36 +4,16 @@
 //!
 //! A failure prints its seed; `HIND_CORE_SEED=n` runs that case alone.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::catch_unwind;
 
 use bytes::{Bytes, BytesMut};
 use hind_core::codec::{Body, Frame, Packet, Version};
+use hind_test_driver::fuzz::{Random, for_each_seed};
 
 use crate::recordings::{all, encode};
 use crate::synthetic;
 
 const CASES: u64 = 150_000;
-
-/// Xorshift: the same numbers from the same seed, everywhere.
-pub struct Random(u64);
-
-impl Random {
-    pub fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    pub fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    /// A number below `limit`.
-    pub fn below(&mut self, limit: usize) -> usize {
-        (self.next() >> 11) as usize % limit.max(1)
-    }
-}
 
 /// Boundary values for lengths and counts.
 const LENGTHS: [i32; 12] = [
@@ -72,7 +52,7 @@ pub fn mutate(frame: &[u8], random: &mut Random) -> Vec<u8> {
     for _ in 0..=random.below(4) {
         let at = 4 + random.below(bytes.len() - 4);
         match random.below(6) {
-            0 => bytes[at] = random.next() as u8,
+            0 => bytes[at] = random.number() as u8,
             1 => bytes[at] ^= 1 << random.below(8),
             2 => {
                 let length = LENGTHS[random.below(LENGTHS.len())].to_be_bytes();
@@ -93,7 +73,7 @@ pub fn mutate(frame: &[u8], random: &mut Random) -> Vec<u8> {
     }
     // The length is right, or nothing else would be looked at; sometimes the number is another packet's.
     if random.below(16) == 0 {
-        bytes[4] = random.next() as u8;
+        bytes[4] = random.number() as u8;
     }
     let length = u32::try_from(bytes.len() - 4).expect("short");
     bytes[..4].copy_from_slice(&length.to_be_bytes());
@@ -155,22 +135,15 @@ fn look_into(packet: &Packet) {
 #[test]
 fn mutated_frames_are_rejected_or_round_trip() {
     let corpus = corpus();
-    let only = std::env::var("HIND_CORE_SEED").ok();
-    let seeds = match only.and_then(|seed| seed.parse::<u64>().ok()) {
-        Some(seed) => seed..seed + 1,
-        None => 0..CASES,
-    };
     let mut understood = 0;
-    for seed in seeds.clone() {
+    let ran_all = for_each_seed("HIND_CORE_SEED", std::env::var, CASES, |seed| {
         let mut random = Random::new(seed);
         let (frame, version) = &corpus[random.below(corpus.len())];
         let bytes = mutate(frame, &mut random);
-        match catch_unwind(AssertUnwindSafe(|| exercise(&bytes, *version))) {
-            Ok(packet) => understood += u64::from(packet),
-            Err(_) => panic!("HIND_CORE_SEED={seed}: {bytes:02x?}"),
-        }
-    }
-    if seeds.end - seeds.start == CASES {
+        let is_packet = catch_unwind(|| exercise(&bytes, *version));
+        understood += u64::from(is_packet.unwrap_or_else(|_| panic!("the frame: {bytes:02x?}")));
+    });
+    if ran_all {
         // Neither all nor nothing: the mutations reach what lies behind the first check.
         assert!(
             understood > CASES / 10 && understood < CASES * 9 / 10,

@@ -14,9 +14,10 @@ use hind_model::event::{Block, Event, Refusal};
 use hind_model::id::{LargeId, Ticket};
 use hind_model::message::{Kind, LargeBody, Message};
 use hind_model::protocol::Connection as _;
+use hind_test_driver::fuzz::Random;
 
 use crate::driver::{Driver, text};
-use crate::fuzz::{Random, mutate};
+use crate::fuzz::mutate;
 use crate::recordings::{Recording, all};
 
 const CASES: u64 = 400;

@@ -15,35 +15,9 @@ use hind_model::security::user::Identity;
 use hind_model::time::Now;
 use hind_mqtt::codec::{Connect, Frame, Kind, Limits, Packet as Decoded, Version};
 use hind_mqtt::{Connection, Options};
+use hind_test_driver::fuzz::{Endings, Mutation, Random, for_each_seed};
 
 use crate::driver::{packet, published};
-
-/// Xorshift: the same numbers from the same seed, everywhere.
-#[derive(Debug)]
-pub struct Random(u64);
-
-impl Random {
-    pub fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    pub fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    /// A number below `limit`.
-    pub fn below(&mut self, limit: usize) -> usize {
-        (self.next() >> 11) as usize % limit.max(1)
-    }
-
-    /// A random element.
-    fn one<T: Copy>(&mut self, of: &[T]) -> T {
-        of[self.below(of.len())]
-    }
-}
 
 const CONNECTS: [&str; 6] = [
     "<MQTT> 05 02 003c 00 <c>",
@@ -76,23 +50,26 @@ const PACKETS: [(u8, &str); 18] = [
     (0x10, "<MQTT> 05 02 003c 00 <c>"),
 ];
 
-/// Byte sequences that a mutation inserts.
-const INSERTIONS: [&[u8]; 14] = [
-    b"\0",
-    b"\xff",
-    b"\x80",
-    b"\xff\xff\xff\x7f",
-    b"\x80\x80\x80\x80\x01",
-    b"\xc0\x80",
-    b"\xed\xa0\x80",
-    b"#",
-    b"+",
-    b"\0\0",
-    b"\x26\0\0\0\0",
-    b"\x1f\0\x01r",
-    b"\x30\0",
-    b"$share/",
-];
+const MUTATION: Mutation = Mutation {
+    insertions: &[
+        b"\0",
+        b"\xff",
+        b"\x80",
+        b"\xff\xff\xff\x7f",
+        b"\x80\x80\x80\x80\x01",
+        b"\xc0\x80",
+        b"\xed\xa0\x80",
+        b"#",
+        b"+",
+        b"\0\0",
+        b"\x26\0\0\0\0",
+        b"\x1f\0\x01r",
+        b"\x30\0",
+        b"$share/",
+    ],
+    removed_below: 6,
+    copied_below: 24,
+};
 
 /// A valid conversation after CONNECT.
 pub fn conversation(random: &mut Random) -> Vec<u8> {
@@ -104,43 +81,10 @@ pub fn conversation(random: &mut Random) -> Vec<u8> {
     octets
 }
 
-fn mutate(octets: &mut Vec<u8>, random: &mut Random) {
-    let at = random.below(octets.len() + 1);
-    match random.below(6) {
-        0 => octets.truncate(at),
-        1 => {
-            let spice = random.one(&INSERTIONS);
-            octets.splice(at..at, spice.iter().copied());
-        }
-        2 => {
-            if let Some(octet) = octets.get_mut(at) {
-                *octet = random.next() as u8;
-            }
-        }
-        3 => {
-            let end = (at + random.below(6)).min(octets.len());
-            octets.drain(at..end);
-        }
-        4 => {
-            let end = (at + random.below(24)).min(octets.len());
-            let copy = octets[at..end].to_vec();
-            let to = random.below(octets.len() + 1);
-            octets.splice(to..to, copy);
-        }
-        _ => {
-            if let Some(octet) = octets.get_mut(at) {
-                *octet ^= 1 << random.below(8);
-            }
-        }
-    }
-}
-
 /// Counts of the outcomes, which reveal a fuzzer whose input is always rejected.
 #[derive(Default, Debug)]
 struct Tally {
-    refused: u64,
-    left: u64,
-    open: u64,
+    endings: Endings,
     commands: u64,
     bytes: u64,
 }
@@ -271,11 +215,11 @@ fn run(seed: u64, tally: &mut Tally) {
     let mut random = Random::new(seed);
     let mut octets = packet(0x10, random.one(&CONNECTS));
     if random.below(8) == 0 {
-        mutate(&mut octets, &mut random);
+        MUTATION.apply(&mut octets, &mut random);
     }
     let mut rest = conversation(&mut random);
     for _ in 0..random.below(4) {
-        mutate(&mut rest, &mut random);
+        MUTATION.apply(&mut rest, &mut random);
     }
     octets.extend(rest);
     let mut case = Case::new();
@@ -294,11 +238,7 @@ fn run(seed: u64, tally: &mut Tally) {
         }
     }
     check(&case.output);
-    match &case.close {
-        Some(Close::Refused(_)) => tally.refused += 1,
-        Some(Close::Orderly) => tally.left += 1,
-        None => tally.open += 1,
-    }
+    tally.endings.count(case.close.as_ref());
     tally.commands += case.commands;
     tally.bytes += case.output.len() as u64;
 }
@@ -331,23 +271,13 @@ fn check(mut output: &[u8]) {
 #[test]
 fn mutated_conversations_do_no_harm() {
     let mut tally = Tally::default();
-    if let Some(seed) = std::env::var("HIND_MQTT_SEED")
-        .ok()
-        .and_then(|seed| seed.parse().ok())
-    {
-        run(seed, &mut tally);
+    if !for_each_seed("HIND_MQTT_SEED", std::env::var, 20_000, |seed| {
+        run(seed, &mut tally)
+    }) {
         return;
     }
-    for seed in 0..20_000 {
-        let result =
-            std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| run(seed, &mut tally)));
-        assert!(
-            result.is_ok(),
-            "seed {seed}: HIND_MQTT_SEED={seed} runs it alone"
-        );
-    }
     assert!(
-        tally.refused > 2000 && tally.left > 500 && tally.open > 1000,
+        tally.endings.refused > 2000 && tally.endings.left > 500 && tally.endings.open > 1000,
         "{tally:?}"
     );
     assert!(
@@ -365,7 +295,7 @@ fn mutated_packets_are_read_or_refused() {
         let (first, body) = random.one(&PACKETS);
         let mut octets = packet(first, body);
         for _ in 0..random.below(3) {
-            mutate(&mut octets, &mut random);
+            MUTATION.apply(&mut octets, &mut random);
         }
         let version = random.one(&[Version::V3_1, Version::V3_1_1, Version::V5]);
         let known = (first >> 4 != 1).then_some(version);

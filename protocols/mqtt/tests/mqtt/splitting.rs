@@ -2,9 +2,10 @@
 //! Output and commands do not depend on how the input is split into reads.
 
 use hind_model::message::Qos;
+use hind_test_driver::fuzz::Random;
 
 use crate::driver::{Driver, published};
-use crate::fuzz::{Random, conversation};
+use crate::fuzz::conversation;
 
 /// The output, commands and final state after a sequence of input.
 fn outcome(octets: &[u8], mut piece: impl FnMut() -> usize) -> (Vec<u8>, String, String) {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Seeded sequences of well-formed commands in any order, against an engine that answers at random.
+//!
+//! A failure prints its seed; `HIND_OPENWIRE_SEED=n` runs that case alone.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -9,6 +11,7 @@ use hind_model::event::{Block, Concluded, Conclusion, Event, Refusal};
 use hind_model::id::{self, DeliveryId, Ticket};
 use hind_model::random::Random;
 use hind_openwire::codec::*;
+use hind_test_driver::fuzz::for_each_seed;
 
 use crate::driver::*;
 
@@ -265,7 +268,7 @@ impl Fuzz {
 #[test]
 fn every_command_that_requires_a_response_gets_exactly_one() {
     let mut dispatches = 0;
-    for seed in 0..200 {
+    let ran_all = for_each_seed("HIND_OPENWIRE_SEED", std::env::var, 200, |seed| {
         let mut fuzz = Fuzz {
             client: if seed % 2 == 0 {
                 Client::connected()
@@ -293,6 +296,9 @@ fn every_command_that_requires_a_response_gets_exactly_one() {
             "seed {seed}"
         );
         dispatches += fuzz.dispatched.len();
-    }
-    assert!(dispatches > 1_000, "only {dispatches} dispatches");
+    });
+    assert!(
+        !ran_all || dispatches > 1_000,
+        "only {dispatches} dispatches"
+    );
 }

@@ -15,35 +15,11 @@ use hind_model::security::user::Identity;
 use hind_model::time::Now;
 use hind_stomp::codec::{Decoder, Found, Limits, Version};
 use hind_stomp::{Connection, Options};
+use hind_test_driver::fuzz::{Endings, Mutation, Random, for_each_seed};
 
 use crate::driver::text;
 
-/// Xorshift: the same numbers from the same seed, everywhere.
-#[derive(Debug)]
-pub struct Random(u64);
-
-impl Random {
-    pub fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    pub fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    /// A number below `limit`.
-    pub fn below(&mut self, limit: usize) -> usize {
-        (self.next() >> 11) as usize % limit.max(1)
-    }
-
-    /// A random element.
-    fn one<'a, T: ?Sized>(&mut self, of: &[&'a T]) -> &'a T {
-        of[self.below(of.len())]
-    }
-}
+const SEED: &str = "HIND_STOMP_SEED";
 
 const FRAMES: [&str; 16] = [
     "SEND\ndestination:q\nreceipt:1\n\nhello\0",
@@ -64,25 +40,28 @@ const FRAMES: [&str; 16] = [
     "DISCONNECT\nreceipt:d\n\n\0",
 ];
 
-/// Byte sequences that a mutation inserts.
-const INSERTIONS: [&[u8]; 16] = [
-    b"\0",
-    b"\n",
-    b"\r",
-    b"\r\n",
-    b":",
-    b"\\",
-    b"\\q",
-    b"\xff",
-    b"\xc3",
-    b"content-length:99999999999\n",
-    b"content-length:-1\n",
-    b"content-length:3\n",
-    b"\n\n",
-    b"receipt:r\n",
-    b"SEND\n",
-    b",",
-];
+const MUTATION: Mutation = Mutation {
+    insertions: &[
+        b"\0",
+        b"\n",
+        b"\r",
+        b"\r\n",
+        b":",
+        b"\\",
+        b"\\q",
+        b"\xff",
+        b"\xc3",
+        b"content-length:99999999999\n",
+        b"content-length:-1\n",
+        b"content-length:3\n",
+        b"\n\n",
+        b"receipt:r\n",
+        b"SEND\n",
+        b",",
+    ],
+    removed_below: 12,
+    copied_below: 40,
+};
 
 /// A valid conversation after CONNECT, spoilt in a few places.
 fn conversation(random: &mut Random) -> Vec<u8> {
@@ -91,48 +70,15 @@ fn conversation(random: &mut Random) -> Vec<u8> {
         octets.extend_from_slice(random.one(&FRAMES).as_bytes());
     }
     for _ in 0..random.below(4) {
-        mutate(&mut octets, random);
+        MUTATION.apply(&mut octets, random);
     }
     octets
-}
-
-fn mutate(octets: &mut Vec<u8>, random: &mut Random) {
-    let at = random.below(octets.len() + 1);
-    match random.below(6) {
-        0 => octets.truncate(at),
-        1 => {
-            let spice = random.one(&INSERTIONS);
-            octets.splice(at..at, spice.iter().copied());
-        }
-        2 => {
-            if let Some(octet) = octets.get_mut(at) {
-                *octet = random.next() as u8;
-            }
-        }
-        3 => {
-            let end = (at + random.below(12)).min(octets.len());
-            octets.drain(at..end);
-        }
-        4 => {
-            let end = (at + random.below(40)).min(octets.len());
-            let copy = octets[at..end].to_vec();
-            let to = random.below(octets.len() + 1);
-            octets.splice(to..to, copy);
-        }
-        _ => {
-            if let Some(octet) = octets.get_mut(at) {
-                *octet ^= 1 << random.below(8);
-            }
-        }
-    }
 }
 
 /// Counts of the outcomes, which reveal a fuzzer whose input is always rejected.
 #[derive(Default, Debug)]
 struct Tally {
-    refused: u64,
-    left: u64,
-    open: u64,
+    endings: Endings,
     commands: u64,
     receipts: u64,
     messages: u64,
@@ -252,14 +198,10 @@ impl Case {
         let count = |what: &[u8]| memchr::memmem::find_iter(output, what).count() as u64;
         let errors = count(b"\0\nERROR\n") + u64::from(output.starts_with(b"ERROR\n"));
         assert!(errors <= 1);
-        match &self.out.close {
-            Some(Close::Refused(_)) => {
-                assert_eq!(errors, 1, "a refused client gets one ERROR");
-                tally.refused += 1;
-            }
-            Some(Close::Orderly) => tally.left += 1,
-            None => tally.open += 1,
+        if let Some(Close::Refused(_)) = self.out.close {
+            assert_eq!(errors, 1, "a refused client gets one ERROR");
         }
+        tally.endings.count(self.out.close.as_ref());
         assert!(errors == 0 || self.out.close.is_some(), "an ERROR closes");
         tally.commands += self.commands;
         tally.receipts += count(b"\0\nRECEIPT\n");
@@ -277,7 +219,7 @@ fn case(seed: u64, options: &Arc<Options>, tally: &mut Tally) {
     };
     octets.extend(conversation(&mut random));
     if random.below(10) == 0 {
-        mutate(&mut octets, &mut random);
+        MUTATION.apply(&mut octets, &mut random);
     }
     let mut case = Case::new(options);
     let mut input = BytesMut::new();
@@ -297,50 +239,23 @@ fn case(seed: u64, options: &Arc<Options>, tally: &mut Tally) {
     case.check(tally);
 }
 
-/// The seeds to run: all of them, or the one the environment names.
-fn seeds(count: u64) -> std::ops::Range<u64> {
-    match std::env::var("HIND_STOMP_SEED") {
-        Ok(seed) => {
-            let seed = seed.parse().expect("HIND_STOMP_SEED is a number");
-            seed..seed + 1
-        }
-        Err(_) => 0..count,
-    }
-}
-
-/// Runs a case, and prints its seed if it fails.
-fn replayable(seed: u64, case: impl FnOnce() + std::panic::UnwindSafe) {
-    if let Err(panic) = std::panic::catch_unwind(case) {
-        eprintln!("seed {seed}: replay with HIND_STOMP_SEED={seed}");
-        std::panic::resume_unwind(panic);
-    }
-}
-
 #[test]
 fn mutated_conversations_end_in_an_error_or_in_silence() {
     let options = Arc::new(Options::default());
     let mut tally = Tally::default();
-    let seeds = seeds(150_000);
-    let whole = seeds.end - seeds.start > 1;
-    for seed in seeds {
-        replayable(
-            seed,
-            std::panic::AssertUnwindSafe(|| case(seed, &options, &mut tally)),
-        );
-    }
-    if whole {
+    if for_each_seed(SEED, std::env::var, 150_000, |seed| {
+        case(seed, &options, &mut tally)
+    }) {
         let Tally {
-            refused,
-            left,
-            open,
+            endings,
             commands,
             receipts,
             messages,
         } = tally;
         for (what, count) in [
-            ("refused", refused),
-            ("left", left),
-            ("open", open),
+            ("refused", endings.refused),
+            ("left", endings.left),
+            ("open", endings.open),
             ("receipts", receipts),
             ("messages", messages),
         ] {
@@ -352,16 +267,16 @@ fn mutated_conversations_end_in_an_error_or_in_silence() {
 
 #[test]
 fn random_octets_are_no_frames_and_no_panic() {
-    for seed in seeds(50_000) {
-        replayable(seed, || {
-            let mut random = Random::new(seed ^ 0xdead_beef);
-            let octets: Vec<u8> = (0..random.below(60)).map(|_| random.next() as u8).collect();
-            let mut case = Case::new(&Arc::new(Options::default()));
-            let mut input = BytesMut::from(&octets[..]);
-            case.receive(&mut input);
-            case.check(&mut Tally::default());
-        });
-    }
+    for_each_seed(SEED, std::env::var, 50_000, |seed| {
+        let mut random = Random::new(seed ^ 0xdead_beef);
+        let octets: Vec<u8> = (0..random.below(60))
+            .map(|_| random.number() as u8)
+            .collect();
+        let mut case = Case::new(&Arc::new(Options::default()));
+        let mut input = BytesMut::from(&octets[..]);
+        case.receive(&mut input);
+        case.check(&mut Tally::default());
+    });
 }
 
 #[test]
@@ -369,49 +284,42 @@ fn the_decoder_alone_takes_anything_in_any_version() {
     let mut frames = 0_u64;
     let mut malformed = 0_u64;
     let (mut parts, mut ends) = (0, 0);
-    for seed in seeds(100_000) {
-        replayable(
-            seed,
-            std::panic::AssertUnwindSafe(|| {
-                let mut random = Random::new(seed ^ 0x5eed);
-                let octets = conversation(&mut random);
-                let mut decoder = Decoder::new();
-                let version = [Version::V1_0, Version::V1_1, Version::V1_2][random.below(3)];
-                decoder.agree(
-                    version,
-                    Limits::after_login(1000).streaming(random.below(30), 1000),
-                );
-                let mut input = BytesMut::new();
-                for piece in octets.chunks(1 + random.below(100)) {
-                    input.extend_from_slice(piece);
-                    loop {
-                        match decoder.poll(&mut input) {
-                            Ok(Found::Frame) => {
-                                let frame = decoder.take();
-                                assert!(frame.headers().all(|(name, _)| !name.is_empty()));
-                                assert!(frame.body.len() <= 1000);
-                                frames += 1;
-                            }
-                            Ok(Found::Nothing) => break,
-                            Ok(Found::Part(part)) => parts += part.len(),
-                            Ok(Found::End) => ends += 1,
-                            Err(error) => {
-                                assert!(
-                                    !error.to_string().is_empty()
-                                        && error.clause().starts_with("STOMP")
-                                );
-                                malformed += 1;
-                                return;
-                            }
-                        }
+    let ran_all = for_each_seed(SEED, std::env::var, 100_000, |seed| {
+        let mut random = Random::new(seed ^ 0x5eed);
+        let octets = conversation(&mut random);
+        let mut decoder = Decoder::new();
+        let version = [Version::V1_0, Version::V1_1, Version::V1_2][random.below(3)];
+        decoder.agree(
+            version,
+            Limits::after_login(1000).streaming(random.below(30), 1000),
+        );
+        let mut input = BytesMut::new();
+        for piece in octets.chunks(1 + random.below(100)) {
+            input.extend_from_slice(piece);
+            loop {
+                match decoder.poll(&mut input) {
+                    Ok(Found::Frame) => {
+                        let frame = decoder.take();
+                        assert!(frame.headers().all(|(name, _)| !name.is_empty()));
+                        assert!(frame.body.len() <= 1000);
+                        frames += 1;
+                    }
+                    Ok(Found::Nothing) => break,
+                    Ok(Found::Part(part)) => parts += part.len(),
+                    Ok(Found::End) => ends += 1,
+                    Err(error) => {
+                        assert!(
+                            !error.to_string().is_empty() && error.clause().starts_with("STOMP")
+                        );
+                        malformed += 1;
+                        return;
                     }
                 }
-            }),
-        );
-    }
+            }
+        }
+    });
     assert!(
-        std::env::var("HIND_STOMP_SEED").is_ok()
-            || (frames > 50_000 && malformed > 10_000 && parts > 10_000 && ends > 1_000),
+        !ran_all || (frames > 50_000 && malformed > 10_000 && parts > 10_000 && ends > 1_000),
         "{frames} {malformed} {parts} {ends}"
     );
 }

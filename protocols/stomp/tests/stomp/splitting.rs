@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use hind_model::command::{Command, ConsumerCommand};
 use hind_model::id::ConsumerId;
+use hind_test_driver::fuzz::Random;
 
 use crate::driver::{Driver, text};
-use crate::fuzz::Random;
 
 /// The output, commands and final state after a sequence of input.
 #[derive(PartialEq, Debug)]

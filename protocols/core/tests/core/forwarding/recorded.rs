@@ -10,9 +10,10 @@ use hind_core::codec::{Body, Packet};
 use hind_model::command::{Command, ConsumerCommand, Deliveries};
 use hind_model::id::DeliveryId;
 use hind_model::outgoing::{Forward, Report};
+use hind_test_driver::fuzz::Random;
 
 use super::{Bridge, SENDS, accepted, cluster_bridge, core_bridge, reports};
-use crate::fuzz::{Random, mutate};
+use crate::fuzz::mutate;
 use crate::recordings::{self, Recording};
 
 const CLUSTER_BRIDGE: &str = "cluster_bridge";
