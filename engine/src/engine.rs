@@ -69,7 +69,6 @@ use crate::bindings::temporary::delete_temporary_addresses;
 use crate::bridge::Bridges;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
-use crate::consumer_key::ConsumerKey;
 use crate::delivery::Consumers;
 use crate::delivery::consumer::{close_consumer, make_exclusive};
 use crate::delivery::settle::{decline_delivery, settle_by_delivery, try_reject, try_settle};
@@ -77,6 +76,7 @@ use crate::flow_control::FlowControl;
 use crate::gate::{Gate, Held};
 use crate::history::names::resolve_alias;
 use crate::history::retention::Retention;
+use crate::keys::{ConsumerKey, SessionKey};
 use crate::large_message::{LargeMessages, delete_large, find_large_files};
 use crate::management::Management;
 use crate::management::facts::NodeRequest;
@@ -349,7 +349,7 @@ impl Engine {
             Command::Xa(session, command, ticket) => self.transactions.xa(
                 &mut router!(self),
                 &self.flow,
-                (from, session),
+                SessionKey::new(from, session),
                 command,
                 ticket,
                 turn,
@@ -358,8 +358,11 @@ impl Engine {
             Command::GivenName(name) => self.note_given_name(from, name),
             Command::Peer(session, role) => {
                 self.clients.set_role(&self.store, from, session, role);
-                self.sites
-                    .declared(&self.clients, (from, session), turn.now.monotonic);
+                self.sites.declared(
+                    &self.clients,
+                    SessionKey::new(from, session),
+                    turn.now.monotonic,
+                );
             }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
             Command::MeetInGroup(member, group) => {
@@ -537,16 +540,16 @@ impl Engine {
             TransactionCommand::Begin(session) => transactions.begin(
                 router.store,
                 router.clients,
-                (from, id),
-                session,
+                SessionKey::new(from, session),
+                id,
                 timeout,
                 turn,
             ),
             TransactionCommand::BeginUntimed(session) => transactions.begin(
                 router.store,
                 router.clients,
-                (from, id),
-                session,
+                SessionKey::new(from, session),
+                id,
                 None,
                 turn,
             ),

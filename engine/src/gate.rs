@@ -7,7 +7,7 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, LargeId, MessageId, QueueId, Ticket};
 
 use crate::capacity::release_capacity;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::storage::Position;
 use crate::storage::record::{PagePlace, Record};
 

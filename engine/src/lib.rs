@@ -15,7 +15,7 @@ mod clients;
 mod cluster;
 mod compat;
 mod connector_url;
-mod consumer_key;
+mod keys;
 
 mod delivery;
 pub mod engine;

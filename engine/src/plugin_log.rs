@@ -12,7 +12,7 @@ use hind_model::settings::PluginOption::{
 
 use crate::audit_log::messages::describe_message;
 use crate::clients::Clients;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::store::Store;

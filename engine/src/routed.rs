@@ -12,6 +12,7 @@ use smallvec::SmallVec;
 
 use crate::fate::Fate;
 use crate::gate::{Gate, Held};
+use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
 use crate::paging::store::page_for;
 use crate::queue::Queue;
@@ -188,7 +189,8 @@ impl Routed {
     pub(crate) fn moved(
         store: &mut Store,
         mut message: Message,
-        (queue, scheduled): (QueueId, u64),
+        queue: QueueId,
+        scheduled: u64,
         turn: &mut Turn<'_>,
     ) -> Option<Self> {
         message.id = MessageId(store.new_id(turn));
@@ -250,7 +252,7 @@ impl Routed {
         store: &mut Store,
 
         pages: &mut PageStore,
-        (queue, message): (QueueId, MessageId),
+        queued: QueuedMessage,
         copies: SmallVec<[Self; 1]>,
         turn: &mut Turn<'_>,
     ) {
@@ -259,14 +261,7 @@ impl Routed {
         store.spend(COPY * copies.len().max(1) as u64);
         let mut unit = Unit::new();
         copies.iter().for_each(|copy| copy.records(&mut unit));
-        Self::remove_original(
-            store,
-            &copies,
-            (queue, message),
-            Fate::Forwarded,
-            &mut unit,
-            turn,
-        );
+        Self::remove_original(store, &copies, queued, Fate::Forwarded, &mut unit, turn);
         // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
         store.commit(None, &unit, true, turn);
         for copy in copies {
@@ -278,7 +273,7 @@ impl Routed {
     pub(crate) fn remove_original(
         store: &mut Store,
         copies: &[Self],
-        (queue, message): (QueueId, MessageId),
+        queued: QueuedMessage,
         fate: Fate,
         unit: &mut Unit,
         turn: &mut Turn<'_>,
@@ -291,12 +286,12 @@ impl Routed {
         {
             store.mirrors_mut().moves.copy = copies.iter().find_map(|it| it.forwarded(store));
         }
-        remove_message(store, queue, message, fate, unit, turn);
+        remove_message(store, queued.queue, queued.message, fate, unit, turn);
         store.mirrors_mut().moves.copy = None;
     }
 
     /// Itself or a copy of it on a store-and-forward queue.
-    fn forwarded(&self, store: &Store) -> Option<(QueueId, MessageId)> {
+    fn forwarded(&self, store: &Store) -> Option<QueuedMessage> {
         let queue = self
             .logged
             .iter()
@@ -305,7 +300,7 @@ impl Routed {
             .and_then(|it| store.queue(*it));
         let own = queue
             .filter(|it| is_store_and_forward(store.settings(), it.name()))
-            .map(|it| (it.id(), self.message.id));
+            .map(|it| QueuedMessage::new(it.id(), self.message.id));
         own.or_else(|| self.diverted.iter().find_map(|it| it.forwarded(store)))
     }
 

@@ -233,7 +233,8 @@ impl Tracer {
     pub fn delivered(
         &mut self,
         queue: &Queue,
-        (message, attempts): (&Message, u32),
+        message: &Message,
+        attempts: u32,
         to: impl FnOnce() -> Peer,
         now: Now,
     ) {

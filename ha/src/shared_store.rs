@@ -181,7 +181,8 @@ impl Store {
         &mut self,
         epoch: u64,
         is_here: bool,
-        (active, backup): (Option<Arc<str>>, Option<Arc<str>>),
+        active: Option<Arc<str>>,
+        backup: Option<Arc<str>>,
         effects: &mut Effects,
     ) {
         if self.signature.node_id.is_empty() {
@@ -218,8 +219,13 @@ impl Store {
             effects.turnings.push(HaEvent::SharedStore(event));
         }
         self.too_old = too_old;
-        let brokers = (self.settings.address.clone(), self.successor_address(0));
-        self.publish_topology(self.signature.epoch, true, brokers, effects);
+        self.publish_topology(
+            self.signature.epoch,
+            true,
+            self.settings.address.clone(),
+            self.successor_address(0),
+            effects,
+        );
     }
 
     /// The format level to which the store may rise: the lowest of the waiting brokers. While the primary or every backup
@@ -294,10 +300,15 @@ impl Store {
         let goes_first = |it: &WaitingBroker| it.is_primary && it.address != signature.address;
         let is_next = !std::mem::take(&mut self.waiting).iter().any(goes_first);
         self.listen(is_leaving && is_next, effects);
-        let brokers = (signature.address.clone(), self.settings.address.clone());
         let (primary, node_id) = (self.settings.primary, Arc::clone(&signature.node_id));
         self.signature = signature;
-        self.publish_topology(self.signature.epoch, false, brokers, effects);
+        self.publish_topology(
+            self.signature.epoch,
+            false,
+            self.signature.address.clone(),
+            self.settings.address.clone(),
+            effects,
+        );
         self.log_once(HaEvent::AwaitsLock { primary, node_id }, effects);
     }
 
@@ -310,9 +321,14 @@ impl Store {
     ) {
         // With any other intent, the holder is stopping or has not begun to serve.
         self.held = held.filter(|_| signature.legacy == FailoverIntent::Open);
-        let brokers = (signature.address.clone(), None);
         self.signature = signature;
-        self.publish_topology(self.signature.epoch, false, brokers, effects);
+        self.publish_topology(
+            self.signature.epoch,
+            false,
+            self.signature.address.clone(),
+            None,
+            effects,
+        );
         let event = HaEvent::SharedStore(SharedStoreEvent::AwaitsBackupLock);
         self.log_once(event, effects);
     }
@@ -411,7 +427,7 @@ impl Store {
             let epoch = self.signature.epoch + 1;
             // If no other broker waits, the clients keep this address, so that they find it after a full stop.
             let backup = self.successor_address(1).or(self.settings.address.clone());
-            self.publish_topology(epoch, false, (self.successor_address(0), backup), effects);
+            self.publish_topology(epoch, false, self.successor_address(0), backup, effects);
             return false;
         }
         self.signature.legacy = FailoverIntent::Leaving;

@@ -162,7 +162,7 @@ impl RelaxedChains {
         if presented.changed.is_empty() {
             return None;
         }
-        let verified = self.validate(&presented, usage, now, (self.depth, self.unknown_status));
+        let verified = self.validate(&presented, usage, now, self.depth, self.unknown_status);
         Some(
             verified
                 .map(drop)
@@ -179,7 +179,7 @@ impl RelaxedChains {
         now: UnixTime,
     ) -> Result<Vec<Link>, CertificateError> {
         let presented = Presented::new(end_entity, intermediates);
-        let validate = |depth, unknown| self.validate(&presented, usage, now, (depth, unknown));
+        let validate = |depth, unknown| self.validate(&presented, usage, now, depth, unknown);
         let mut path = validate(self.depth, self.unknown_status).map_err(certificate_error)?;
         // Only `webpki` knows what a list with a distribution point covers, and it tells that only by refusing a path.
         if self
@@ -209,7 +209,8 @@ impl RelaxedChains {
         Presented { chain, changed }: &Presented,
         usage: KeyUsage,
         now: UnixTime,
-        (depth, unknown_status): (RevocationCheckDepth, UnknownStatusPolicy),
+        depth: RevocationCheckDepth,
+        unknown_status: UnknownStatusPolicy,
     ) -> Result<Vec<Link>, webpki::Error> {
         let wrap = |algorithm: &&'static dyn SignatureVerificationAlgorithm| OverOriginal {
             algorithm: *algorithm,

@@ -111,8 +111,13 @@ fn peers(
     findings: &mut Findings,
 ) -> Peers {
     let earlier = findings.errors.len();
-    let list = (prefix, "static-connectors");
-    let peers = (context.groups).or_listed(element, list, context.connectors, findings);
+    let peers = (context.groups).or_listed(
+        element,
+        prefix,
+        "static-connectors",
+        context.connectors,
+        findings,
+    );
     if peers == Peers::NONE && earlier == findings.errors.len() {
         let problem = "<bridge> has no usable connector or discovery group";
         let error = ConfigError::new(&element.position, &element.name, problem);

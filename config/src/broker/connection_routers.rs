@@ -176,14 +176,14 @@ pub(crate) fn read(
             );
         }
     }
-    let read =
-        |(name, element): &(&str, &Element)| router(name, (core, element), context, findings);
+    let read = |(name, element): &(&str, &Element)| router(name, core, element, context, findings);
     named.iter().map(read).collect()
 }
 
 fn router(
     name: &str,
-    (core, element): (&Element, &Element),
+    core: &Element,
+    element: &Element,
     context: RouterContext<'_>,
     findings: &mut Findings,
 ) -> ConnectionRouter {
@@ -193,7 +193,7 @@ fn router(
     let key_type = reader.word("key-type", KeyType::SourceIp, parse, KeyType::word);
     let earlier = findings.errors.len();
     let policy = (element.child("policy")).and_then(|it| policy(it, &prefix, findings));
-    let pool = (element.child("pool")).map(|it| pool((core, it), &prefix, context, findings));
+    let pool = (element.child("pool")).map(|it| pool(core, it, &prefix, context, findings));
     let selects = policy.is_some_and(|it| !matches!(it, Policy::ConsistentHashModulo(_)));
     if selects != pool.is_some() && earlier == findings.errors.len() {
         let problem = match selects {
@@ -254,7 +254,7 @@ fn policy(element: &Element, prefix: &str, findings: &mut Findings) -> Option<Po
     // A missing name has been reported by the check.
     let position = &element.attribute("name")?.position;
     let name = Reader::new(Some(element), prefix.as_str(), findings).text("name", "");
-    let mut number = |key, default| property(element, (key, default), &prefix, findings);
+    let mut number = |key, default| property(element, key, default, &prefix, findings);
     Some(match name.as_str() {
         "FIRST_ELEMENT" => Policy::FirstElement,
         "ROUND_ROBIN" => Policy::RoundRobin,
@@ -285,7 +285,8 @@ fn policy(element: &Element, prefix: &str, findings: &mut Findings) -> Option<Po
 /// A property of a policy that is a Java `int`. A negative one has the effect of 0.
 fn property(
     policy: &Element,
-    (key, default): (&str, Option<u32>),
+    key: &str,
+    default: Option<u32>,
     prefix: &str,
     findings: &mut Findings,
 ) -> Option<u32> {
@@ -309,13 +310,14 @@ fn property(
 }
 
 fn pool(
-    (core, element): (&Element, &Element),
+    core: &Element,
+    element: &Element,
     prefix: &str,
     context: RouterContext<'_>,
     findings: &mut Findings,
 ) -> Pool {
     let prefix = format!("{prefix}pool/");
-    let members = members((core, element), &prefix, context, findings);
+    let members = members(core, element, &prefix, context, findings);
     if let Some(it) = element.child("password") {
         (context.codec).check(&it.text, &it.text_position, "password", findings);
     }
@@ -364,7 +366,8 @@ fn pool(
 
 /// Of several sources, the first in Artemis's order applies.
 fn members(
-    (core, pool): (&Element, &Element),
+    core: &Element,
+    pool: &Element,
     prefix: &str,
     context: RouterContext<'_>,
     findings: &mut Findings,
@@ -379,7 +382,7 @@ fn members(
         return Members::Cluster;
     }
     if let Some(reference) = pool.child("discovery-group-ref") {
-        let group = discovered((core, reference), prefix, context.groups, findings);
+        let group = discovered(core, reference, prefix, context.groups, findings);
         return group.unwrap_or(Members::Static(Vec::new()));
     }
     let Some(listed) = pool.child("static-connectors") else {
@@ -396,7 +399,8 @@ fn members(
 }
 
 fn discovered(
-    (core, reference): (&Element, &Element),
+    core: &Element,
+    reference: &Element,
     prefix: &str,
     groups: &[Peers],
     findings: &mut Findings,

@@ -89,7 +89,8 @@ impl DiscoveryGroups {
     pub fn or_listed(
         &self,
         element: &Element,
-        (prefix, list): (&str, &str),
+        prefix: &str,
+        list: &str,
         connectors: &Connectors,
         findings: &mut Findings,
     ) -> Peers {

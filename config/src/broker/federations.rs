@@ -164,7 +164,7 @@ impl Federation<'_> {
                 groups, connectors, ..
             },
         ) = (findings.errors.len(), self.context);
-        let peers = groups.or_listed(stream, (prefix, "static-connectors"), connectors, findings);
+        let peers = groups.or_listed(stream, prefix, "static-connectors", connectors, findings);
         if peers == Peers::NONE && earlier == findings.errors.len() {
             let problem = format!(
                 "<{}> has no usable connector or discovery group",

@@ -61,8 +61,8 @@ fn scale_down(
     };
     let prefix = "ha-policy/scale-down/";
     let earlier = findings.errors.len();
-    let list = (prefix, "connectors");
-    let peers = (context.groups).or_listed(element, list, context.connectors, findings);
+    let peers =
+        (context.groups).or_listed(element, prefix, "connectors", context.connectors, findings);
     findings.tolerate_since(earlier, "scale-down does not use it");
     let mut reader = Reader::new(Some(element), prefix, findings);
     Some(ScaleDown {

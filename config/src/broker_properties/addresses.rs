@@ -53,7 +53,7 @@ pub(super) fn queue(
         for group in &mut address.children {
             group
                 .children
-                .retain(|queue| !queue.is_called(("name", name)));
+                .retain(|queue| !queue.is_called("name", name));
         }
         return Ok(());
     }
@@ -62,14 +62,14 @@ pub(super) fn queue(
         None => {
             // Multicast is Artemis's default.
             let queues = address.make("multicast", position);
-            queues.make_item("queue", ("name", name), position);
+            queues.make_item("queue", "name", name, position);
             find(address, name).expect("just made")
         }
     };
     match inner.next() {
         Some(("routingType", _)) => {
             let wanted = known(&setting.value.to_ascii_lowercase())?;
-            move_to(address, (group, queue), wanted, position);
+            move_to(address, group, queue, wanted, position);
             Ok(())
         }
         _ => places.put(
@@ -95,8 +95,8 @@ pub(super) fn free_queue(
     let wanted = wanted.map(|_| setting.value);
     let address = match (owner, wanted) {
         (None, _) if setting.removes => return Ok(()),
-        (None, _) => addresses.make_item("address", ("name", wanted.unwrap_or(name)), position),
-        (Some(owner), Some(wanted)) if !addresses.children[owner].is_called(("name", wanted)) => {
+        (None, _) => addresses.make_item("address", "name", wanted.unwrap_or(name), position),
+        (Some(owner), Some(wanted)) if !addresses.children[owner].is_called("name", wanted) => {
             move_to_address(addresses, owner, name, wanted, position);
             return Ok(());
         }
@@ -123,7 +123,7 @@ fn move_to_address(
     if !has_queues && old.position == queue.position {
         addresses.children.remove(owner);
     }
-    let address = addresses.make_item("address", ("name", to), position);
+    let address = addresses.make_item("address", "name", to, position);
     address.make(&routing, position).children.push(queue);
 }
 
@@ -132,17 +132,12 @@ fn find(address: &Element, name: &str) -> Option<(usize, usize)> {
     let mut groups = address.children.iter().enumerate();
     groups.find_map(|(index, group)| {
         let mut queues = group.children.iter();
-        let queue = queues.position(|queue| queue.is_called(("name", name)))?;
+        let queue = queues.position(|queue| queue.is_called("name", name))?;
         Some((index, queue))
     })
 }
 
-fn move_to(
-    address: &mut Element,
-    (group, queue): (usize, usize),
-    wanted: &str,
-    position: &Position,
-) {
+fn move_to(address: &mut Element, group: usize, queue: usize, wanted: &str, position: &Position) {
     if address.children[group].name == wanted {
         return;
     }

@@ -75,7 +75,7 @@ fn add_connectors(
     let add = |(index, member): (usize, &&str)| {
         let name = format!("{}-member-{}", cluster.replace(',', "-"), index + 1);
         connectors
-            .make_item("connector", ("name", &name), position)
+            .make_item("connector", "name", &name, position)
             .set_text(member, position);
         name
     };

@@ -19,7 +19,8 @@ pub(super) fn has_references(of: &str) -> bool {
 pub(super) fn put(
     places: &Places<'_>,
     element: &mut Element,
-    (of, name): (&str, &str),
+    of: &str,
+    name: &str,
     setting: Setting<'_>,
 ) -> Option<Result<(), PropertyError>> {
     if of == crate::vocabulary::ROOT && name == AUTHORIZATION {

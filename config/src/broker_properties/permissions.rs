@@ -32,7 +32,7 @@ pub(super) fn put(match_: &mut Element, setting: Setting<'_>) -> Result<(), Prop
         Some(("name", _)) => Ok(()),
         Some((name, _)) => {
             let gives = setting.is_on()?;
-            let permission = match_.make_item("permission", ("type", name), setting.position);
+            let permission = match_.make_item("permission", "type", name, setting.position);
             change(permission, role, gives, setting);
             match_
                 .children
@@ -56,5 +56,5 @@ fn change(permission: &mut Element, role: &str, gives: bool, setting: Setting<'_
 
 /// Whether no role has the permission.
 fn has_no_roles(permission: &Element) -> bool {
-    permission.is_called(("roles", ""))
+    permission.is_called("roles", "")
 }

@@ -194,10 +194,10 @@ impl Places<'_> {
             }
             _ => {}
         }
-        if let Some(outcome) = sites::put(self, element, (of, name), inner) {
+        if let Some(outcome) = sites::put(self, element, of, name, inner) {
             return outcome;
         }
-        if let Some(outcome) = federations::put(self, element, (of, name), inner) {
+        if let Some(outcome) = federations::put(self, element, of, name, inner) {
             return outcome;
         }
         if of == ROOT
@@ -369,11 +369,11 @@ impl Places<'_> {
             _ => name,
         };
         if inner.rest.is_empty() && setting.removes {
-            let is_it = |child: &Element| child.name == item.name && child.is_called((key, name));
+            let is_it = |child: &Element| child.name == item.name && child.is_called(key, name);
             list.children.retain(|child| !is_it(child));
             return Ok(());
         }
-        let child = list.make_item(item.name, (key, name), position);
+        let child = list.make_item(item.name, key, name, position);
         if inner.rest.is_empty() && has_value {
             child.set_attribute("value", setting.value, position);
             return Ok(());
@@ -405,7 +405,7 @@ fn pairs(
             let problem = format!("{pair:?} has no value");
             return Err(PropertyError::wrong(problem, "NAME=VALUE,…"));
         };
-        list.make_item(item, (key, name), setting.position)
+        list.make_item(item, key, name, setting.position)
             .set_attribute("value", value, setting.position);
     }
     Ok(())

@@ -40,7 +40,8 @@ const POLICIES: [(&str, &str); 6] = [
 pub(super) fn put(
     places: &Places<'_>,
     element: &mut Element,
-    (of, name): (&str, &str),
+    of: &str,
+    name: &str,
     setting: Setting<'_>,
 ) -> Option<Result<(), PropertyError>> {
     if of == CONNECTION {
@@ -53,7 +54,7 @@ pub(super) fn put(
     }
     let (_, matches) = POLICIES.iter().find(|(policy, _)| *policy == of)?;
     let word = name.strip_suffix('s').filter(|it| is_match(it))?;
-    Some(put_match(places, element, (word, matches), setting))
+    Some(put_match(places, element, word, matches, setting))
 }
 
 fn is_match(word: &str) -> bool {
@@ -158,7 +159,8 @@ fn put_element(
 fn put_match(
     places: &Places<'_>,
     policy: &mut Element,
-    (word, of): (&str, &str),
+    word: &str,
+    of: &str,
     setting: Setting<'_>,
 ) -> Result<(), PropertyError> {
     let Some((element, inner)) = item(policy, Some(word), setting)? else {

@@ -113,7 +113,7 @@ fn properties(file: &str, text: &str) -> Result<Vec<Entry>, Vec<ConfigError>> {
     let read = PropertiesFile::parse(text).map_err(|errors| {
         let errors = errors.into_iter();
         errors
-            .map(|error| wrong(file, (error.line, error.column), error.message))
+            .map(|error| wrong(file, error.line, error.column, error.message))
             .collect::<Vec<_>>()
     })?;
     let entries = read.entries().map(|entry| Entry {
@@ -127,14 +127,18 @@ fn properties(file: &str, text: &str) -> Result<Vec<Entry>, Vec<ConfigError>> {
 fn json(file: &str, text: &str) -> Result<Vec<Entry>, ConfigError> {
     let value: Value = serde_json::from_str(text).map_err(|error| {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX).max(1);
-        let place = (count(error.line()), count(error.column()));
-        wrong(file, place, error.to_string())
+        wrong(
+            file,
+            count(error.line()),
+            count(error.column()),
+            error.to_string(),
+        )
     })?;
     flatten(file, &Node::of_json(&value), "a JSON object")
 }
 
 fn yaml(file: &str, text: &str) -> Result<Vec<Entry>, ConfigError> {
-    let node = yaml::read(text).map_err(|it| wrong(file, (it.line, it.column), it.message))?;
+    let node = yaml::read(text).map_err(|it| wrong(file, it.line, it.column, it.message))?;
     match *node {
         Node::Null => Ok(Vec::new()),
         _ => flatten(file, &node, "a YAML mapping"),
@@ -145,15 +149,15 @@ fn yaml(file: &str, text: &str) -> Result<Vec<Entry>, ConfigError> {
 fn flatten(file: &str, top: &Node, mapping: &str) -> Result<Vec<Entry>, ConfigError> {
     let Node::Mapping(fields) = top else {
         let problem = format!("the top level of the file is not {mapping}");
-        return Err(wrong(file, (1, 1), problem));
+        return Err(wrong(file, 1, 1, problem));
     };
     document::entries(fields).map_err(|line| {
         let problem = format!("the file expands to more than {EXPANDED_BYTES_MAX} bytes");
-        wrong(file, (line, 1), problem)
+        wrong(file, line, 1, problem)
     })
 }
 
-fn wrong(file: &str, (line, column): (u32, u32), problem: String) -> ConfigError {
+fn wrong(file: &str, line: u32, column: u32, problem: String) -> ConfigError {
     let position = Position {
         file: file.into(),
         line,

@@ -24,10 +24,11 @@ impl Element {
     pub(super) fn make_item(
         &mut self,
         name: &str,
-        (key, value): (&str, &str),
+        key: &str,
+        value: &str,
         position: &Position,
     ) -> &mut Self {
-        let is_it = |child: &Self| child.name == name && child.is_called((key, value));
+        let is_it = |child: &Self| child.name == name && child.is_called(key, value);
         match self.children.iter().position(is_it) {
             Some(index) => &mut self.children[index],
             None => {
@@ -39,7 +40,7 @@ impl Element {
     }
 
     /// Whether its attribute `key` has this value.
-    pub(super) fn is_called(&self, (key, value): (&str, &str)) -> bool {
+    pub(super) fn is_called(&self, key: &str, value: &str) -> bool {
         self.attribute(key)
             .is_some_and(|attribute| attribute.value == value)
     }

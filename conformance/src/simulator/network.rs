@@ -58,7 +58,8 @@ pub struct Link {
 impl Link {
     /// A new link between a client and a machine, quick or slow for its whole life.
     pub fn new(
-        (client, machine): (usize, usize),
+        client: usize,
+        machine: usize,
         connection: ConnectionNumber,
         now: u64,
         random: &mut Random,
@@ -138,7 +139,7 @@ mod tests {
     #[test]
     fn a_stream_keeps_its_order_and_every_byte() {
         let mut random = Random::new(3);
-        let mut link = Link::new((0, 0), ConnectionNumber(0), 0, &mut random);
+        let mut link = Link::new(0, 0, ConnectionNumber(0), 0, &mut random);
         let mut arrived = Vec::new();
         let mut last = 0;
         for now in 0..200 {

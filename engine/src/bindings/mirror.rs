@@ -62,8 +62,10 @@ pub(crate) fn mirror_deletion(
         if store.mirrors().sources[source].settings.queue_removal {
             stage_binding(
                 store,
-                (source, via.as_deref()),
-                (subject, Change::Deleted),
+                source,
+                via.as_deref(),
+                subject,
+                Change::Deleted,
                 unit,
                 turn,
             );
@@ -88,8 +90,10 @@ pub(crate) fn announce_binding(
         let mut unit = Unit::new();
         stage_binding(
             store,
-            (index, announcement.via.as_deref()),
-            (announcement.subject, change),
+            index,
+            announcement.via.as_deref(),
+            announcement.subject,
+            change,
             &mut unit,
             turn,
         );
@@ -106,8 +110,10 @@ enum Change {
 
 fn stage_binding(
     store: &mut Store,
-    (source, via): (usize, Option<&str>),
-    (subject, change): (Subject, Change),
+    source: usize,
+    via: Option<&str>,
+    subject: Subject,
+    change: Change,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {

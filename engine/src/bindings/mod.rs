@@ -17,6 +17,7 @@ use hind_model::security::permissions::Permission;
 use crate::bindings::mirror::mirror_deletion;
 use crate::bindings::temporary::delete_temporary_address;
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::plugin_log::log_queue;
 use crate::retained::RESERVED;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
@@ -111,7 +112,7 @@ pub(crate) fn create_broker_queue(
 pub(crate) fn auto_create_queue(
     store: &mut Store,
     clients: &mut Clients,
-    (from, session): (ConnectionId, SessionId),
+    caller: SessionKey,
     name: Arc<str>,
     (address, routing): (AddressId, RoutingType),
     filter: &str,
@@ -123,10 +124,17 @@ pub(crate) fn auto_create_queue(
     };
     let (address_name, settings) = (of.record.name.clone(), of.settings.clone());
     let permission = Permission::CreateDurableQueue;
-    clients.authorize_queue(store, from, session, permission, &address_name, &name)?;
-    check_queue_limit(store, clients, from, session)?;
+    clients.authorize_queue(
+        store,
+        caller.connection,
+        caller.session,
+        permission,
+        &address_name,
+        &name,
+    )?;
+    check_queue_limit(store, clients, caller.connection, caller.session)?;
     let options = QueueOptionsOverrides::default().resolve(&settings);
-    let user = clients.user_of(from, session);
+    let user = clients.user_of(caller.connection, caller.session);
     let filter = filter.into();
     let new = NewQueue {
         name,
@@ -138,7 +146,7 @@ pub(crate) fn auto_create_queue(
         durable: true,
         auto_created: true,
     };
-    Ok(create_queue(store, Some(from), new, turn))
+    Ok(create_queue(store, Some(caller.connection), new, turn))
 }
 
 /// Creates a queue. A non-durable one is not journalled.

@@ -52,7 +52,8 @@ impl Bridges {
     pub(crate) fn accept_downstream(
         &mut self,
         router: &mut Router<'_>,
-        (from, upstream): (ConnectionId, Arc<BrokerConnection>),
+        from: ConnectionId,
+        upstream: Arc<BrokerConnection>,
         settings: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {

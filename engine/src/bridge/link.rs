@@ -443,7 +443,7 @@ impl Bridge {
         self.round.clear();
         let unconfirmed = std::mem::take(&mut self.forwarded.unconfirmed);
         match &mut self.target {
-            Target::Site(site) => self.pair.connected(site, (node_id, endpoint), &updates),
+            Target::Site(site) => self.pair.connected(site, node_id, endpoint, &updates),
             Target::Member(target) => {
                 target.leaves = None;
                 let node = &target.member.node_id;

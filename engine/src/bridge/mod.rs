@@ -26,6 +26,7 @@ use hind_model::topology::Member;
 
 use crate::clients::Clients;
 use crate::clients::outgoing::Forwarded;
+use crate::keys::LinkAttempt;
 use crate::routing::Router;
 use crate::turn::Turn;
 use crate::work::BINDING;
@@ -146,19 +147,22 @@ impl Bridges {
     pub(crate) fn report(
         &mut self,
         router: &mut Router<'_>,
-        (number, from): (u64, ConnectionId),
+        attempt: LinkAttempt,
         report: Report,
         turn: &mut Turn<'_>,
     ) {
-        let id = self.attempts.get(&number).filter(|_| self.is_running);
+        let id = self
+            .attempts
+            .get(&attempt.number)
+            .filter(|_| self.is_running);
         let Some(bridge) = id.and_then(|id| self.all.get_mut(id)) else {
             if matches!(report, Report::Opened) {
-                turn.events.push((from, Event::Stopping));
+                turn.events.push((attempt.connection, Event::Stopping));
             }
             return;
         };
         match report {
-            Report::Opened => bridge.opened(router.store, router.clients, from, turn),
+            Report::Opened => bridge.opened(router.store, router.clients, attempt.connection, turn),
             Report::Established { node_id, is_hind } => {
                 bridge.established(router.store, router.cluster, node_id, is_hind, turn);
                 self.reschedule();

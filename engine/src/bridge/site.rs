@@ -23,7 +23,8 @@ impl FollowedPair {
     pub fn connected(
         &mut self,
         connection: &BrokerConnection,
-        (id, endpoint): (Option<Arc<str>>, Endpoint),
+        id: Option<Arc<str>>,
+        endpoint: Endpoint,
         updates: &[Member],
     ) {
         if matches!(&connection.wire, Wire::Core(stream) if stream.ha) {

@@ -32,7 +32,8 @@ impl Bridges {
     pub(crate) fn enable_site(
         &mut self,
         router: &mut Router<'_>,
-        (id, is_enabled): (BridgeId, bool),
+        id: BridgeId,
+        is_enabled: bool,
         holds: HoldsLock<'_>,
         turn: &mut Turn<'_>,
     ) {
@@ -58,8 +59,8 @@ impl Bridges {
         let coordinated = self
             .sites()
             .filter(|(.., it)| it.lock_coordinator.is_some());
-        for wish in Vec::from_iter(coordinated.map(|(id, it, _)| (id, it.is_enabled))) {
-            self.enable_site(router, wish, holds, turn);
+        for (id, is_enabled) in Vec::from_iter(coordinated.map(|(id, it, _)| (id, it.is_enabled))) {
+            self.enable_site(router, id, is_enabled, holds, turn);
         }
     }
 }

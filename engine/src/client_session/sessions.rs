@@ -12,8 +12,8 @@ use rustc_hash::FxHashMap;
 
 use super::packets::Packets;
 use super::weight;
-use crate::consumer_key::ConsumerKey;
 use crate::id_map::{IdMap, IndexedMap};
+use crate::keys::ConsumerKey;
 use crate::storage::record::{
     ClientSessionRecord, Flight, Key, Record, SignedWill, SubscriptionRecord,
 };

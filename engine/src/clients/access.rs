@@ -10,7 +10,7 @@ use hind_model::security::permissions::Permission;
 
 use super::Clients;
 use super::denials::Denials;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::{ConsumerKey, SessionKey};
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
 use crate::session::Session;
@@ -154,7 +154,7 @@ impl Clients {
     pub(crate) fn check_not_private(
         &mut self,
         store: &mut Store,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         permission: Permission,
         queue: &str,
     ) -> Result<(), Refusal> {
@@ -167,14 +167,18 @@ impl Clients {
             return Ok(());
         }
         let found = store.queues().named(queue);
-        let Some(found) = found.filter(|it| it.owner().is_some_and(|owner| owner != from)) else {
+        let Some(found) =
+            found.filter(|it| it.owner().is_some_and(|owner| owner != caller.connection))
+        else {
             return Ok(());
         };
         let (address, user) = (
             Arc::clone(found.address_name()),
-            self.user_of(from, session),
+            self.user_of(caller.connection, caller.session),
         );
-        if self.is_member(from, session) || self.role(from).is_outgoing() {
+        if self.is_member(caller.connection, caller.session)
+            || self.role(caller.connection).is_outgoing()
+        {
             return Ok(());
         }
         store.note_denied(Arc::clone(&user), permission, &address);

@@ -64,7 +64,8 @@ impl Federated {
     /// Sets the link of a queue.
     pub fn set_link(
         &mut self,
-        (connection, node): (ConnectionId, &Arc<str>),
+        connection: ConnectionId,
+        node: &Arc<str>,
         queue: QueueId,
         link: Option<Feed>,
     ) {

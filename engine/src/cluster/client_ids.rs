@@ -42,7 +42,8 @@ impl Cluster {
         store: &mut Store,
         clients: &mut Clients,
         pages: &mut PageStore,
-        (id, is_clean): (ConnectionId, bool),
+        id: ConnectionId,
+        is_clean: bool,
         turn: &mut Turn<'_>,
     ) {
         let mqtt = &mut self.mqtt;
@@ -125,7 +126,8 @@ impl Cluster {
         store: &mut Store,
         clients: &mut Clients,
         node_id: &str,
-        (mut body, properties): (&[u8], &Properties),
+        mut body: &[u8],
+        properties: &Properties,
         turn: &mut Turn<'_>,
     ) {
         let mut kinds = match properties.get(SESSIONS) {

@@ -68,7 +68,8 @@ impl Member {
     pub fn new(
         connection: usize,
         node_id: Arc<str>,
-        (queue, queue_name): (QueueId, Arc<str>),
+        queue: QueueId,
+        queue_name: Arc<str>,
         balancing: MessageLoadBalancing,
     ) -> Self {
         Self {

@@ -94,7 +94,7 @@ impl Cluster {
             .text(CLAIMS_OF)
             .zip(message.body.inline())
         {
-            self.apply_claims(store, clients, node_id, (body, &message.properties), turn);
+            self.apply_claims(store, clients, node_id, body, &message.properties, turn);
         }
     }
 }

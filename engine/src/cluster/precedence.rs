@@ -76,7 +76,8 @@ impl Cluster {
     pub(crate) fn successor(
         &self,
         state: &State,
-        (address, name): (&Arc<str>, &Arc<str>),
+        address: &Arc<str>,
+        name: &Arc<str>,
         precedence: i64,
     ) -> Option<QueueId> {
         let local = state

@@ -7,7 +7,7 @@ use hind_model::id::{MessageId, QueueId};
 
 use super::Consumers;
 use super::browse_pages::browse_up_to;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::paging::Depager;
 use crate::paging::depage::next_place;
 use crate::queue::browse::BrowseEnd;

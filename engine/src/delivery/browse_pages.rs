@@ -8,7 +8,8 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
 use super::Consumers;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
+use crate::paging::chunk::PageChunk;
 use crate::paging::intake::origin_of;
 use crate::paging::{Depager, Reader};
 use crate::queue::Place;
@@ -51,12 +52,7 @@ impl Consumers {
         let credit = u64::try_from(browser.credit.bytes).unwrap_or(0);
         let length = credit.clamp(*CHUNK.start(), *CHUNK.end());
         let length = length.max(at_least);
-        depager.request_read(
-            store.state(),
-            Reader::Browser(id, key),
-            (place, length),
-            turn,
-        );
+        depager.request_read(store.state(), Reader::Browser(id, key), place, length, turn);
     }
 
     fn browse_unwritten(
@@ -85,7 +81,7 @@ impl Consumers {
                 to.index = index;
                 break;
             }
-            if is_browsed(store, key, id, (from.page, index), &message, turn.now.wall) {
+            if is_browsed(store, key, id, from.page, index, &message, turn.now.wall) {
                 deliver_to_browser(store, key, id, message, turn);
             }
         }
@@ -96,8 +92,9 @@ impl Consumers {
     pub(crate) fn browse_chunk(
         &mut self,
         store: &mut Store,
-        (id, key): (QueueId, ConsumerKey),
-        (page_id, offset, cut_short): (PageId, u64, bool),
+        id: QueueId,
+        key: ConsumerKey,
+        chunk: PageChunk,
         bytes: &Bytes,
         turn: &mut Turn<'_>,
     ) {
@@ -106,12 +103,12 @@ impl Consumers {
         else {
             return;
         };
-        let Some(page) = store.page(page_id) else {
+        let Some(page) = store.page(chunk.page) else {
             return self.browse_from(store, key, id, from, 0);
         };
-        let last = cut_short || offset + bytes.len() as u64 >= page.written;
+        let last = chunk.is_cut_short || chunk.offset + bytes.len() as u64 >= page.written;
         let end = page.in_file.min(page.visible());
-        let mut entries = Entries::new(page_id, offset, bytes, last);
+        let mut entries = Entries::new(chunk.page, chunk.offset, bytes, last);
         let mut addresses = LastAddress::default();
         let mut index = from.index;
         for entry in entries.by_ref() {
@@ -123,23 +120,23 @@ impl Consumers {
             let before = message.map_or(MessageId(0), |message| message.id);
             if entry.index >= end || !browse_up_to(store, key, id, before, turn) {
                 let to = InPage {
-                    page: page_id,
+                    page: chunk.page,
                     index: entry.index.min(end),
                     offset: entry.offset,
                 };
                 return self.browse_from(store, key, id, to, 0);
             }
             index = entry.index + 1;
-            let place = (page_id, entry.index);
-            let is_browsed =
-                message.is_some_and(|it| is_browsed(store, key, id, place, it, turn.now.wall));
+            let is_browsed = message.is_some_and(|it| {
+                is_browsed(store, key, id, chunk.page, entry.index, it, turn.now.wall)
+            });
             if let Some(record) = is_browsed.then(|| entry.decode(&mut addresses)).flatten() {
                 deliver_to_browser(store, key, id, record.message, turn);
             }
         }
         let resume = entries.resume();
         let to = InPage {
-            page: page_id,
+            page: chunk.page,
             index: if last { index.max(end) } else { index },
             offset: resume.offset,
         };
@@ -152,7 +149,8 @@ impl Consumers {
         &mut self,
         store: &mut Store,
         page_id: PageId,
-        (id, key): (QueueId, ConsumerKey),
+        id: QueueId,
+        key: ConsumerKey,
     ) {
         let page = store.page(page_id);
         let end = page.map_or(u32::MAX, |page| page.in_file);
@@ -213,7 +211,8 @@ fn is_browsed(
     store: &mut Store,
     key: ConsumerKey,
     id: QueueId,
-    (page, index): (PageId, u32),
+    page: PageId,
+    index: u32,
     message: &Message,
     wall: u64,
 ) -> bool {

@@ -7,8 +7,8 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId, Ticket};
 
 use super::Consumers;
 use crate::clients::Clients;
-use crate::consumer_key::ConsumerKey;
 use crate::gate::Held;
+use crate::keys::ConsumerKey;
 use crate::paging::depage::is_depaging;
 use crate::store::Store;
 use crate::turn::Turn;

@@ -15,8 +15,8 @@ mod source;
 use hind_model::id::Ticket;
 use hind_model::time::Instant;
 
-use crate::consumer_key::ConsumerKey;
 use crate::history::streams::Streams;
+use crate::keys::ConsumerKey;
 use browse::Browsing;
 use retained_copies::Copies;
 use slow_consumer::SlowChecks;

@@ -15,6 +15,7 @@ use hind_model::trace::Settlement;
 use crate::clients::Clients;
 use crate::fate::{DeadReason, Fate};
 use crate::incident::{Incident, REDELIVERIES};
+use crate::keys::QueuedMessage;
 use crate::notice::Notice;
 use crate::queue_operation::remove::remove_messages;
 use crate::routed::Routed;
@@ -62,7 +63,7 @@ pub(super) fn redeliver(
         return dead_letter(
             router,
             from,
-            (queue_id, message),
+            QueuedMessage::new(queue_id, message),
             DeadReason::Attempts,
             None,
             turn,
@@ -73,9 +74,11 @@ pub(super) fn redeliver(
         (attempts >= REDELIVERIES).into(),
         turn.now.wall,
     );
-    router
-        .store
-        .trace_return((queue_id, message), Settlement::Failed, turn.now);
+    router.store.trace_return(
+        QueuedMessage::new(queue_id, message),
+        Settlement::Failed,
+        turn.now,
+    );
     if let Some(queue) = router.store.queue_mut(queue_id) {
         queue.hold(message);
     }
@@ -89,7 +92,13 @@ pub(super) fn redeliver(
         count: attempts,
         scheduled: at,
     };
-    store_attempt(router.store, from, (queue_id, message), mark, turn);
+    store_attempt(
+        router.store,
+        from,
+        QueuedMessage::new(queue_id, message),
+        mark,
+        turn,
+    );
     if let Some(queue) = router.store.queue_mut(queue_id) {
         queue.set_attempts(message, attempts);
         queue.set_delivery_time(message, at);
@@ -101,12 +110,13 @@ pub(super) fn redeliver(
 fn store_attempt(
     store: &mut Store,
     from: Option<ConnectionId>,
-    (queue, message): (QueueId, MessageId),
+    queued: QueuedMessage,
     mark: Mark,
     turn: &mut Turn<'_>,
 ) {
-    let of = store.queue(queue);
-    let Some(entry) = of.and_then(|of| of.entry(message).filter(|it| of.logs(&it.message))) else {
+    let of = store.queue(queued.queue);
+    let Some(entry) = of.and_then(|of| of.entry(queued.message).filter(|it| of.logs(&it.message)))
+    else {
         return;
     };
     let (count, at, mut unit) = (mark.count, mark.scheduled, Unit::new());
@@ -114,19 +124,23 @@ fn store_attempt(
     let is_rescheduled = at != entry.scheduled;
     match entry.paged {
         Some(place) if counts || is_rescheduled => unit.push(Record::PageMark {
-            queue,
+            queue: queued.queue,
             place,
-            message,
+            message: queued.message,
             mark,
         }),
         Some(_) => {}
         None => {
             unit.extend(counts.then_some(Record::DeliveryCount {
-                queue,
-                message,
+                queue: queued.queue,
+                message: queued.message,
                 count,
             }));
-            unit.extend(is_rescheduled.then_some(Record::Scheduled { queue, message, at }));
+            unit.extend(is_rescheduled.then_some(Record::Scheduled {
+                queue: queued.queue,
+                message: queued.message,
+                at,
+            }));
         }
     }
     store.commit(from, &unit, false, turn);
@@ -159,7 +173,7 @@ pub(crate) fn count_held_deliveries(store: &mut Store, clients: &Clients, turn: 
                 count: entry.attempts + 1,
                 scheduled: entry.scheduled,
             };
-            store_attempt(store, None, (queue, message), mark, turn);
+            store_attempt(store, None, QueuedMessage::new(queue, message), mark, turn);
         }
     }
 }
@@ -168,32 +182,40 @@ pub(crate) fn count_held_deliveries(store: &mut Store, clients: &Clients, turn: 
 pub(crate) fn dead_letter(
     router: &mut Router<'_>,
     from: Option<ConnectionId>,
-    (queue_id, message): (QueueId, MessageId),
+    queued: QueuedMessage,
     reason: DeadReason,
     detail: Option<&str>,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = router.store.queue(queue_id) else {
+    let Some(queue) = router.store.queue(queued.queue) else {
         return;
     };
-    let Some(entry) = queue.entry(message) else {
+    let Some(entry) = queue.entry(queued.message) else {
         return;
     };
     let attempts = entry.attempts + 1;
     let queue = queue.name().clone();
-    let moved = move_undelivered(router, from, queue_id, message, Some(reason), detail, turn);
+    let moved = move_undelivered(
+        router,
+        from,
+        queued.queue,
+        queued.message,
+        Some(reason),
+        detail,
+        turn,
+    );
     let notice = match moved {
         Some(Undelivered::Copied(address)) => Some(Notice::DeadLettered {
             queue,
             address,
-            message,
+            message: queued.message,
             attempts,
         }),
         Some(Undelivered::Dropped(dead_letter_address)) => {
-            first_dropped(router.store, queue_id, Cause::Dead).map(|queue| {
+            first_dropped(router.store, queued.queue, Cause::Dead).map(|queue| {
                 Notice::DroppedAfterAttempts {
                     queue,
-                    message,
+                    message: queued.message,
                     attempts,
                     dead_letter_address,
                 }
@@ -292,7 +314,7 @@ fn move_undelivered(
     Routed::remove_original(
         router.store,
         &copies,
-        (queue_id, message),
+        QueuedMessage::new(queue_id, message),
         fate,
         &mut unit,
         turn,

@@ -10,8 +10,8 @@ use super::redelivery::{dead_letter, expire_message, redeliver};
 use crate::audit_log::messages::audit_acknowledged;
 use crate::clients::Clients;
 use crate::clients::settlements::{SettlementKind, Settlements};
-use crate::consumer_key::ConsumerKey;
 use crate::fate::{DeadReason, Fate};
+use crate::keys::{ConsumerKey, QueuedMessage};
 use crate::queue::consumer::Settled;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::remove_messages;
@@ -74,7 +74,14 @@ pub(crate) fn try_reject(
     let messages = take_deliveries(router.store, key, queue, settle, turn.now.wall)?;
     for message in messages.unwrap_or_default() {
         let (reason, detail) = (DeadReason::Rejected, Some(reject.cause.as_str()));
-        dead_letter(router, Some(key.0), (queue, message), reason, detail, turn);
+        dead_letter(
+            router,
+            Some(key.0),
+            QueuedMessage::new(queue, message),
+            reason,
+            detail,
+            turn,
+        );
     }
     router.store.mark_dirty(queue);
     Ok(())
@@ -248,7 +255,14 @@ fn settle_portion(
             .iter()
             .for_each(|message| redeliver(router, from, queue, *message, turn)),
         Outcome::Rejected => messages.iter().for_each(|it| {
-            dead_letter(router, from, (queue, *it), DeadReason::Rejected, None, turn)
+            dead_letter(
+                router,
+                from,
+                QueuedMessage::new(queue, *it),
+                DeadReason::Rejected,
+                None,
+                turn,
+            )
         }),
         Outcome::Expired => messages
             .iter()
@@ -266,7 +280,11 @@ fn release_messages(
     turn: &mut Turn<'_>,
 ) {
     for (place, message) in messages.iter().enumerate() {
-        store.trace_return((queue_id, *message), Settlement::Released, turn.now);
+        store.trace_return(
+            QueuedMessage::new(queue_id, *message),
+            Settlement::Released,
+            turn.now,
+        );
         if let Some(queue) = store.queue_mut(queue_id) {
             queue.hold(*message);
             if place == 0 {

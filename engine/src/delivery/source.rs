@@ -16,6 +16,7 @@ use hind_model::selector::no_local;
 use super::mqtt_subscription::make_queue_durable;
 use crate::bindings::{NewQueue, auto_create_queue, check_queue_limit, create_queue};
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::routing::Router;
 use crate::routing::target::mqtt_routing;
 use crate::store::Store;
@@ -30,7 +31,8 @@ pub(super) fn find_source(
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
     // A temporary topic has a queue of its own name, which stands for its owner.
-    let (address, who) = (split_fqqn(&open.address).0, (from, open.session));
+    let address = split_fqqn(&open.address).0;
+    let who = SessionKey::new(from, open.session);
     router
         .clients
         .check_not_private(router.store, who, permission(open), address)?;
@@ -172,7 +174,7 @@ fn anycast_source(
     auto_create_queue(
         store,
         clients,
-        (from, open.session),
+        SessionKey::new(from, open.session),
         name,
         (id, RoutingType::Anycast),
         "",

@@ -8,6 +8,7 @@ use super::Engine;
 use crate::flow_control::DiskSpace;
 use crate::notice::Notice;
 use crate::paging::Reader;
+use crate::paging::chunk::PageChunk;
 use crate::paging::damage::skip_unreadable;
 use crate::storage::request::{LargeCompletion, PageCompletion};
 use crate::turn::Turn;
@@ -90,7 +91,12 @@ impl Engine {
     fn page_read(&mut self, page: PageId, offset: u64, bytes: &Bytes, turn: &mut Turn<'_>) {
         let read = self.depager.finish_read(page, offset);
         let cut_short = offset + (bytes.len() as u64) < read.until;
-        let (part, chunk) = ((page, offset), (page, offset, cut_short));
+        let part = (page, offset);
+        let chunk = PageChunk {
+            page,
+            offset,
+            is_cut_short: cut_short,
+        };
         for reader in read.readers {
             match reader {
                 Reader::Queue(id, purpose) => {
@@ -100,7 +106,7 @@ impl Engine {
                 Reader::Browser(id, key) => {
                     self.consumers.finish_browser_read();
                     self.consumers
-                        .browse_chunk(&mut self.store, (id, key), chunk, bytes, turn);
+                        .browse_chunk(&mut self.store, id, key, chunk, bytes, turn);
                 }
                 Reader::Stream(id) => {
                     self.consumers
@@ -137,11 +143,11 @@ impl Engine {
         for reader in read.readers {
             match reader {
                 Reader::Queue(id, purpose) => {
-                    skip_unreadable(&mut self.store, id, purpose, part, why, turn)
+                    skip_unreadable(&mut self.store, id, purpose, page, offset, why, turn)
                 }
                 Reader::Browser(id, key) => {
                     self.consumers.finish_browser_read();
-                    self.consumers.browse_past(&mut self.store, page, (id, key));
+                    self.consumers.browse_past(&mut self.store, page, id, key);
                 }
                 Reader::Stream(id) => self.consumers.streams.page_read(id, part, Err(why)),
                 Reader::BulkOperation => {

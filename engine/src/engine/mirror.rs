@@ -8,6 +8,7 @@ use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
 use crate::flow_control::refusal_without_replica;
+use crate::keys::SessionKey;
 use crate::mirror::Applied;
 use crate::turn::Turn;
 
@@ -94,8 +95,12 @@ impl Engine {
     ) -> Result<bool, Refusal> {
         self.flow
             .check_disk_budget(&mut self.store, &mut self.clients, &self.pages, turn);
-        self.mirrors
-            .admit(&mut self.store, &mut self.clients, (from, session), send)?;
+        self.mirrors.admit(
+            &mut self.store,
+            &mut self.clients,
+            SessionKey::new(from, session),
+            send,
+        )?;
         refusal_without_replica(&self.store, from, send).map_or(Ok(()), Err)?;
         let Some(prepared) = self.mirrors.prepare(applied!(self), from, send, turn) else {
             return Ok(false);
@@ -110,6 +115,6 @@ impl Engine {
             );
         }
         self.mirrors
-            .receive(applied!(self), from, (send, body), prepared, turn)
+            .receive(applied!(self), from, send, body, prepared, turn)
     }
 }

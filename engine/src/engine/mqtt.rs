@@ -7,6 +7,7 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::Message;
 
 use super::Engine;
+use crate::keys::SessionKey;
 use crate::mqtt_session::attach::run_session_timers;
 use crate::mqtt_session::takeover::WaitingConnect;
 use crate::roaming::{Action, Envelope};
@@ -42,7 +43,7 @@ impl Engine {
                 &mut router!(self),
                 &mut self.flow,
                 &mut self.purges,
-                (from, session),
+                SessionKey::new(from, session),
                 command,
                 turn,
             ),
@@ -52,29 +53,38 @@ impl Engine {
     /// Handles a message that only Hind members exchange.
     pub(super) fn apply_shared_mqtt(
         &mut self,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         message: &Message,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         let Some(envelope) = Envelope::of(message) else {
             self.management.receive_inquiry(message);
-            self.cluster
-                .apply_shared_mqtt(&mut self.store, &mut self.clients, from, message, turn);
+            self.cluster.apply_shared_mqtt(
+                &mut self.store,
+                &mut self.clients,
+                caller.connection,
+                message,
+                turn,
+            );
             return Ok(());
         };
         match bridge_id::remember(
             &mut self.store,
             &mut self.clients,
-            from,
-            session,
+            caller.connection,
+            caller.session,
             message,
             turn,
         )? {
-            Some(unit) => {
-                self.roaming
-                    .receive(&mut router!(self), envelope, (from, message, unit), turn)
-            }
-            None => self.store.wait_for_everything(from, turn),
+            Some(unit) => self.roaming.receive(
+                &mut router!(self),
+                envelope,
+                caller.connection,
+                message,
+                unit,
+                turn,
+            ),
+            None => self.store.wait_for_everything(caller.connection, turn),
         }
         Ok(())
     }

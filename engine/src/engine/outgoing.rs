@@ -10,6 +10,7 @@ use hind_model::site::mirror::is_mirror_queue;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
 
 use super::Engine;
+use crate::keys::{LinkAttempt, SessionKey};
 use crate::management::bridge_deployments;
 use crate::scale_down::Dialer;
 use crate::turn::Turn;
@@ -27,7 +28,7 @@ impl Engine {
                 let result = (self.mirrors).attach(
                     &mut self.store,
                     &mut self.clients,
-                    (from, session),
+                    SessionKey::new(from, session),
                     &address,
                     turn,
                 );
@@ -38,8 +39,10 @@ impl Engine {
                 if let Some(connection) = self.bridges.site_of(from) {
                     self.mirrors.attached(
                         &mut self.store,
-                        (&connection.name, from),
-                        (node, is_hind),
+                        &connection.name,
+                        from,
+                        node,
+                        is_hind,
                         turn,
                     );
                 }
@@ -48,8 +51,14 @@ impl Engine {
                 self.mirrors.replied(&mut self.store, from, &reply, turn)
             }
             SiteCommand::Downstream(upstream) => {
-                let (request, settings) = ((from, upstream), &self.sites.settings);
-                (self.bridges).accept_downstream(&mut router!(self), request, settings, turn);
+                let settings = &self.sites.settings;
+                (self.bridges).accept_downstream(
+                    &mut router!(self),
+                    from,
+                    upstream,
+                    settings,
+                    turn,
+                );
             }
             command => self
                 .sites
@@ -124,16 +133,30 @@ impl Engine {
             // The node takes these itself.
             OutgoingId::Node(_) => {}
             OutgoingId::Engine(number) if Dialer::has_made(number) => {
-                self.scale_downs
-                    .report(&mut self.store, (number, from), report, turn);
+                self.scale_downs.report(
+                    &mut self.store,
+                    LinkAttempt {
+                        number,
+                        connection: from,
+                    },
+                    report,
+                    turn,
+                );
             }
             OutgoingId::Engine(number) => {
                 let established = match &report {
                     Report::Established { node_id, .. } => Some(node_id.clone()),
                     _ => None,
                 };
-                self.bridges
-                    .report(&mut router!(self), (number, from), report, turn);
+                self.bridges.report(
+                    &mut router!(self),
+                    LinkAttempt {
+                        number,
+                        connection: from,
+                    },
+                    report,
+                    turn,
+                );
                 if let Some(node) = established
                     && let Some(connection) = self.bridges.site_of(from)
                 {

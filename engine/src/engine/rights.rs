@@ -11,9 +11,9 @@ use hind_model::security::rights::Rights;
 
 use super::Engine;
 use crate::clients::Clients;
-use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::history::access::DeniedQueues;
+use crate::keys::ConsumerKey;
 use crate::mqtt_session::will::sign_again;
 use crate::session::reviews::Review;
 use crate::store::Store;

@@ -51,8 +51,13 @@ impl Engine {
             }
         }
         let mut stuck = Vec::new();
-        let subsystems = (&mut router!(self), &mut self.bridges, &mut self.roaming);
-        if let Some(end) = self.scale_downs.proceed(subsystems, &mut stuck, turn) {
+        if let Some(end) = self.scale_downs.proceed(
+            &mut router!(self),
+            &mut self.bridges,
+            &mut self.roaming,
+            &mut stuck,
+            turn,
+        ) {
             self.management
                 .request_of_node(NodeRequest::ScaledDown(end));
         }

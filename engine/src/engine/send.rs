@@ -12,11 +12,11 @@ use hind_model::terminus::{Tag, TerminusCommand};
 
 use super::Engine;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
-use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
 use crate::flow_control::refusal_without_replica;
 use crate::incident::Incident;
+use crate::keys::{ConsumerKey, SessionKey};
 use crate::management::{Close, Executed};
 use crate::plugin_log::log_refused;
 use crate::routing::address_stamps::stamp_sent;
@@ -41,7 +41,7 @@ impl Engine {
         stamp_sent(
             &self.store,
             &self.clients,
-            (from, session),
+            SessionKey::new(from, session),
             &mut send.message,
             turn.now.wall,
         );
@@ -49,7 +49,7 @@ impl Engine {
             Some(queues) => self.routing.fan_outs.begin_matching(
                 &self.store,
                 &mut self.clients,
-                (from, session),
+                SessionKey::new(from, session),
                 send,
                 queues,
                 turn.now.wall,
@@ -152,7 +152,7 @@ impl Engine {
         stamp_sent(
             &self.store,
             &self.clients,
-            (from, session),
+            SessionKey::new(from, session),
             &mut send.message,
             turn.now.wall,
         );
@@ -249,7 +249,7 @@ impl Engine {
             }
         }
         if is_shared_mqtt(&self.store, &self.clients, from, session, &send.message) {
-            return self.apply_shared_mqtt((from, session), &send.message, turn);
+            return self.apply_shared_mqtt(SessionKey::new(from, session), &send.message, turn);
         }
         let sender = Sender::of(&self.clients, from, session);
         let (router, transactions) = (&mut router!(self), &mut self.transactions);

@@ -79,7 +79,7 @@ pub(super) fn trace_deliveries<'a>(
     let before = tracer.finished.len();
     for (to, delivery) in deliveries {
         let to = || peer(clients.get(to));
-        tracer.delivered(queue, (&delivery.message, delivery.attempts), to, now);
+        tracer.delivered(queue, &delivery.message, delivery.attempts, to, now);
     }
     tracer.finished.len() - before
 }

@@ -14,6 +14,7 @@ use hind_model::message::Message;
 use crate::address::histories::History;
 use crate::notice::Notice;
 use crate::notice::history::HistoryEvent;
+use crate::paging::chunk::PageChunk;
 use crate::paging::{Depager, Reader};
 use crate::queue::page_cursor::Place;
 use crate::state::State;
@@ -211,14 +212,19 @@ impl Cursor {
         };
         let in_file = part.first + u64::from(page.in_file);
         if self.next >= in_file {
-            return Step::Found(self.take_unwritten(store, (id, end), wanted, turn));
+            return Step::Found(self.take_unwritten(store, id, end, wanted, turn));
         }
         match read
             .filter(|it| it.page == id)
             .map(|it| (it.byte, it.result))
         {
-            Some((byte, Some(Ok(chunk)))) => {
-                let found = self.take_chunk(store, (id, byte), &chunk, (end, wanted), turn);
+            Some((byte, Some(Ok((bytes, is_cut_short))))) => {
+                let chunk = PageChunk {
+                    page: id,
+                    offset: byte,
+                    is_cut_short,
+                };
+                let found = self.take_chunk(store, chunk, &bytes, end, wanted, turn);
                 Step::Found(found.unwrap_or_else(|| {
                     depager.refuse_format(id);
                     Vec::new()
@@ -239,7 +245,7 @@ impl Cursor {
                     offset: byte,
                 };
                 let length = wanted.bytes.max(self.at_least);
-                depager.request_read(store.state(), wanted.reader, (place, length), turn);
+                depager.request_read(store.state(), wanted.reader, place, length, turn);
                 self.read = Some(Read {
                     page: id,
                     byte,
@@ -254,7 +260,8 @@ impl Cursor {
     fn take_unwritten(
         &mut self,
         store: &mut Store,
-        (id, end): (PageId, u64),
+        id: PageId,
+        end: u64,
         wanted: &Wanted<'_>,
         turn: &mut Turn<'_>,
     ) -> Vec<Found> {
@@ -296,16 +303,18 @@ impl Cursor {
     fn take_chunk(
         &mut self,
         store: &mut Store,
-        (id, byte): (PageId, u64),
-        (bytes, is_cut_short): &(Bytes, bool),
-        (end, wanted): (u64, &Wanted<'_>),
+        chunk: PageChunk,
+        bytes: &Bytes,
+        end: u64,
+        wanted: &Wanted<'_>,
         turn: &mut Turn<'_>,
     ) -> Option<Vec<Found>> {
         const DAMAGED: &str = "their entries cannot be verified";
+        let id = chunk.page;
         let (page, part) = store.pages().of_history(id)?;
         let (first, in_file) = (part.first, part.first + u64::from(page.in_file));
-        let is_last = *is_cut_short || byte + bytes.len() as u64 >= page.written;
-        let mut entries = Entries::new(id, byte, bytes, is_last);
+        let is_last = chunk.is_cut_short || chunk.offset + bytes.len() as u64 >= page.written;
+        let mut entries = Entries::new(id, chunk.offset, bytes, is_last);
         let (mut found, mut addresses) = (Vec::<Found>::new(), LastAddress::default());
         let mut left = store.portion();
         self.at_least = 0;

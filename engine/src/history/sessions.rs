@@ -5,12 +5,13 @@
 //! would get their messages twice [MQTT-4.4.0-1]. Each such packet therefore stores the place of its message in the history.
 
 use hind_model::history::stream::{Start, StreamOptions};
-use hind_model::id::{ClientSessionId, MessageId, PacketId, QueueId};
+use hind_model::id::{ClientSessionId, PacketId};
 use hind_model::ordered::OrderedMap;
 
 use super::cursor::Cursor;
 use super::offsets::{change_owner, store_offset};
 use super::streams::Streams;
+use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
 use crate::state::State;
 use crate::storage::file::is_history;
@@ -53,14 +54,14 @@ impl Interrupted {
     pub fn adopt(
         &mut self,
         store: &mut Store,
-        (queue, message): (QueueId, MessageId),
+        queued: QueuedMessage,
         offset: u64,
     ) -> Option<Record> {
         let page = store.histories().get(self.history)?.page_at(offset)?;
         let index = u32::try_from(offset - store.pages().of_history(page)?.1.first).ok()?;
         let place = PagePlace { page, index };
-        let progress = store.queue_mut(queue)?.stream_mut()?;
-        progress.places.insert(message, place);
+        let progress = store.queue_mut(queued.queue)?.stream_mut()?;
+        progress.places.insert(queued.message, place);
         let (session, packet) = (self.session, self.packets.remove(&offset)?);
         let before = store
             .client_sessions()
@@ -72,10 +73,10 @@ impl Interrupted {
             return None;
         }
         store.clear_away((before.queue, before.message));
-        store.set_away((queue, message), (session, packet));
+        store.set_away((queued.queue, queued.message), (session, packet));
         let flight = Flight {
-            queue,
-            message,
+            queue: queued.queue,
+            message: queued.message,
             ..before
         };
         Some(Record::PacketSent {

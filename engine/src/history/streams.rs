@@ -21,6 +21,7 @@ use super::access::DeniedQueues;
 use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
 use super::offsets::reader_of;
 use super::sessions::Interrupted;
+use crate::keys::QueuedMessage;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::paging;
@@ -109,7 +110,7 @@ impl Reader {
                 progress.add(copy, offset);
             }
             if let Some(interrupted) = &mut self.interrupted
-                && let Some(record) = interrupted.adopt(store, (id, copy), offset)
+                && let Some(record) = interrupted.adopt(store, QueuedMessage::new(id, copy), offset)
             {
                 store.commit(None, &[record], false, turn);
             }
@@ -285,7 +286,7 @@ impl Streams {
             Step::Deleted(offsets) => {
                 let consumer = filter.options.consumer.as_deref().map(Arc::from);
                 reader.gap += offsets.end - offsets.start;
-                self.report_missed(store, (id, consumer), offsets, turn);
+                self.report_missed(store, id, consumer, offsets, turn);
                 self.runnable.push_back(id);
             }
             Step::Waiting => self.reading.push(id),
@@ -315,7 +316,8 @@ impl Streams {
     fn report_missed(
         &mut self,
         store: &Store,
-        (id, consumer): (QueueId, Option<Arc<str>>),
+        id: QueueId,
+        consumer: Option<Arc<str>>,
         offsets: Range<u64>,
         turn: &mut Turn<'_>,
     ) {

@@ -6,12 +6,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_model::command::{DownloadCommand, DownloadOpen};
 use hind_model::event::Event;
-use hind_model::id::{ConnectionId, ConsumerId, DownloadId, LargeId, MessageId, Ticket};
+use hind_model::id::{ConnectionId, DownloadId, LargeId, MessageId, Ticket};
 use hind_model::message::LargeBody;
 use hind_model::protocol::InflationFailure;
 
 use super::LargeMessages;
 use crate::clients::Clients;
+use crate::keys::ConsumerKey;
 use crate::notice::Notice;
 use crate::session::transfer::Download;
 use crate::storage::large_message::{Chunks, Span};
@@ -87,7 +88,7 @@ impl LargeMessages {
         &mut self,
         store: &Store,
         clients: &Clients,
-        (from, consumer): (ConnectionId, ConsumerId),
+        (from, consumer): ConsumerKey,
         message: MessageId,
         why: InflationFailure,
         turn: &mut Turn<'_>,

@@ -14,11 +14,12 @@ mod upload;
 
 use std::collections::VecDeque;
 
-use hind_model::id::{ConnectionId, LargeId, UploadId};
+use hind_model::id::LargeId;
 use hind_model::ordered::OrderedMap;
 
 use crate::clients::Clients;
 use crate::gate::Held;
+use crate::keys::UploadKey;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::state::State;
 use crate::storage::request::{LargeCompletion, LargeRequest, Request};
@@ -35,7 +36,7 @@ pub use crate::session::transfer::{Download, Upload};
 #[derive(Debug, Default)]
 pub(crate) struct LargeMessages {
     /// Uploads that have not been sent, by their file.
-    uploading: OrderedMap<LargeId, (ConnectionId, UploadId)>,
+    uploading: OrderedMap<LargeId, UploadKey>,
     /// Reads in progress, in the order of their requests.
     reads: VecDeque<Read>,
     /// Bytes handed to the disk and not yet written.

@@ -16,6 +16,7 @@ use super::LargeMessages;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::note_dropped;
+use crate::keys::UploadKey;
 use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::session::role::Role;
@@ -39,6 +40,10 @@ impl LargeMessages {
         command: UploadCommand,
         turn: &mut Turn<'_>,
     ) {
+        let key = UploadKey {
+            connection: from,
+            upload: id,
+        };
         match command {
             UploadCommand::Begin(begin) => {
                 let ticket = begin.ticket;
@@ -51,7 +56,7 @@ impl LargeMessages {
                     upload: None,
                     ticket: None,
                 };
-                let end = self.begin_upload(router, flow, (from, id), begin.session, &probe, turn);
+                let end = self.begin_upload(router, flow, key, begin.session, &probe, turn);
                 if let Err(refusal) = end {
                     router
                         .clients
@@ -66,20 +71,15 @@ impl LargeMessages {
                         router.clients,
                         router.pages,
                         flow,
-                        (from, id),
+                        key,
                         turn,
                     );
                 }
-                self.append(router.store, router.clients, from, id, &bytes, turn);
+                self.append(router.store, router.clients, key, &bytes, turn);
             }
-            UploadCommand::End { durable, ticket } => self.end_upload(
-                router.store,
-                router.clients,
-                (from, id),
-                durable,
-                ticket,
-                turn,
-            ),
+            UploadCommand::End { durable, ticket } => {
+                self.end_upload(router.store, router.clients, key, durable, ticket, turn)
+            }
             UploadCommand::Abort => self.abort_upload(router.store, router.clients, from, id, turn),
         }
     }
@@ -88,20 +88,24 @@ impl LargeMessages {
         &mut self,
         router: &mut Router<'_>,
         flow: &FlowControl,
-        (from, id): (ConnectionId, UploadId),
+        key: UploadKey,
         session: SessionId,
         probe: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         // Checked first, so that a client does not send gigabytes only to be refused.
-        let address = match router.clients.is_member(from, session) {
-            _ if router.clients.role(from) == Role::Node => AddressId::default(),
+        let address = match router.clients.is_member(key.connection, session) {
+            _ if router.clients.role(key.connection) == Role::Node => AddressId::default(),
             // The event names its address when it is complete.
             _ if is_mirror_queue(&probe.message.address) => {
                 let address = &probe.message.address;
-                router
-                    .clients
-                    .authorize(router.store, from, session, Permission::Send, address)?;
+                router.clients.authorize(
+                    router.store,
+                    key.connection,
+                    session,
+                    Permission::Send,
+                    address,
+                )?;
                 AddressId::default()
             }
             // Its message may name queues, and then needs neither an address nor an auto-created queue.
@@ -110,15 +114,15 @@ impl LargeMessages {
                 .addresses()
                 .id(split_fqqn(&probe.message.address).0)
                 .unwrap_or_default(),
-            false => router.target(from, session, probe, turn)?.address,
+            false => router.target(key.connection, session, probe, turn)?.address,
         };
         if let Some(refusal) = flow.refuses_at_once(router.store, router.pages, address) {
             return Err(refusal);
         }
         let limit = router.store.settings().limits.uploads;
-        let client = router.clients.get(from);
+        let client = router.clients.get(key.connection);
         let client = client.ok_or(Refusal::Unknown("client"))?;
-        if client.uploads.contains_key(&id) {
+        if client.uploads.contains_key(&key.upload) {
             return Err(Refusal::Unknown("free upload id"));
         }
         if client.uploads.len() >= limit {
@@ -133,9 +137,9 @@ impl LargeMessages {
             dropped: false,
             stage: Stage::Growing,
         };
-        if let Some(client) = router.clients.get_mut(from) {
-            client.uploads.insert(id, upload);
-            self.uploading.insert(body, (from, id));
+        if let Some(client) = router.clients.get_mut(key.connection) {
+            client.uploads.insert(key.upload, upload);
+            self.uploading.insert(body, key);
         }
         Ok(())
     }
@@ -144,23 +148,22 @@ impl LargeMessages {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        from: ConnectionId,
-        id: UploadId,
+        key: UploadKey,
         bytes: &[u8],
         turn: &mut Turn<'_>,
     ) {
         // Uploads have no time limit, so their buffers share a bound. Beyond it, pieces are written as they arrive.
         let scarce = store.upload_buffers() >= store.share_of_memory(16, BUFFERED_MAX);
-        let upload = upload_mut(clients, from, id);
+        let upload = upload_mut(clients, key);
         let Some(upload) = upload.filter(|upload| upload.stage == Stage::Growing) else {
             // The upload was refused or aborted. Bytes that were already in transit are discarded.
-            let forgotten = Event::Uploaded(id, bytes.len() as u64);
-            turn.events.push((from, forgotten));
+            let forgotten = Event::Uploaded(key.upload, bytes.len() as u64);
+            turn.events.push((key.connection, forgotten));
             return;
         };
         if upload.dropped {
-            let dropped = Event::Uploaded(id, bytes.len() as u64);
-            turn.events.push((from, dropped));
+            let dropped = Event::Uploaded(key.upload, bytes.len() as u64);
+            turn.events.push((key.connection, dropped));
             return;
         }
         let before = upload.writer.held();
@@ -168,7 +171,7 @@ impl LargeMessages {
         let held = upload.writer.held();
         store.resize_upload_buffers(before, held);
         for piece in pieces {
-            self.append_piece(clients, from, id, piece, turn);
+            self.append_piece(clients, key, piece, turn);
         }
     }
 
@@ -180,23 +183,23 @@ impl LargeMessages {
         clients: &mut Clients,
         pages: &PageStore,
         flow: &FlowControl,
-        (from, id): (ConnectionId, UploadId),
+        key: UploadKey,
         turn: &mut Turn<'_>,
     ) {
-        let Some(upload) = upload_mut(clients, from, id) else {
+        let Some(upload) = upload_mut(clients, key) else {
             return;
         };
         let (address, body) = (upload.address, upload.writer.body().id);
         match flow.policy_for_send_in_flight(store.state(), address) {
             DiskFullPolicy::Block => {}
             DiskFullPolicy::Fail => {
-                self.abort_upload(store, clients, from, id, turn);
+                self.abort_upload(store, clients, key.connection, key.upload, turn);
                 let refusal = flow.refuses_at_once(store, pages, address);
                 let refusal = refusal.unwrap_or(Refusal::Unknown("address"));
-                clients.answer(store, from, None, Err(refusal), turn);
+                clients.answer(store, key.connection, None, Err(refusal), turn);
             }
             DiskFullPolicy::Drop => {
-                let upload = upload_mut(clients, from, id);
+                let upload = upload_mut(clients, key);
                 if upload.is_some_and(|upload| !std::mem::replace(&mut upload.dropped, true)) {
                     turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
                     note_dropped(store, address, None, turn);
@@ -208,12 +211,11 @@ impl LargeMessages {
     fn append_piece(
         &mut self,
         clients: &mut Clients,
-        from: ConnectionId,
-        id: UploadId,
+        key: UploadKey,
         piece: Piece,
         turn: &mut Turn<'_>,
     ) {
-        let Some(upload) = upload_mut(clients, from, id) else {
+        let Some(upload) = upload_mut(clients, key) else {
             return;
         };
         upload.unwritten.push_back(piece.held);
@@ -230,7 +232,7 @@ impl LargeMessages {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        (from, id): (ConnectionId, UploadId),
+        key: UploadKey,
         durable: bool,
         ticket: Ticket,
         turn: &mut Turn<'_>,
@@ -238,11 +240,11 @@ impl LargeMessages {
         // An address that has only a history keeps non-durable messages too.
         let may_be_kept = durable || store.settings().address_settings.has_history();
         let sync = may_be_kept && store.settings().sync_large_messages;
-        let upload = upload_mut(clients, from, id);
+        let upload = upload_mut(clients, key);
         let Some(upload) = upload.filter(|upload| upload.stage == Stage::Growing) else {
             clients.answer(
                 store,
-                from,
+                key.connection,
                 Some(ticket),
                 Err(Refusal::Unknown("upload")),
                 turn,
@@ -251,7 +253,7 @@ impl LargeMessages {
         };
         upload.stage = Stage::Ending { sync, ticket };
         if upload.dropped {
-            end_if_written(store, clients, from, id, turn);
+            end_if_written(store, clients, key, turn);
             return;
         }
         let held = upload.writer.held();
@@ -259,13 +261,13 @@ impl LargeMessages {
         let body = upload.writer.body();
         store.resize_upload_buffers(held, 0);
         if let Some(piece) = rest {
-            self.append_piece(clients, from, id, piece, turn);
+            self.append_piece(clients, key, piece, turn);
         }
         if sync && body.size > 0 {
             let seal = LargeRequest::Seal(body.id);
             turn.storage.ask(Request::Large(seal));
         } else {
-            end_if_written(store, clients, from, id, turn);
+            end_if_written(store, clients, key, turn);
         }
     }
 
@@ -279,17 +281,17 @@ impl LargeMessages {
         turn: &mut Turn<'_>,
     ) {
         self.unwritten = self.unwritten.saturating_sub(length);
-        let Some((from, id)) = self.uploading.get(&body).copied() else {
+        let Some(key) = self.uploading.get(&body).copied() else {
             return;
         };
-        let Some(upload) = upload_mut(clients, from, id) else {
+        let Some(upload) = upload_mut(clients, key) else {
             return;
         };
         let held = upload.unwritten.pop_front().unwrap_or(0);
-        let written = Event::Uploaded(id, held);
-        turn.events.push((from, written));
+        let written = Event::Uploaded(key.upload, held);
+        turn.events.push((key.connection, written));
         if !matches!(upload.stage, Stage::Ending { sync: true, .. }) {
-            end_if_written(store, clients, from, id, turn);
+            end_if_written(store, clients, key, turn);
         }
     }
 
@@ -301,8 +303,8 @@ impl LargeMessages {
         body: LargeId,
         turn: &mut Turn<'_>,
     ) {
-        if let Some((from, id)) = self.uploading.get(&body).copied() {
-            end_if_written(store, clients, from, id, turn);
+        if let Some(key) = self.uploading.get(&body).copied() {
+            end_if_written(store, clients, key, turn);
         }
     }
 
@@ -389,24 +391,21 @@ impl LargeMessages {
     }
 }
 
-fn upload_mut(clients: &mut Clients, from: ConnectionId, id: UploadId) -> Option<&mut Upload> {
-    clients.get_mut(from)?.uploads.get_mut(&id)
+fn upload_mut(clients: &mut Clients, key: UploadKey) -> Option<&mut Upload> {
+    clients
+        .get_mut(key.connection)?
+        .uploads
+        .get_mut(&key.upload)
 }
 
-fn end_if_written(
-    store: &mut Store,
-    clients: &mut Clients,
-    from: ConnectionId,
-    id: UploadId,
-    turn: &mut Turn<'_>,
-) {
-    let Some(upload) = upload_mut(clients, from, id) else {
+fn end_if_written(store: &mut Store, clients: &mut Clients, key: UploadKey, turn: &mut Turn<'_>) {
+    let Some(upload) = upload_mut(clients, key) else {
         return;
     };
     if let Stage::Ending { ticket, .. } = upload.stage
         && upload.unwritten.is_empty()
     {
         upload.stage = Stage::Ended;
-        clients.answer(store, from, Some(ticket), Ok(()), turn);
+        clients.answer(store, key.connection, Some(ticket), Ok(()), turn);
     }
 }

@@ -127,7 +127,7 @@ impl Call<'_, '_> {
 
     fn enable_site(&mut self, id: BridgeId, is_enabled: bool) -> Outcome {
         let holds = |name: &Arc<str>| self.management.holds_lock(name);
-        (self.bridges).enable_site(&mut self.router, (id, is_enabled), &holds, self.turn);
+        (self.bridges).enable_site(&mut self.router, id, is_enabled, &holds, self.turn);
         Ok(Json::Null)
     }
 }

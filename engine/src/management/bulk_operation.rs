@@ -246,8 +246,7 @@ impl Management {
             Step::Memory(_) => bulk.scan_memory(router, flow, turn),
             Step::Unpaged(after) => bulk.scan_unpaged(router.store.state(), after),
             Step::Pages(place, at_least) => {
-                if let Some(part) = bulk.scan_pages(router, flow, depager, (place, at_least), turn)
-                {
+                if let Some(part) = bulk.scan_pages(router, flow, depager, place, at_least, turn) {
                     let awaiting_read = &mut self.awaiting_read;
                     return awaiting_read.entry(part).or_default().push(pending);
                 }

@@ -61,10 +61,10 @@ use hind_model::topology::Topology;
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::bridge::Bridges;
-use crate::consumer_key::ConsumerKey;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::history::streams::Streams;
+use crate::keys::ConsumerKey;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;

@@ -14,6 +14,7 @@ use hind_model::message::{Message, properties};
 
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
+use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
 use crate::paging::admission::drops;
 use crate::queue::{Entry, Place, Queue};
@@ -51,7 +52,7 @@ impl Subject {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let copy = copy_with_origin(router, self, turn.now.wall);
-        let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
+        let routed = self.route_to_queue(router, flow, copy, to, None, turn)?;
         let fate = Some(Fate::Moved);
         Ok(self.put_copy(router.store, router.pages, routed, fate, turn))
     }
@@ -80,7 +81,7 @@ impl Subject {
                 ..message.clone()
             })
         });
-        let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
+        let routed = self.route_to_queue(router, flow, copy, to, None, turn)?;
         Ok(self.put_copy(router.store, router.pages, routed, None, turn))
     }
 
@@ -113,7 +114,7 @@ impl Subject {
                 };
                 route_if_admitted(router, flow, copy, arrival, turn)?
             }
-            copy => self.route_to_queue(router, flow, copy, (queue, Some(address)), turn)?,
+            copy => self.route_to_queue(router, flow, copy, queue, Some(address), turn)?,
         };
         let fate = Some(Fate::Moved);
         Ok(self.put_copy(router.store, router.pages, routed, fate, turn))
@@ -221,7 +222,8 @@ impl Subject {
         router: &mut Router<'_>,
         flow: &FlowControl,
         copy: Option<Message>,
-        (to, retried): (QueueId, Option<Arc<str>>),
+        to: QueueId,
+        retried: Option<Arc<str>>,
         turn: &mut Turn<'_>,
     ) -> Result<Option<Routed>, Refusal> {
         let queues = router.store.queues();
@@ -263,7 +265,7 @@ impl Subject {
             Routed::remove_original(
                 store,
                 std::slice::from_ref(&routed),
-                (self.queue, self.message),
+                QueuedMessage::new(self.queue, self.message),
                 fate,
                 &mut unit,
                 turn,

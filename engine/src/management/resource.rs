@@ -135,37 +135,49 @@ impl Call<'_, '_> {
         name: &str,
         parameters: &[Json],
     ) -> Outcome {
-        let call = (name, parameters);
         let found = match resource {
-            Resource::Broker => self.run(Kind::Broker, broker::OPERATIONS, (), call),
-            Resource::Address(id) => self.run(Kind::Address, address::OPERATIONS, id, call),
+            Resource::Broker => self.run(Kind::Broker, broker::OPERATIONS, (), name, parameters),
+            Resource::Address(id) => {
+                self.run(Kind::Address, address::OPERATIONS, id, name, parameters)
+            }
             Resource::Queue(id) => match queue::getter(Lookup::Getter(name)) {
                 Some(getter) if parameters.is_empty() => Some(getter.call(self, id, &[])),
-                _ => self.run(Kind::Queue, queue::OPERATIONS, id, call),
+                _ => self.run(Kind::Queue, queue::OPERATIONS, id, name, parameters),
             },
-            Resource::Acceptor(at) => self.run(Kind::Acceptor, acceptor::OPERATIONS, at, call),
+            Resource::Acceptor(at) => {
+                self.run(Kind::Acceptor, acceptor::OPERATIONS, at, name, parameters)
+            }
             Resource::Divert(_) => None,
-            Resource::Bridge(id) => self.run(Kind::Bridge, bridge::OPERATIONS, id, call),
+            Resource::Bridge(id) => {
+                self.run(Kind::Bridge, bridge::OPERATIONS, id, name, parameters)
+            }
             Resource::ClusterConnection(at) => self.run(
                 Kind::ClusterConnection,
                 cluster_connection::OPERATIONS,
                 at,
-                call,
+                name,
+                parameters,
             ),
             Resource::ConnectionRouter(at) => self.run(
                 Kind::ConnectionRouter,
                 connection_router::OPERATIONS,
                 at,
-                call,
+                name,
+                parameters,
             ),
-            Resource::BroadcastGroup(at) => {
-                self.run(Kind::BroadcastGroup, broadcast_group::OPERATIONS, at, call)
-            }
+            Resource::BroadcastGroup(at) => self.run(
+                Kind::BroadcastGroup,
+                broadcast_group::OPERATIONS,
+                at,
+                name,
+                parameters,
+            ),
             Resource::BrokerConnection(id) => self.run(
                 Kind::BrokerConnection,
                 broker_connection::OPERATIONS,
                 id,
-                call,
+                name,
+                parameters,
             ),
         };
         let asked = || {
@@ -184,7 +196,8 @@ impl Call<'_, '_> {
         kind: Kind,
         tables: &[&'static [Handler<T>]],
         on: T,
-        (name, parameters): (&str, &[Json]),
+        name: &str,
+        parameters: &[Json],
     ) -> Option<Outcome> {
         let handler = find(kind, tables, name, parameters)?;
         Some(handler.call(self, on, parameters))

@@ -14,6 +14,13 @@ use crate::storage::record::{
 use crate::store::Store;
 use crate::turn::Turn;
 
+/// Identifies a setting that was made at run time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SettingKey<'a> {
+    pub kind: SettingKind,
+    pub name: &'a str,
+}
+
 /// The maximum number of run-time settings, connectors and bridges: each change of a setting copies all settings.
 const SETTINGS_MAX: usize = 10_000;
 
@@ -25,12 +32,19 @@ pub(super) fn store_setting(
     router: &mut Router<'_>,
     deployment: &mut Deployment,
     from: ConnectionId,
-    setting: (SettingKind, &str),
+    setting: SettingKey<'_>,
     text: String,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let value = (text, Additions::default());
-    store_with_additions(router, deployment, from, setting, value, turn)
+    store_with_additions(
+        router,
+        deployment,
+        from,
+        setting,
+        text,
+        Additions::default(),
+        turn,
+    )
 }
 
 /// [`store_setting`] with the address settings that Artemis lacks. They are a record of their own, so that an older release never
@@ -42,8 +56,9 @@ pub(super) fn store_with_additions(
     router: &mut Router<'_>,
     deployment: &mut Deployment,
     from: ConnectionId,
-    (kind, name): (SettingKind, &str),
-    (text, additions): (String, Additions),
+    setting: SettingKey<'_>,
+    text: String,
+    additions: Additions,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
     let has_additions = additions != Additions::default();
@@ -56,27 +71,27 @@ pub(super) fn store_with_additions(
         .store
         .state()
         .made()
-        .named(kind, name)
+        .named(setting.kind, setting.name)
         .map(|record| record.id);
     let record = SettingRecord {
         id: known.map_or_else(|| new_id(router.store, turn), Ok)?,
-        kind,
-        name: name.into(),
+        kind: setting.kind,
+        name: setting.name.into(),
         text: text.into(),
     };
     let mut unit = vec![Record::Setting(record)];
     unit.extend(match has_additions {
         true => {
             let row = Row::Stamps {
-                pattern: name.into(),
+                pattern: setting.name.into(),
                 additions,
             };
             Some(router.store.row_record(row, 0, turn))
         }
-        false => additions_removal(router.store, (kind, name)),
+        false => additions_removal(router.store, setting),
     });
     router.store.commit(Some(from), &unit, true, turn);
-    apply_setting_change(router, deployment, from, kind, turn);
+    apply_setting_change(router, deployment, from, setting.kind, turn);
     Ok(())
 }
 
@@ -85,23 +100,30 @@ pub(super) fn remove_setting(
     router: &mut Router<'_>,
     deployment: &mut Deployment,
     from: ConnectionId,
-    (kind, name): (SettingKind, &str),
+    setting: SettingKey<'_>,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(record) = router.store.state().made().named(kind, name) else {
+    let Some(record) = router
+        .store
+        .state()
+        .made()
+        .named(setting.kind, setting.name)
+    else {
         return false;
     };
     let mut unit = vec![Record::SettingRemoved(record.id)];
-    unit.extend(additions_removal(router.store, (kind, name)));
+    unit.extend(additions_removal(router.store, setting));
     router.store.commit(Some(from), &unit, true, turn);
-    apply_setting_change(router, deployment, from, kind, turn);
+    apply_setting_change(router, deployment, from, setting.kind, turn);
     true
 }
 
 /// The record that removes the additions of a setting, if it has any.
-fn additions_removal(store: &Store, (kind, name): (SettingKind, &str)) -> Option<Record> {
-    let removal = store.cluster_entries().removal(RowKey::Stamps(name));
-    removal.filter(|_| kind == SettingKind::Address)
+fn additions_removal(store: &Store, setting: SettingKey<'_>) -> Option<Record> {
+    let removal = store
+        .cluster_entries()
+        .removal(RowKey::Stamps(setting.name));
+    removal.filter(|_| setting.kind == SettingKind::Address)
 }
 
 /// Stores a connector or a bridge, replacing one of the same name.

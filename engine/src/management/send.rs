@@ -13,6 +13,7 @@ use super::operation::{Arguments, Call, Outcome};
 use crate::address::full_policy::Admission;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
+use crate::keys::SessionKey;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
 use crate::routing::address_stamps::stamp_sent;
@@ -88,7 +89,7 @@ impl Call<'_, '_> {
         stamp_sent(
             router.store,
             router.clients,
-            (from, session),
+            SessionKey::new(from, session),
             &mut send.message,
             wall,
         );

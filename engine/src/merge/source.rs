@@ -320,7 +320,7 @@ impl MergeSource {
                 .filter(|it| !self.acknowledged.contains(&(*it, id))),
         );
         self.paged.contains(&id)
-            || !queues.is_empty() && history_address(state, message, (&queues, false)).is_some()
+            || !queues.is_empty() && history_address(state, message, &queues, false).is_some()
     }
 
     /// Queues a paged message that the target lacks: if it is still on a queue, or only in a history.
@@ -369,7 +369,7 @@ impl MergeSource {
         let routes: SmallVec<[Route; 1]> = left.collect();
         let queues = Vec::from_iter(routes.iter().map(|it| it.queue));
         self.paged.extend(
-            history_address(state, &record.message, (&queues, true)).map(|_| record.message.id),
+            history_address(state, &record.message, &queues, true).map(|_| record.message.id),
         );
         if !routes.is_empty() && !is_known {
             let message = record.message;

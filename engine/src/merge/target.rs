@@ -14,6 +14,7 @@ use super::{Item, Tail};
 use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::cluster::Cluster;
 use crate::fate::Fate;
+use crate::keys::QueuedMessage;
 use crate::queue::Place;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
 use crate::routed::{address_of, duplicate_id};
@@ -152,11 +153,11 @@ impl MergeTarget {
             }
             Item::Record(Record::Message(record)) => {
                 self.progress.message = record.message.id;
-                self.merge_message(router, (&record, false), body, turn);
+                self.merge_message(router, &record, false, body, turn);
             }
             Item::Record(Record::Paged(record)) => {
                 self.progress.place = Some(record.place);
-                self.merge_message(router, (&record.message, true), body, turn);
+                self.merge_message(router, &record.message, true, body, turn);
             }
             Item::Record(Record::History(HistoryRecord::Entry(HistoryEntry {
                 at,
@@ -250,7 +251,8 @@ impl MergeTarget {
     fn merge_message(
         &mut self,
         router: &mut Router<'_>,
-        (record, is_paged): (&MessageRecord, bool),
+        record: &MessageRecord,
+        is_paged: bool,
         body: Option<LargeId>,
         turn: &mut Turn<'_>,
     ) {
@@ -277,8 +279,7 @@ impl MergeTarget {
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
         let state = router.store.state();
-        let recorded =
-            history_address(state, &message, (&queues, is_paged)).filter(|_| !self.parks);
+        let recorded = history_address(state, &message, &queues, is_paged).filter(|_| !self.parks);
         let address = recorded.or_else(|| Some(state.queues().get(queues[0])?.address_id()));
         let arrival = Arrival::of(Target::address(address.unwrap_or_default()), Origin::Merge);
         let mut plan = router.plan_onto(message.into(), arrival, Some(&queues), turn);
@@ -392,7 +393,8 @@ fn remove_consumed(
     let mut unit = Unit::new();
     remove_paged(
         store,
-        (queue, message, place),
+        QueuedMessage::new(queue, message),
+        place,
         None,
         Fate::Merged,
         &mut unit,
@@ -494,7 +496,8 @@ fn remove_consumed_pages(
         if !is_delivering {
             remove_paged(
                 store,
-                (queue, message, place),
+                QueuedMessage::new(queue, message),
+                place,
                 None,
                 Fate::Merged,
                 &mut unit,
@@ -562,7 +565,8 @@ pub(super) fn replace_body(body: &mut Body, with: Option<LargeId>) {
 pub(super) fn history_address(
     state: &State,
     message: &Message,
-    (queues, is_paged): (&[QueueId], bool),
+    queues: &[QueueId],
+    is_paged: bool,
 ) -> Option<AddressId> {
     let address = state.addresses().named(address_of(message))?;
     let id = address.record.id;

@@ -69,7 +69,7 @@ impl Backlog {
         while let Some((address, after)) =
             sent.filter(|_| !router.store.is_exhausted() && (events.len() as u64) < room)
         {
-            match self.next(router.store, index, (address, after), depager, turn) {
+            match self.next(router.store, index, address, after, depager, turn) {
                 Next::Later => break,
                 Next::End => {
                     *self = Self::default();
@@ -78,10 +78,10 @@ impl Backlog {
                 }
                 Next::Message(message, mut queues) => {
                     sent = Some((address, after.max(message.id)));
-                    join_other_addresses(router.store, (index, address), &message, &mut queues);
+                    join_other_addresses(router.store, index, address, &message, &mut queues);
                     let event = event_of(router.store, index, &message, &queues, turn);
                     events.extend(
-                        event.and_then(|it| Routed::moved(router.store, it, (queue, 0), turn)),
+                        event.and_then(|it| Routed::moved(router.store, it, queue, 0, turn)),
                     );
                     router.store.spend(4);
                 }
@@ -108,7 +108,8 @@ impl Backlog {
         &mut self,
         store: &mut Store,
         index: usize,
-        (address, after): (AddressId, MessageId),
+        address: AddressId,
+        after: MessageId,
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> Next {
@@ -125,7 +126,7 @@ impl Backlog {
         }) {
             return Next::End;
         }
-        if !self.fill(store, (address, after), depager, turn) {
+        if !self.fill(store, address, after, depager, turn) {
             return Next::Later;
         }
         store.spend_each(ids.len() / 4);
@@ -157,7 +158,8 @@ impl Backlog {
     fn fill(
         &mut self,
         store: &mut Store,
-        (address, after): (AddressId, MessageId),
+        address: AddressId,
+        after: MessageId,
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> bool {
@@ -201,7 +203,8 @@ impl Backlog {
 /// its own address and the wildcard addresses that match that.
 fn join_other_addresses(
     store: &mut Store,
-    (index, address): (usize, AddressId),
+    index: usize,
+    address: AddressId,
     message: &Message,
     queues: &mut Vec<QueueId>,
 ) {
@@ -258,7 +261,8 @@ fn event_of(
     Some(send_event(
         store,
         &store.mirrors().sources[index],
-        (message, To::Queues(queues)),
+        message,
+        To::Queues(queues),
         extension,
         turn.now.wall,
     ))

@@ -29,7 +29,8 @@ impl Applied<'_> {
     pub(super) fn change_address(
         &mut self,
         from: ConnectionId,
-        (action, body): (Action, &str),
+        action: Action,
+        body: &str,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         const MALFORMED: Refusal =
@@ -85,7 +86,8 @@ impl Applied<'_> {
     /// asks for that, unless this broker's configuration defines it.
     pub(super) fn create_queue(
         &mut self,
-        (event, body): (&MirrorEvent<'_>, &str),
+        event: &MirrorEvent<'_>,
+        body: &str,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         const MALFORMED: Refusal =

@@ -9,7 +9,7 @@ use hind_model::site::mirror::{MirrorEvent, MirrorId, Traits};
 use super::Applied;
 use super::mqtt::is_of_local_session;
 use super::reader::Read;
-use super::removal::{is_held, remove_at};
+use super::removal::{Location, is_held, remove_at};
 use super::scan::{Portion, Scan};
 use crate::bindings::delete_queue;
 use crate::bindings::queue_json::is_auto_delete;
@@ -121,8 +121,13 @@ impl Applied<'_> {
                         if !is_held(store, queue, message.id) {
                             remove_at(
                                 store,
-                                (queue, message.id, *place),
-                                (identity, Fate::Mirrored(Counter::Killed)),
+                                Location {
+                                    queue,
+                                    message: message.id,
+                                    place: *place,
+                                },
+                                identity,
+                                Fate::Mirrored(Counter::Killed),
                                 &mut unit,
                                 turn,
                             );

@@ -42,15 +42,16 @@ pub(super) fn remember_event(
     let mut unit = Unit::new();
     // Such an event counts even if its message has been here before.
     let is_new =
-        number.is_none_or(|it| remember(store, (event.via, &it.to_be_bytes()), &mut unit, turn));
-    (is_new && (remember(store, (event.origin, &id), &mut unit, turn) || number.is_some()))
+        number.is_none_or(|it| remember(store, event.via, &it.to_be_bytes(), &mut unit, turn));
+    (is_new && (remember(store, event.origin, &id, &mut unit, turn) || number.is_some()))
         .then_some(unit)
 }
 
 /// Adds to `unit` the records that remember an id of a node. Returns false if it is known.
 fn remember(
     store: &mut Store,
-    (node, id): (&str, &[u8]),
+    node: &str,
+    id: &[u8],
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) -> bool {

@@ -17,6 +17,7 @@ use super::reader::Read;
 use super::target::Holders;
 use super::{Applied, Mirrors, log, mqtt};
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::routing::{Router, standby};
@@ -63,8 +64,12 @@ impl Link {
                 to,
                 clients,
                 |store, clients, queue| {
-                    self.grant
-                        .may_remove(store, clients, (from, self.session), queue)
+                    self.grant.may_remove(
+                        store,
+                        clients,
+                        SessionKey::new(from, self.session),
+                        queue,
+                    )
                 },
                 turn,
             );
@@ -81,11 +86,11 @@ impl Mirrors {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         address: &Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let grant = Grant::check(store, clients, (from, session), address)?;
+        let grant = Grant::check(store, clients, caller, address)?;
         if !turn.storage.allows(Level::THIRD) {
             return Err(Refusal::LimitReached(
                 "format level: a mirror's target needs a backup of this release that is in sync",
@@ -94,12 +99,12 @@ impl Mirrors {
         // The entry raises the store to the level of its marks.
         if store.cluster_entries().row(RowKey::MirrorTarget).is_none() {
             let record = store.row_record(Row::MirrorTarget, turn.now.wall, turn);
-            store.commit(Some(from), &[record], true, turn);
+            store.commit(Some(caller.connection), &[record], true, turn);
         }
         self.links.insert(
-            from,
+            caller.connection,
             Link {
-                session,
+                session: caller.session,
                 grant,
                 refusal: None,
                 is_noted: false,
@@ -118,18 +123,16 @@ impl Mirrors {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         send: &Send,
     ) -> Result<(), Refusal> {
-        match self.links.get_mut(&from) {
+        match self.links.get_mut(&caller.connection) {
             None => Err(Refusal::Unknown("mirror link")),
             Some(Link {
                 refusal: Some(refusal),
                 ..
             }) => Err(refusal.clone()),
-            Some(link) => link
-                .grant
-                .authorize(store, clients, (from, session), &send.message),
+            Some(link) => link.grant.authorize(store, clients, caller, &send.message),
         }
     }
 
@@ -166,7 +169,8 @@ impl Mirrors {
         &mut self,
         mut to: Applied<'_>,
         from: ConnectionId,
-        (send, upload): (&Send, Option<Body>),
+        send: &Send,
+        upload: Option<Body>,
         prepared: Prepared,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
@@ -200,7 +204,7 @@ impl Mirrors {
             Action::Send => {
                 let mut message = MirrorEvent::unwrap(&send.message);
                 message.body = upload.unwrap_or(message.body);
-                let has_created = to.store(from, (&event, message), prepared.0, turn);
+                let has_created = to.store(from, &event, message, prepared.0, turn);
                 if has_created == Ok(true) {
                     ask_for_comparison(to.router.store, to.router.clients, from, turn);
                 }
@@ -213,11 +217,12 @@ impl Mirrors {
                 &mut link.comparison,
                 to.router.store,
                 from,
-                (&event, body),
+                &event,
+                body,
                 &mut self.verified,
             )
             .map(|()| true),
-            _ => self.command(&mut to, from, (&event, body), turn),
+            _ => self.command(&mut to, from, &event, body, turn),
         };
         let watch = to.router.store.mirrors_mut();
         (watch.via, watch.arriving) = (None, Traits::default());
@@ -229,7 +234,8 @@ impl Mirrors {
         &mut self,
         to: &mut Applied<'_>,
         from: ConnectionId,
-        (event, body): (&MirrorEvent<'_>, &[u8]),
+        event: &MirrorEvent<'_>,
+        body: &[u8],
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         // A deletion that is applied again would take the messages with it that have followed it.
@@ -240,7 +246,7 @@ impl Mirrors {
         if let Some((unit, link)) = unit.zip(self.links.get_mut(&from)) {
             let text = str::from_utf8(body).unwrap_or_default();
             match event.action {
-                Action::CreateQueue => to.create_queue((event, text), turn)?,
+                Action::CreateQueue => to.create_queue(event, text, turn)?,
                 Action::DeleteQueue if to.delete_queue(from, event, &mut link.deletion, turn) => {}
                 Action::DeleteQueue => {
                     if link.deletion.as_ref().is_some_and(Deletion::is_waiting) {
@@ -249,7 +255,7 @@ impl Mirrors {
                     return Ok(false);
                 }
                 Action::Session => mqtt::apply_session(&mut to.router, body, turn)?,
-                action => to.change_address(from, (action, text), turn)?,
+                action => to.change_address(from, action, text, turn)?,
             }
             to.router.store.commit(Some(from), &unit, true, turn);
         }
@@ -280,7 +286,7 @@ impl Mirrors {
         let is_done = !router.store.is_mirrored(queue)
             || self
                 .removals
-                .apply(router, depager, (from, queue.id()), event, turn);
+                .apply(router, depager, from, queue.id(), event, turn);
         if !is_done {
             self.await_page(router.clients, from);
         }

@@ -119,7 +119,8 @@ impl Locator {
         &mut self,
         store: &mut Store,
         depager: &mut Depager,
-        (queue, wanted): (QueueId, MirrorId<'_>),
+        queue: QueueId,
+        wanted: MirrorId<'_>,
         purpose: Purpose,
         turn: &mut Turn<'_>,
     ) -> Located {

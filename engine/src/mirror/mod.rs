@@ -165,8 +165,10 @@ impl Mirrors {
     pub(crate) fn attached(
         &mut self,
         store: &mut Store,
-        (name, connection): (&str, ConnectionId),
-        target: (Arc<str>, bool),
+        name: &str,
+        connection: ConnectionId,
+        target: Arc<str>,
+        is_hind: bool,
         turn: &mut Turn<'_>,
     ) {
         if let Some(index) = store
@@ -175,7 +177,7 @@ impl Mirrors {
             .iter()
             .position(|it| *it.name == *name)
         {
-            self.jobs[index].attached(store, (index, connection), target, turn);
+            self.jobs[index].attached(store, index, connection, target, is_hind, turn);
         }
     }
 
@@ -309,7 +311,7 @@ impl Mirrors {
                 && turn.storage.allows(Level::FOURTH)
                 && let Some((connection, target)) = source.connection.zip(source.target.clone())
             {
-                jobs.attached(router.store, (index, connection), (target, true), turn);
+                jobs.attached(router.store, index, connection, target, true, turn);
             }
         }
         let to = &mut Parts {

@@ -166,7 +166,7 @@ pub(super) fn announce(
     store.mirrors_mut().via.clone_from(&change.via);
 
     let event = match item {
-        MqttItem::Session(client_id) => session_event(store, index, (client_id, change), turn),
+        MqttItem::Session(client_id) => session_event(store, index, client_id, change, turn),
         MqttItem::Retained(address) => retained_event(store, index, address, turn),
     };
     store.mirrors_mut().via = None;
@@ -180,7 +180,8 @@ pub(super) fn announce(
 fn session_event(
     store: &mut Store,
     index: usize,
-    (client_id, change): (&Arc<str>, &MqttChange),
+    client_id: &Arc<str>,
+    change: &MqttChange,
     turn: &mut Turn<'_>,
 ) -> Option<Message> {
     let (id, source) = (store.new_id(turn), &store.mirrors().sources[index]);
@@ -230,7 +231,8 @@ fn retained_event(
     Some(send_event(
         store,
         &store.mirrors().sources[index],
-        (&message, To::Address),
+        &message,
+        To::Address,
         extension,
         turn.now.wall,
     ))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, QueueId, SessionId};
+use hind_model::id::QueueId;
 use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::security::permissions::Permission;
@@ -17,6 +17,7 @@ use hind_model::site::mirror::{Action, MirrorEvent, QueueHint, Traits, is_mirror
 use super::binding::address_of;
 use super::mqtt::queues_of;
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::management::QueueConfiguration;
 use crate::queue::Queue;
 use crate::session::rule_on;
@@ -37,11 +38,14 @@ impl Grant {
     pub fn check(
         store: &mut Store,
         clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         address: &Arc<str>,
     ) -> Result<Self, Refusal> {
-        clients.authorize(store, from, session, Permission::Send, address)?;
-        let session = clients.get(from).and_then(|it| it.sessions.get(&session));
+        let session = caller.session;
+        clients.authorize(store, caller.connection, session, Permission::Send, address)?;
+        let session = clients
+            .get(caller.connection)
+            .and_then(|it| it.sessions.get(&session));
         let is_named = session.is_some_and(|it| {
             it.is_trusted()
                 || rule_on(store.settings(), address, it.principal())
@@ -61,7 +65,7 @@ impl Grant {
         &self,
         store: &mut Store,
         clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         queue: QueueId,
     ) -> bool {
         let names = store
@@ -70,7 +74,14 @@ impl Grant {
         self.covers_events
             || names.is_some_and(|(address, name)| {
                 clients
-                    .authorize_queue(store, from, session, Permission::Consume, &address, &name)
+                    .authorize_queue(
+                        store,
+                        caller.connection,
+                        caller.session,
+                        Permission::Consume,
+                        &address,
+                        &name,
+                    )
                     .is_ok()
             })
     }
@@ -80,11 +91,11 @@ impl Grant {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         message: &Message,
     ) -> Result<(), Refusal> {
         if self.checked_at != clients.permission_changes() {
-            *self = Self::check(store, clients, (from, session), &message.address)?;
+            *self = Self::check(store, clients, caller, &message.address)?;
         }
         let Some(event) = MirrorEvent::of(message).filter(|_| !self.covers_events) else {
             return Ok(());
@@ -94,16 +105,33 @@ impl Grant {
                 self.address = event.address.into();
             }
             if is_announced(store.settings(), split_fqqn(event.address).0) {
-                clients.authorize(store, from, session, Permission::Send, &self.address)?;
+                clients.authorize(
+                    store,
+                    caller.connection,
+                    caller.session,
+                    Permission::Send,
+                    &self.address,
+                )?;
             }
         }
         for (permission, address, queue) in needs(store, &event, message) {
             match queue {
                 _ if !is_announced(store.settings(), &address) => {}
-                Some(queue) => {
-                    clients.authorize_queue(store, from, session, permission, &address, &queue)?
-                }
-                None => clients.authorize(store, from, session, permission, &address)?,
+                Some(queue) => clients.authorize_queue(
+                    store,
+                    caller.connection,
+                    caller.session,
+                    permission,
+                    &address,
+                    &queue,
+                )?,
+                None => clients.authorize(
+                    store,
+                    caller.connection,
+                    caller.session,
+                    permission,
+                    &address,
+                )?,
             }
         }
         Ok(())

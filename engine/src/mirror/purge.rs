@@ -5,6 +5,7 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
+use crate::keys::QueuedMessage;
 use crate::paging::Depager;
 use crate::queue::Place;
 use crate::queue_operation::remove::{remove_message, remove_paged};
@@ -49,7 +50,8 @@ impl Purge {
                     let identity = Some((MirrorId::of(message).unwrap_or(own), message.durable));
                     remove_paged(
                         store,
-                        (queue, message.id, *place),
+                        QueuedMessage::new(queue, message.id),
+                        *place,
                         identity,
                         fate,
                         &mut unit,

@@ -114,9 +114,13 @@ impl PageReader {
             }
             Stage::Idle if before < page.in_file => {
                 self.next.offset = self.next.offset.max(page.offset_of(before));
-                let part = (self.next, self.at_least.max(CHUNK));
-                self.stage =
-                    Stage::Reading(depager.request_read(store.state(), Reader::Mirror, part, turn));
+                self.stage = Stage::Reading(depager.request_read(
+                    store.state(),
+                    Reader::Mirror,
+                    self.next,
+                    self.at_least.max(CHUNK),
+                    turn,
+                ));
                 return Step::Waiting;
             }
             Stage::Idle => {

@@ -13,6 +13,7 @@ use super::log;
 use super::reader::is_pending;
 use crate::delivery::redelivery::expire_message;
 use crate::fate::{Counter, Fate};
+use crate::keys::QueuedMessage;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::paging::paged_message::load_paged;
@@ -73,7 +74,8 @@ impl Removals {
         &mut self,
         router: &mut Router<'_>,
         depager: &mut Depager,
-        (from, queue): (ConnectionId, QueueId),
+        from: ConnectionId,
+        queue: QueueId,
         event: &MirrorEvent<'_>,
         turn: &mut Turn<'_>,
     ) -> bool {
@@ -89,7 +91,8 @@ impl Removals {
                 None => match self.locator.locate(
                     router.store,
                     depager,
-                    (queue, wanted),
+                    queue,
+                    wanted,
                     if action == Action::Expire {
                         Purpose::Expire
                     } else {
@@ -124,8 +127,13 @@ impl Removals {
             };
             Self::remove(
                 router,
-                (queue, message, place),
-                (wanted, fate),
+                Location {
+                    queue,
+                    message,
+                    place,
+                },
+                wanted,
+                fate,
                 Unit::new(),
                 turn,
             );
@@ -162,20 +170,21 @@ impl Removals {
     /// Removes a message from memory or from its page, if it is still there, and commits `unit`.
     fn remove(
         router: &mut Router<'_>,
-        at: (QueueId, MessageId, Option<PagePlace>),
-        (identity, fate): (MirrorId<'_>, Fate),
+        at: Location,
+        identity: MirrorId<'_>,
+        fate: Fate,
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) {
         let is_in_memory = router
             .store
-            .queue(at.0)
-            .is_some_and(|it| it.entry(at.1).is_some());
+            .queue(at.queue)
+            .is_some_and(|it| it.entry(at.message).is_some());
         match fate {
             Fate::Mirrored(Counter::Expired) if is_in_memory => {
-                expire_message(router, at.0, at.1, turn)
+                expire_message(router, at.queue, at.message, turn)
             }
-            _ => remove_at(router.store, at, (identity, fate), &mut unit, turn),
+            _ => remove_at(router.store, at, identity, fate, &mut unit, turn),
         }
         router.store.commit(None, &unit, true, turn);
     }
@@ -209,8 +218,13 @@ impl Removals {
             router.store.mirrors_mut().via = Some(Arc::clone(&pending.via));
             Self::remove(
                 router,
-                (queue, message, pending.place),
-                (pending.identity(), fate_of(pending.action)),
+                Location {
+                    queue,
+                    message,
+                    place: pending.place,
+                },
+                pending.identity(),
+                fate_of(pending.action),
                 unit,
                 turn,
             );
@@ -267,14 +281,28 @@ pub(super) fn take_early(
     early
 }
 
+/// Where a message is: on which queue, and where in a page if it is paged.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Location {
+    pub queue: QueueId,
+    pub message: MessageId,
+    pub place: Option<PagePlace>,
+}
+
 /// Removes a message from memory or from its page, if it is still there.
 pub(super) fn remove_at(
     store: &mut Store,
-    (queue, message, place): (QueueId, MessageId, Option<PagePlace>),
-    (identity, fate): (MirrorId<'_>, Fate),
+    at: Location,
+    identity: MirrorId<'_>,
+    fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
+    let Location {
+        queue,
+        message,
+        place,
+    } = at;
     let page = place.and_then(|it| Some((it, store.page(it.page)?)));
     if store
         .queue(queue)
@@ -285,7 +313,15 @@ pub(super) fn remove_at(
         page.filter(|(place, page)| is_pending(page, queue, place.index))
     {
         let identity = Some((identity, page.is_durable(place.index)));
-        remove_paged(store, (queue, message, place), identity, fate, unit, turn);
+        remove_paged(
+            store,
+            QueuedMessage::new(queue, message),
+            place,
+            identity,
+            fate,
+            unit,
+            turn,
+        );
     }
 }
 

@@ -146,8 +146,10 @@ impl Jobs {
     pub fn attached(
         &mut self,
         store: &mut Store,
-        (index, connection): (usize, ConnectionId),
-        (target, is_hind): (Arc<str>, bool),
+        index: usize,
+        connection: ConnectionId,
+        target: Arc<str>,
+        is_hind: bool,
         turn: &mut Turn<'_>,
     ) {
         let source = &mut store.mirrors_mut().sources[index];

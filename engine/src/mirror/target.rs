@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
-use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
+use hind_model::id::{AddressId, ConnectionId};
 use hind_model::message::Message;
 use hind_model::site::mirror::{MirrorEvent, MirrorId, Traits};
 use smallvec::SmallVec;
@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 use super::Applied;
 use super::locator::{Located, Locator, Purpose};
 use super::mqtt::apply_retained;
-use super::removal::{is_held, remove_at, take_early};
+use super::removal::{Location, is_held, remove_at, take_early};
 use crate::bindings::{check_new_binding, ensure_address};
 use crate::fate::Fate;
 use crate::mirror::duplicates::remember_event;
@@ -25,13 +25,12 @@ use crate::routing::Target;
 use crate::routing::named::Named;
 use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, is_read_as_stream};
-use crate::storage::record::PagePlace;
 use crate::store::mirrors::mirror_removal_of;
 use crate::store::own_address::is_announced;
 use crate::turn::{Turn, Unit};
 
 /// The queues that have a message, each with its id and its place there.
-pub(super) type Holders = SmallVec<[(QueueId, MessageId, Option<PagePlace>); 1]>;
+pub(super) type Holders = SmallVec<[Location; 1]>;
 
 impl Applied<'_> {
     /// The queues that an event names and that have its message already; `None` if a page must be read first.
@@ -56,14 +55,22 @@ impl Applied<'_> {
             let store = &mut *self.router.store;
             let of = store.queue(queue);
             match of.and_then(|it| it.entry(it.find_mirrored(wanted, store.node_id())?)) {
-                Some(entry) => holders.push((queue, entry.message.id, entry.paged)),
-                None if event.has(Traits::REPEATED) || event.has(Traits::MOVED) => match locator
-                    .locate(store, self.depager, (queue, wanted), Purpose::Look, turn)
-                {
-                    Located::At(message, place, _) => holders.push((queue, message, Some(place))),
-                    Located::Reading => return None,
-                    Located::Nowhere => {}
-                },
+                Some(entry) => holders.push(Location {
+                    queue,
+                    message: entry.message.id,
+                    place: entry.paged,
+                }),
+                None if event.has(Traits::REPEATED) || event.has(Traits::MOVED) => {
+                    match locator.locate(store, self.depager, queue, wanted, Purpose::Look, turn) {
+                        Located::At(message, place, _) => holders.push(Location {
+                            queue,
+                            message,
+                            place: Some(place),
+                        }),
+                        Located::Reading => return None,
+                        Located::Nowhere => {}
+                    }
+                }
                 None => {}
             }
         }
@@ -77,7 +84,8 @@ impl Applied<'_> {
     pub(super) fn store(
         &mut self,
         from: ConnectionId,
-        (event, mut message): (&MirrorEvent<'_>, Message),
+        event: &MirrorEvent<'_>,
+        mut message: Message,
         mut holders: Holders,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
@@ -103,10 +111,10 @@ impl Applied<'_> {
         if event.is_only_for_history() && event.extension.is_some() {
             self.check_history(name, address)?;
         }
-        holders.retain(|it| !(is_moved && is_held(self.router.store, it.0, it.1)));
+        holders.retain(|it| !(is_moved && is_held(self.router.store, it.queue, it.message)));
         let mut named = self.named_queues(event);
         named.iter_mut().for_each(|all| {
-            all.retain(|queue| holders.iter().any(|it| it.0 == *queue) == is_moved)
+            all.retain(|queue| holders.iter().any(|it| it.queue == *queue) == is_moved)
         });
         let is_needless =
             (is_moved || !holders.is_empty()) && named.as_ref().is_none_or(|it| it.is_empty());
@@ -125,7 +133,8 @@ impl Applied<'_> {
             remove_at(
                 self.router.store,
                 holder,
-                (identity, Fate::Reprioritised),
+                identity,
+                Fate::Reprioritised,
                 &mut unit,
                 turn,
             );

@@ -37,6 +37,7 @@ use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
 use crate::history::sessions::{is_of_stream, is_read_again};
+use crate::keys::{QueuedMessage, SessionKey};
 use crate::paging::intake::check_expiry_at;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::is_reserved;
@@ -58,14 +59,15 @@ impl MqttSessions {
         router: &mut Router<'_>,
         flow: &mut FlowControl,
         purges: &mut Purges,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         command: ClientSessionCommand,
         turn: &mut Turn<'_>,
     ) {
+        let session = caller.session;
         if let ClientSessionCommand::Attach(attach) = command {
-            return self.attach(router, flow, from, session, *attach, turn);
+            return self.attach(router, flow, caller.connection, session, *attach, turn);
         }
-        let client = router.clients.get(from);
+        let client = router.clients.get(caller.connection);
         let Some(id) = client.and_then(|client| client.client_session) else {
             // Another connection has taken the session over. This one has been notified and will close.
             return;
@@ -76,35 +78,46 @@ impl MqttSessions {
                 let end = acknowledge_packet(
                     router.store,
                     router.clients,
-                    from,
+                    caller.connection,
                     id,
                     packet,
                     ticket.is_some(),
                     turn,
                 );
-                router.clients.answer(router.store, from, ticket, end, turn);
+                router
+                    .clients
+                    .answer(router.store, caller.connection, ticket, end, turn);
             }
             ClientSessionCommand::Received(packet, ticket) => {
-                let end = receive_packet(router.store, router.clients, from, id, packet, turn);
+                let end = receive_packet(
+                    router.store,
+                    router.clients,
+                    caller.connection,
+                    id,
+                    packet,
+                    turn,
+                );
                 router
                     .clients
-                    .answer(router.store, from, Some(ticket), end, turn);
+                    .answer(router.store, caller.connection, Some(ticket), end, turn);
             }
             ClientSessionCommand::Complete(packet) => {
-                let end = complete_packet(router.store, from, id, packet, turn);
-                router.clients.answer(router.store, from, None, end, turn);
+                let end = complete_packet(router.store, caller.connection, id, packet, turn);
+                router
+                    .clients
+                    .answer(router.store, caller.connection, None, end, turn);
             }
             ClientSessionCommand::Release(packet, ticket) => {
-                let end = release_packet(router.store, from, id, packet, turn);
+                let end = release_packet(router.store, caller.connection, id, packet, turn);
                 router
                     .clients
-                    .answer(router.store, from, Some(ticket), end, turn);
+                    .answer(router.store, caller.connection, Some(ticket), end, turn);
             }
             ClientSessionCommand::Unsubscribe(consumer, ticket) => {
-                let end = unsubscribe(router, purges, from, id, consumer, turn);
+                let end = unsubscribe(router, purges, caller.connection, id, consumer, turn);
                 router
                     .clients
-                    .answer(router.store, from, Some(ticket), end, turn);
+                    .answer(router.store, caller.connection, Some(ticket), end, turn);
             }
             ClientSessionCommand::Leave { will, expiry } => {
                 if let Some(session) = router.store.client_session_mut(id) {
@@ -113,7 +126,7 @@ impl MqttSessions {
                         session.will = None;
                     }
                 }
-                self.disconnect_session(router, flow, purges, from, turn);
+                self.disconnect_session(router, flow, purges, caller.connection, turn);
             }
         }
     }
@@ -134,7 +147,7 @@ impl MqttSessions {
                 router.store,
                 router.clients,
                 holder,
-                (from, session),
+                SessionKey::new(from, session),
                 attach,
                 turn,
             );
@@ -160,7 +173,8 @@ impl MqttSessions {
                     router.store,
                     router.clients,
                     router.pages,
-                    (from, is_clean),
+                    from,
+                    is_clean,
                     turn,
                 );
                 let event = Event::Attached(ticket, Box::new(attached));
@@ -472,8 +486,15 @@ fn settle_in_flight(store: &mut Store, flight: Flight, turn: &mut Turn<'_>) {
                     origin: "",
                     id: flight.message.0,
                 };
-                let paged = (flight.queue, flight.message, place);
-                remove_paged(store, paged, Some((own, true)), fate, &mut unit, turn);
+                remove_paged(
+                    store,
+                    QueuedMessage::new(flight.queue, flight.message),
+                    place,
+                    Some((own, true)),
+                    fate,
+                    &mut unit,
+                    turn,
+                );
             }
             _ => remove_message(store, flight.queue, flight.message, fate, &mut unit, turn),
         }

@@ -13,6 +13,7 @@ use hind_model::time::Instant;
 use super::MqttSessions;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
+use crate::keys::SessionKey;
 use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::store::Store;
@@ -75,7 +76,7 @@ impl MqttSessions {
         store: &mut Store,
         clients: &mut Clients,
         holder: ConnectionId,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         attach: Attach,
         turn: &mut Turn<'_>,
     ) {
@@ -84,8 +85,8 @@ impl MqttSessions {
             false => DISCONNECT_TIMEOUT,
         };
         let connect = WaitingConnect {
-            from,
-            session,
+            from: caller.connection,
+            session: caller.session,
             attach,
         };
         let until = turn.now.monotonic.after(timeout);

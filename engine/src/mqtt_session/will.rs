@@ -35,7 +35,8 @@ pub(super) fn send_will_of(
     execute_will(
         router,
         flow,
-        (&will, client_id),
+        &will,
+        client_id,
         sent.into_iter().collect(),
         turn,
     );
@@ -64,7 +65,8 @@ pub(crate) fn sign_again(
 fn execute_will(
     router: &mut Router<'_>,
     flow: &mut FlowControl,
-    (signed, client_id): (&Arc<SignedWill>, Arc<str>),
+    signed: &Arc<SignedWill>,
+    client_id: Arc<str>,
     unit: Unit,
     turn: &mut Turn<'_>,
 ) {

@@ -7,6 +7,7 @@ use hind_model::ordered::OrderedSet;
 use super::Depager;
 use super::depage::{Pass, end_read};
 use crate::fate::Fate;
+use crate::keys::QueuedMessage;
 use crate::notice::Notice;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::remove::remove_paged;
@@ -80,7 +81,8 @@ pub(super) fn report_lost(
         store.mirrors_mut().has_lost_message = true;
         remove_paged(
             store,
-            (id, MessageId(0), place),
+            QueuedMessage::new(id, MessageId(0)),
+            place,
             None,
             Fate::Damaged,
             &mut unit,
@@ -113,7 +115,8 @@ pub(crate) fn skip_unreadable(
     store: &mut Store,
     id: QueueId,
     purpose: Purpose,
-    (page_id, offset): (PageId, u64),
+    page_id: PageId,
+    offset: u64,
     why: &str,
     turn: &mut Turn<'_>,
 ) {

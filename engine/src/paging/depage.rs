@@ -20,6 +20,7 @@ use super::sieve::{Sieve, useful_length};
 use super::store::stop_paging_if_done;
 use crate::address::pages::Page;
 use crate::paging::Reader;
+use crate::paging::chunk::PageChunk;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::state::State;
 use crate::storage::page::Entries;
@@ -196,22 +197,27 @@ impl Depager {
         self.request_read(
             store.state(),
             Reader::Queue(id, purpose),
-            (place, length),
+            place,
+            length,
             turn,
         );
     }
 
-    /// Depages from a completed read. `chunk` is the page, the file offset, and whether the file was truncated.
+    /// Depages from a completed read.
     pub(crate) fn read_chunk(
         &mut self,
         store: &mut Store,
         id: QueueId,
         purpose: Purpose,
-        chunk: (PageId, u64, bool),
+        chunk: PageChunk,
         bytes: &Bytes,
         turn: &mut Turn<'_>,
     ) {
-        let (page_id, offset, cut_short) = chunk;
+        let PageChunk {
+            page: page_id,
+            offset,
+            is_cut_short,
+        } = chunk;
         let Some(from) = end_read(store, id, purpose) else {
             return;
         };
@@ -219,7 +225,7 @@ impl Depager {
         let Some(page) = store.page(page_id).filter(|_| from.page == page_id) else {
             return;
         };
-        let last = cut_short || offset + bytes.len() as u64 >= page.written;
+        let last = is_cut_short || offset + bytes.len() as u64 >= page.written;
         let end = page.in_file.min(page.visible());
         let pass = Pass {
             queue: id,

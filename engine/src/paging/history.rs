@@ -124,7 +124,7 @@ impl PageStore {
         let (wall, open) = (turn.now.wall, store.histories().get(id)?.open);
         let page = match open.filter(|it| takes(store, it, wall)) {
             Some(open) => open.id,
-            None => self.open_history_page(store, (id, address), turn)?,
+            None => self.open_history_page(store, id, address, turn)?,
         };
         let (at, page) = store.reserve_in_history((id, page), wall);
         if !std::mem::replace(&mut page.has_new_entries, true) {
@@ -193,7 +193,8 @@ impl PageStore {
     fn open_history_page(
         &mut self,
         store: &mut Store,
-        (history, address): (HistoryId, AddressId),
+        history: HistoryId,
+        address: AddressId,
         turn: &mut Turn<'_>,
     ) -> Option<PageId> {
         let address = store.address(address)?;

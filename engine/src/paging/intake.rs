@@ -8,7 +8,7 @@ use super::depage::{Pass, ReadMessage};
 use super::depage_limit::{depage_window, has_prefetched, may_depage};
 use super::non_destructive::reveal_up_to;
 use crate::address::ledger::Ledger;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::queue::Entry;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::packet_id::reserve_again;

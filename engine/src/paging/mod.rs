@@ -3,6 +3,7 @@
 //! Paging).
 
 pub(crate) mod admission;
+pub(crate) mod chunk;
 pub(crate) mod damage;
 pub(crate) mod depage;
 mod depage_limit;
@@ -21,7 +22,7 @@ use std::sync::Arc;
 use hind_model::id::{AddressId, PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::queue::page_cursor::Purpose;
 use crate::storage::page::Appender;
 use read::{ReadQueue, Retries};

@@ -98,7 +98,8 @@ impl Depager {
         &mut self,
         state: &State,
         reader: Reader,
-        (place, length): (Place, u64),
+        place: Place,
+        length: u64,
         turn: &mut Turn<'_>,
     ) -> u64 {
         let read = self.read_of(state, place, length, turn);

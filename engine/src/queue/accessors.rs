@@ -17,7 +17,7 @@ use super::page_cursor::PageCursor;
 use super::pause::Pauses;
 use super::tally::{Counters, Tally};
 use super::{Entry, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::storage::record::QueueRecord;
 
 impl Queue {

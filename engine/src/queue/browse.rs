@@ -16,7 +16,7 @@ use super::message_index::{INDEXED_AFTER, ReadyMessages};
 use super::page_cursor::Place as InPage;
 use super::role_filter::RoleFilter;
 use super::{Entry, Place, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::selector_index::Term;
 
 /// The most messages that one browser examines before the next one runs.

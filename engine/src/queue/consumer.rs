@@ -19,7 +19,7 @@ use super::standby::Standby;
 use crate::address::ledger::Ledger;
 
 use crate::capacity::release_capacity;
-pub use crate::consumer_key::ConsumerKey;
+pub use crate::keys::ConsumerKey;
 
 /// The messages of settled deliveries; usually one.
 pub type Settled = SmallVec<[MessageId; 2]>;

@@ -9,7 +9,7 @@ use super::consumer::Consumer;
 use super::page_cursor::Place;
 use super::redistributor::REDISTRIBUTOR;
 use super::roster::Roster;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::selector_index::Term;
 
 impl Queue {

@@ -12,7 +12,7 @@ use hind_model::selector::{Fields, Value};
 use super::dispatch::{Dispatched, Guarded};
 use super::{Place, Queue};
 use crate::client_session::ClientSessions;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::storage::record::{Flight, Record};
 
 /// How one delivery is settled.

@@ -2,7 +2,7 @@
 //! How much a queue may take from pages into memory.
 
 use super::Queue;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The limit on a queue's depaged messages in memory. One message of any size is always allowed, so that consumers make
 /// progress.

@@ -9,7 +9,7 @@ use super::consumer::Consumer;
 use super::roster::Rank;
 use super::standby::Standby;
 use crate::client_session::ClientSessions;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::storage::record::Record;
 
 /// The most deliveries in one round of dispatch.

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use hind_model::id::MessageId;
 
 use super::Queue;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 impl Queue {
     /// The consumer that receives all messages, if there is one.

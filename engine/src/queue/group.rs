@@ -14,7 +14,7 @@ use rustc_hash::FxHasher;
 
 use super::group_backlog::GroupBacklog;
 use super::{Entry, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The most groups that a queue tracks by name. Further groups share buckets.
 const GROUPS_MAX: usize = 16_384;

@@ -12,7 +12,7 @@ use super::ready::Ready;
 use super::roster::Roster;
 use super::scan::rank_of;
 use super::{Place, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The consumer for which a message is set aside, and whether the message was read ahead of the page cursor.
 type Owner = (ConsumerKey, bool);

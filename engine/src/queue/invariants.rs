@@ -5,7 +5,7 @@ use super::Entry;
 use super::consumer::Consumer;
 use super::tally::Tally;
 use super::{Place, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use hind_model::id::MessageId;
 
 impl Queue {

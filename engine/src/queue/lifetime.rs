@@ -9,7 +9,7 @@ use hind_model::id::{ConnectionId, MessageId};
 use super::Queue;
 use super::browse::Browser;
 use super::consumer::Consumer;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 impl Queue {
     /// Binds the queue to its address.

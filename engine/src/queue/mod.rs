@@ -62,9 +62,9 @@ use hind_model::selector::Selector;
 use hind_model::site::mirror::MirrorId;
 
 use crate::compat::with_released_fields;
-use crate::consumer_key::ConsumerKey;
 use crate::id_map::IdMap;
 use crate::incident::Incidents;
+use crate::keys::ConsumerKey;
 use crate::storage::record::QueueRecord;
 use browse::Browser;
 use consumer::Consumer;

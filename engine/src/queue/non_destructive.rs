@@ -11,7 +11,7 @@ use hind_model::id::MessageId;
 use super::consumer::Settled;
 use super::scan::rank_of;
 use super::{Place, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 impl Queue {
     /// Moves a consumer's scan past a message that it has received and that stays on the queue.

@@ -14,7 +14,7 @@ use super::page_summary::PageSummaries;
 use super::read_ahead::ReadAhead;
 use super::reserved::Reserved;
 use crate::address::ledger::Ledger;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::storage::record::PagePlace;
 
 /// A read position in the pages of an address.

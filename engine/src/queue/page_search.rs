@@ -12,7 +12,7 @@ use super::page_summary::{Block, PageSummaries};
 use super::redistributor::REDISTRIBUTOR;
 use super::scan::charge_selector;
 use super::searches::Search;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The most consumers of a search for which summaries are checked. For more, it is cheaper to read the block.
 const CHECKED_MAX: usize = 1_024;

@@ -18,7 +18,7 @@ use super::group::group_of;
 use super::pause::Pauses;
 use super::standby::Standby;
 use super::{Queue, WithPublisher};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The redistributor's key among the scanning consumers. No connection has this id.
 pub(super) const REDISTRIBUTOR: ConsumerKey = (ConnectionId(u64::MAX - 1), ConsumerId(0));

@@ -7,7 +7,7 @@ use hind_model::id::ConnectionId;
 
 use super::consumer::Unsettled;
 use super::{Place, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 impl Queue {
     /// Whether the queue has no consumer, and no terminus whose link may resume.

@@ -7,7 +7,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use hind_model::id::{ConnectionId, ConsumerId};
 use hind_model::ordered::OrderedSet;
 
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 const LOWEST: ConsumerKey = (ConnectionId(0), ConsumerId(0));
 const HIGHEST: ConsumerKey = (ConnectionId(u64::MAX), ConsumerId(u64::MAX));

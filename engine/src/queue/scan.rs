@@ -8,7 +8,7 @@ use super::consumer::Consumer;
 use super::message_index::{INDEXED_AFTER, MessageIndex, ReadyMessages};
 use super::scanners::Scan;
 use super::{Entry, Place, Queue};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// One call's progress of a [`Scan`].
 struct Step<'a> {

@@ -10,7 +10,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::roster::Roster;
 use super::searches::Searches;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::selector_index::{Key, SelectorIndex, Term};
 
 /// How far one consumer has scanned the messages in memory.

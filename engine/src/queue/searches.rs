@@ -8,7 +8,7 @@ use hind_model::id::PageId;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::page_cursor::Place;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The consumers at one position.
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use hind_model::time::Instant;
 
 use super::Queue;
 use super::consumer::Consumer;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The time of the previous check, and the queue's count of added messages at that time.
 #[derive(Debug)]

@@ -6,8 +6,8 @@ use hind_model::id::{ConnectionId, MessageId, PacketId, QueueId};
 use hind_model::message::Qos;
 
 use crate::clients::Clients;
-use crate::consumer_key::ConsumerKey;
 use crate::gate::Held;
+use crate::keys::ConsumerKey;
 use crate::queue::Queue;
 use crate::queue::dispatch::Guarded;
 use crate::storage::record::{Flight, Record};

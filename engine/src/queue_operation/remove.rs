@@ -5,6 +5,7 @@ use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
 use crate::fate::{Counter, Fate};
+use crate::keys::QueuedMessage;
 use crate::plugin_log::log_acknowledged;
 use crate::queue::Queue;
 use crate::storage::record::{Flight, HistoryRecord, PagePlace, Record};
@@ -34,26 +35,26 @@ pub(crate) fn remove_messages(
 #[inline]
 fn report_departure(
     store: &mut Store,
-    (queue_id, message): (QueueId, MessageId),
+    queued: QueuedMessage,
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
     if let Some((tracer, state, _)) = store.tracer()
-        && let Some(queue) = state.queues().get(queue_id)
+        && let Some(queue) = state.queues().get(queued.queue)
     {
-        tracer.departed(queue, message, fate, turn.now);
+        tracer.departed(queue, queued.message, fate, turn.now);
     }
     if fate.counter() == Counter::Acknowledged {
-        log_acknowledged(store, queue_id, message, turn);
+        log_acknowledged(store, queued.queue, queued.message, turn);
     }
-    match store.stream_queue_mut(queue_id) {
+    match store.stream_queue_mut(queued.queue) {
         Some(queue) => {
-            advance_offset(queue, message, unit);
+            advance_offset(queue, queued.message, unit);
             // This frees memory for its next messages.
-            store.mark_dirty(queue_id);
+            store.mark_dirty(queued.queue);
         }
-        None => mirror_removal(store, (queue_id, message), fate, unit, turn),
+        None => mirror_removal(store, queued, fate, unit, turn),
     }
 }
 
@@ -79,7 +80,13 @@ pub(crate) fn remove_message(
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    report_departure(store, (queue_id, message), fate, unit, turn);
+    report_departure(
+        store,
+        QueuedMessage::new(queue_id, message),
+        fate,
+        unit,
+        turn,
+    );
     let Some(queue) = store.queue_mut(queue_id) else {
         return;
     };
@@ -110,19 +117,20 @@ pub(crate) fn remove_message(
 /// with whether the message is durable.
 pub(crate) fn remove_paged(
     store: &mut Store,
-    (queue, message, place): (QueueId, MessageId, PagePlace),
+    queued: QueuedMessage,
+    place: PagePlace,
     identity: Option<(MirrorId<'_>, bool)>,
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    store.count_fate(queue, fate, 1, turn.now.wall);
-    if let Some(identity) = identity {
-        mirror_departure(store, (queue, message), identity, fate, unit, turn);
+    store.count_fate(queued.queue, fate, 1, turn.now.wall);
+    if let Some((identity, is_durable)) = identity {
+        mirror_departure(store, queued, identity, is_durable, fate, unit, turn);
     }
-    erase_paged(store, queue, place, message, unit, turn);
+    erase_paged(store, queued.queue, place, queued.message, unit, turn);
     // The address stops paging with its last message.
-    store.mark_to_depage(queue);
+    store.mark_to_depage(queued.queue);
 }
 
 /// Acknowledges a message of a stored MQTT session. The record of its packet removes it from the queue's memory.
@@ -133,7 +141,13 @@ pub(crate) fn remove_in_flight(
     turn: &mut Turn<'_>,
 ) {
     let fate = Fate::Acknowledged;
-    report_departure(store, (flight.queue, flight.message), fate, unit, turn);
+    report_departure(
+        store,
+        QueuedMessage::new(flight.queue, flight.message),
+        fate,
+        unit,
+        turn,
+    );
     let Some(queue) = store.queue_mut(flight.queue) else {
         return;
     };

@@ -144,14 +144,14 @@ impl Client {
             (Control::Found { is_present }, _) => {
                 self.lookup
                     .iter_mut()
-                    .for_each(|it| it.answered((from.clone(), time), is_present, now));
+                    .for_each(|it| it.answered(from.clone(), time, is_present, now));
             }
             (Control::Discard { queue }, _)
                 if exchange.session().is_some_and(|it| it.id.0 < queue) =>
             {
                 self.claim(None, time, now)
             }
-            (Control::Offer(records), _) => self.take_offer((from, time), &records, exchange),
+            (Control::Offer(records), _) => self.take_offer(from, time, &records, exchange),
             (Control::Flush(queues), _) => match self
                 .fences
                 .iter_mut()
@@ -197,7 +197,8 @@ impl Client {
     /// An offer that cannot be taken now gets no reply, and is repeated.
     fn take_offer(
         &mut self,
-        (from, time): (Arc<str>, u64),
+        from: Arc<str>,
+        time: u64,
         records: &[Record],
         exchange: &mut Exchange<'_, '_>,
     ) {
@@ -228,7 +229,7 @@ impl Client {
         }
         let target = self
             .target
-            .get_or_insert_with(|| Target::begin((from, time), &offer, exchange));
+            .get_or_insert_with(|| Target::begin(from, time, &offer, exchange));
         target.subscribe(&offer, exchange);
         self.sources
             .iter_mut()

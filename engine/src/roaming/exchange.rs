@@ -13,6 +13,7 @@ use hind_model::time::Instant;
 use super::control::{Control, Envelope};
 use crate::client_session::sessions::ClientSession;
 use crate::cluster::member::Member;
+use crate::keys::QueuedMessage;
 use crate::queue::Queue;
 use crate::routed::Routed;
 use crate::routing::Router;
@@ -124,7 +125,7 @@ impl<'a, 't> Exchange<'a, 't> {
     /// Routes a message to a member's store-and-forward queue.
     pub fn route(&mut self, to: &str, message: Message) -> Option<Routed> {
         let queue = self.member(to)?.queue;
-        Routed::moved(self.router.store, message, (queue, 0), self.turn)
+        Routed::moved(self.router.store, message, queue, 0, self.turn)
     }
 
     /// Sends behind all earlier messages for the member, once everything that this node has written is durable.
@@ -184,7 +185,7 @@ impl<'a, 't> Exchange<'a, 't> {
             Routed::replace(
                 self.router.store,
                 self.router.pages,
-                (id, message.id),
+                QueuedMessage::new(id, message.id),
                 [copy].into(),
                 self.turn,
             );

@@ -28,7 +28,7 @@ impl Fence {
         while let Some((address, name)) = self.queues.last()
             && let Some(binding) = cluster.bindings.nearest(&[&**name, &self.source].concat())
             && binding.announced.precedence == retired
-            && cluster.successor(state, (address, name), retired).is_some()
+            && cluster.successor(state, address, name, retired).is_some()
         {
             self.queues.pop();
         }

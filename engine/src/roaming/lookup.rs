@@ -55,7 +55,7 @@ impl Lookup {
     }
 
     /// Handles [`Control::Found`].
-    pub fn answered(&mut self, (node, time): (Arc<str>, u64), is_present: bool, now: Instant) {
+    pub fn answered(&mut self, node: Arc<str>, time: u64, is_present: bool, now: Instant) {
         if is_present {
             self.seen = now;
         }

@@ -170,7 +170,9 @@ impl Roaming {
         &mut self,
         router: &mut Router<'_>,
         envelope: Envelope,
-        (from, message, unit): (ConnectionId, &Message, Unit),
+        from: ConnectionId,
+        message: &Message,
+        unit: Unit,
         turn: &mut Turn<'_>,
     ) {
         let latest = &mut router.cluster.mqtt.latest_claim;
@@ -186,8 +188,11 @@ impl Roaming {
                 .as_ref()
                 .filter(|it| it.stored.is(&envelope.from, envelope.time));
             queued.store(
-                (&envelope.from, target),
-                (from, message, unit.take().unwrap_or_default()),
+                &envelope.from,
+                target,
+                from,
+                message,
+                unit.take().unwrap_or_default(),
                 &mut exchange,
             );
         }

@@ -17,6 +17,7 @@ use super::stored::{Move, Stage};
 use crate::bindings::delete_queue;
 use crate::cluster::member::GRACE;
 use crate::cluster::precedence::{is_shared_address, retired};
+use crate::keys::QueuedMessage;
 use crate::mqtt_session::attach::set_session_timers;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::routed::Routed;
@@ -265,7 +266,7 @@ impl Source {
         exchange
             .router
             .cluster
-            .successor(state, (address, name), retired(self.stored.time))
+            .successor(state, address, name, retired(self.stored.time))
     }
 
     /// The members whose messages may still come.
@@ -355,7 +356,7 @@ impl Source {
                 Routed::replace(
                     router.store,
                     router.pages,
-                    (flight.queue, message.id),
+                    QueuedMessage::new(flight.queue, message.id),
                     [copy].into(),
                     exchange.turn,
                 );

@@ -58,7 +58,8 @@ pub(super) struct Target {
 impl Target {
     /// Begins a move, and creates the session unless the client has one here. [`Target::subscribe`] must follow.
     pub fn begin(
-        (node, time): (Arc<str>, u64),
+        node: Arc<str>,
+        time: u64,
         offer: &Offer<'_>,
         exchange: &mut Exchange<'_, '_>,
     ) -> Self {
@@ -255,7 +256,8 @@ impl Target {
                 Routed::moved(
                     it.router.store,
                     copy,
-                    (queue, scheduled.unwrap_or(0)),
+                    queue,
+                    scheduled.unwrap_or(0),
                     it.turn,
                 )
             };
@@ -287,8 +289,11 @@ impl Queued {
     /// Stores a message of a session's queue, atomically with `unit`. Without its move, it goes to wherever its subscription is.
     pub(super) fn store(
         &self,
-        (source, target): (&str, Option<&Target>),
-        (from, wrapped, mut unit): (ConnectionId, &Message, Unit),
+        source: &str,
+        target: Option<&Target>,
+        from: ConnectionId,
+        wrapped: &Message,
+        mut unit: Unit,
         exchange: &mut Exchange<'_, '_>,
     ) {
         let (mut message, destination) = self.restore(wrapped);

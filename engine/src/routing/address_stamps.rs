@@ -13,12 +13,13 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::stamps::{Stamp, Stamps};
-use hind_model::id::{ConnectionId, SessionId};
+use hind_model::id::ConnectionId;
 use hind_model::message::properties::{ROUTE_TO, SCALE_DOWN_TO};
 use hind_model::message::{BrokerValue, Message};
 
 use crate::clients::Clients;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
+use crate::keys::SessionKey;
 use crate::session::role::Role;
 use crate::store::Store;
 
@@ -44,7 +45,8 @@ impl<'a> Producer<'a> {
     fn value(
         &'a self,
         store: &'a Store,
-        (stamps, stamp): (Stamps, Stamp),
+        stamps: Stamps,
+        stamp: Stamp,
         wall: u64,
     ) -> Option<BrokerValue<'a>> {
         match stamp {
@@ -57,7 +59,7 @@ impl<'a> Producer<'a> {
     }
 
     fn stamp(&self, store: &Store, stamps: Stamps, message: &mut Message, wall: u64) {
-        let changes = Stamp::ALL.map(|it| (it.property(), self.value(store, (stamps, it), wall)));
+        let changes = Stamp::ALL.map(|it| (it.property(), self.value(store, stamps, it, wall)));
         message.set_broker_properties(&changes);
     }
 }
@@ -77,12 +79,12 @@ fn stamps_of(store: &Store, name: &str) -> Option<Stamps> {
 pub(crate) fn stamp_sent(
     store: &Store,
     clients: &Clients,
-    (from, session): (ConnectionId, SessionId),
+    caller: SessionKey,
     message: &mut Arc<Message>,
     wall: u64,
 ) {
     if store.settings().address_settings.has_stamps() {
-        stamp_unless_forwarded(store, clients, (from, session), message, wall);
+        stamp_unless_forwarded(store, clients, caller, message, wall);
     }
 }
 
@@ -90,14 +92,14 @@ pub(crate) fn stamp_sent(
 fn stamp_unless_forwarded(
     store: &Store,
     clients: &Clients,
-    (from, session): (ConnectionId, SessionId),
+    caller: SessionKey,
     message: &mut Arc<Message>,
     wall: u64,
 ) {
     if let Some(stamps) = stamps_of(store, &message.address)
-        && !is_from_other_node(store, clients, (from, session), message)
+        && !is_from_other_node(store, clients, caller, message)
     {
-        Producer::on(clients, from).stamp(store, stamps, Arc::make_mut(message), wall);
+        Producer::on(clients, caller.connection).stamp(store, stamps, Arc::make_mut(message), wall);
     }
 }
 
@@ -105,12 +107,12 @@ fn stamp_unless_forwarded(
 fn is_from_other_node(
     store: &Store,
     clients: &Clients,
-    (from, session): (ConnectionId, SessionId),
+    caller: SessionKey,
     message: &Message,
 ) -> bool {
     let names_queues = |name: &[u8]| [ROUTE_TO, SCALE_DOWN_TO].map(str::as_bytes).contains(&name);
-    clients.role(from) == Role::Node
-        || is_shared_mqtt(store, clients, from, session, message)
+    clients.role(caller.connection) == Role::Node
+        || is_shared_mqtt(store, clients, caller.connection, caller.session, message)
         || !store.settings().security_enabled && message.properties.has_name(names_queues)
 }
 
@@ -166,7 +168,7 @@ pub(super) fn stamp_copy(
     let missing = Stamp::ALL
         .into_iter()
         .filter(|it| copy.properties.get(it.property()).is_none())
-        .map(|it| (it.property(), producer.value(store, (stamps, it), wall)))
+        .map(|it| (it.property(), producer.value(store, stamps, it, wall)))
         .filter(|(_, value)| value.is_some());
     let missing = Vec::from_iter(missing);
     if !missing.is_empty() {

@@ -18,6 +18,7 @@ use crate::bindings::{
 };
 use crate::clients::Clients;
 use crate::cluster::outbound::reserve_for_feed;
+use crate::keys::SessionKey;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, Record};
 use crate::store::Store;
@@ -50,8 +51,12 @@ impl Router<'_> {
         };
         self.clients
             .authorize_queue(self.store, from, session, permission, &address, &name)?;
-        self.clients
-            .check_not_private(self.store, (from, session), permission, &address)?;
+        self.clients.check_not_private(
+            self.store,
+            SessionKey::new(from, session),
+            permission,
+            &address,
+        )?;
         if exists {
             return Err(match create.shared {
                 true => Refusal::SubscriptionInUse(name),

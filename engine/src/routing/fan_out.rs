@@ -23,6 +23,7 @@ use super::plan::limit_expiration;
 use super::stamp::stamp_with;
 use crate::clients::Clients;
 use crate::id_map::IdMap;
+use crate::keys::SessionKey;
 use crate::queue::WithPublisher;
 use crate::queue_operation::purge::purge_returned;
 use crate::routed::{Chosen, Routed, deliver_directly};
@@ -271,7 +272,7 @@ impl FanOuts {
         &mut self,
         store: &Store,
         clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         send: Send,
         queues: Arc<[QueueId]>,
         wall: u64,
@@ -279,20 +280,27 @@ impl FanOuts {
         let address = send.message.address.clone();
         let settings = store.settings_for(&address);
         let arrival = settings.enable_ingress_timestamp.then_some(wall);
-        let mut stamped = stamp_with(store, clients, send.message.clone(), from, session, arrival);
+        let mut stamped = stamp_with(
+            store,
+            clients,
+            send.message.clone(),
+            caller.connection,
+            caller.session,
+            arrival,
+        );
         let own = Arc::make_mut(&mut stamped);
         // Its id will be higher than that at which any queue became durable.
         own.id = MessageId(u64::MAX);
         limit_expiration(own, &settings, wall);
-        clients.begin_job(Some(from));
+        clients.begin_job(Some(caller.connection));
         self.matching.push_back(Matching {
-            session,
+            session: caller.session,
             send,
             stamped,
             queues,
             next: 0,
             matches: Matches {
-                from,
+                from: caller.connection,
                 address,
                 by_queue: IdMap::default(),
             },

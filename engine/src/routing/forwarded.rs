@@ -33,6 +33,7 @@ use crate::cluster::Cluster;
 use crate::fate::DeadReason;
 use crate::flow_control::FlowControl;
 use crate::incident::Incident;
+use crate::keys::SessionKey;
 use crate::notice::Notice;
 use crate::paging::admission::drops;
 use crate::queue::Queue;
@@ -66,7 +67,7 @@ pub(crate) fn receive(
 ) -> Result<(), Refusal> {
     check_sender(router.store, router.clients, from, session, &send)?;
     if LinkStamp::of(&send.message).is_some() {
-        return receive_from_site(router, flow, (from, session), send, turn);
+        return receive_from_site(router, flow, SessionKey::new(from, session), send, turn);
     }
     let Some(unit) = bridge_id::remember(
         router.store,
@@ -95,7 +96,7 @@ pub(crate) fn receive(
         return router.send_with(flow, sender, send, unit, turn);
     }
     if let Some(source) = relayed_from(router.store.settings(), &send.message) {
-        relay(router, from, (&send.message, source), unit, turn);
+        relay(router, from, &send.message, source, unit, turn);
         return Ok(());
     }
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
@@ -139,7 +140,7 @@ pub(crate) fn receive(
 fn receive_from_site(
     router: &mut Router<'_>,
     flow: &mut FlowControl,
-    (from, session): (ConnectionId, SessionId),
+    caller: SessionKey,
     mut send: Send,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
@@ -147,17 +148,18 @@ fn receive_from_site(
     let Some(unit) = link_id::remember(
         router.store,
         router.clients,
-        (from, session),
-        (&send.message, stamp),
+        caller,
+        &send.message,
+        stamp,
         turn,
     ) else {
-        router.store.wait_for_everything(from, turn);
+        router.store.wait_for_everything(caller.connection, turn);
         return Ok(());
     };
     // Far from the end of the range, to which redelivery adds.
     let sender = Sender {
         attempts: stamp.attempts.min(u32::MAX / 2),
-        ..Sender::of(router.clients, from, session)
+        ..Sender::of(router.clients, caller.connection, caller.session)
     };
     set_headers(&mut send.message, None, false);
     if send.message.durable {

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use crc32c::{crc32c, crc32c_append};
-use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::Message;
 use hind_model::site::LinkStamp;
 use smallvec::SmallVec;
 
 use super::bridge_id::add_to_cache;
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::session::bridge_id_cache::Stream;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
@@ -27,13 +27,14 @@ const FINGERPRINT: usize = 256;
 pub(super) fn remember(
     store: &mut Store,
     clients: &Clients,
-    (from, session): (ConnectionId, SessionId),
-    (message, stamp): (&Message, LinkStamp<'_>),
+    caller: SessionKey,
+    message: &Message,
+    stamp: LinkStamp<'_>,
     turn: &mut Turn<'_>,
 ) -> Option<Unit> {
     let Some(session) = clients
-        .get(from)
-        .and_then(|it| it.sessions.get(&session))
+        .get(caller.connection)
+        .and_then(|it| it.sessions.get(&caller.session))
         .filter(|_| !stamp.id.is_empty())
     else {
         return Some(Unit::new());

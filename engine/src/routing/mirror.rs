@@ -41,7 +41,8 @@ pub(crate) enum To<'a> {
 pub(crate) fn send_event(
     store: &Store,
     source: &Source,
-    (message, to): (&Message, To<'_>),
+    message: &Message,
+    to: To<'_>,
     extension: Option<Extension<'_>>,
     wall: u64,
 ) -> Message {
@@ -105,7 +106,8 @@ pub(crate) fn repetition<'a>(
 pub(super) fn mirror_message(
     store: &mut Store,
     pages: &mut PageStore,
-    (hop, is_recorded): (&Hop, bool),
+    hop: &Hop,
+    is_recorded: bool,
     copies: &mut Vec<Routed>,
     turn: &mut Turn<'_>,
 ) {
@@ -182,10 +184,10 @@ pub(super) fn mirror_message(
             .extension(traits)
             .map(|it| Extension { number, ..it });
         let (event, barrier) = (
-            send_event(store, source, (message, to), extension, turn.now.wall),
+            send_event(store, source, message, to, extension, turn.now.wall),
             source.barrier,
         );
-        if let Some(routed) = Routed::moved(store, event, (source.queue, 0), turn) {
+        if let Some(routed) = Routed::moved(store, event, source.queue, 0, turn) {
             from.into_iter().for_each(|it| store.wait_for(it, barrier));
             store.mirrors_mut().await_event(index, routed.message.id);
             copies.push(routed);
@@ -205,7 +207,7 @@ pub(crate) fn mirror_moved(
         return;
     };
     let hop = Hop::onto(queue, Arc::clone(&routed.message), Origin::Node);
-    mirror_message(store, pages, (&hop, false), &mut routed.diverted, turn);
+    mirror_message(store, pages, &hop, false, &mut routed.diverted, turn);
 }
 
 /// The queues of a message that a mirror is to be told of now, and whether it has any that are mirrored.

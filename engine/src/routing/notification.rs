@@ -14,7 +14,7 @@ use crate::audit_log::audit;
 use crate::clients::Clients;
 use crate::cluster::notification::{CONSUMER_CREATED, TYPE};
 use crate::cluster::outbound::cluster_name;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::notice::Notice;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;

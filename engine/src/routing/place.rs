@@ -21,6 +21,7 @@ use super::plan::{
 use crate::bindings::{auto_create_queue, create_broker_queue, ensure_address};
 use crate::flow_control::address_full::note_dropped;
 use crate::incident::Incident;
+use crate::keys::SessionKey;
 use crate::notice::Notice;
 use crate::plugin_log::log_routed;
 use crate::routed::{Routed, duplicate_record};
@@ -47,7 +48,7 @@ impl Router<'_> {
     /// Those of `decide`, or the session may not create one of them.
     pub(crate) fn decide_for<T>(
         &mut self,
-        client: (ConnectionId, SessionId),
+        client: SessionKey,
         turn: &mut Turn<'_>,
         decide: impl Fn(&mut View<'_>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
@@ -74,7 +75,7 @@ impl Router<'_> {
         routing: Option<RoutingType>,
         turn: &mut Turn<'_>,
     ) -> Result<(AddressId, RoutingType), Refusal> {
-        self.decide_for((from, session), turn, |view| {
+        self.decide_for(SessionKey::new(from, session), turn, |view| {
             view.address_for_use(name, routing)
         })
     }
@@ -89,7 +90,7 @@ impl Router<'_> {
         filter: &str,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
-        self.decide_for((from, session), turn, |view| {
+        self.decide_for(SessionKey::new(from, session), turn, |view| {
             view.queue_by_fqqn(fqqn, routing, filter)
         })
     }
@@ -112,7 +113,7 @@ impl Router<'_> {
 
     fn create_for(
         &mut self,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         creation: Creation,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
@@ -124,12 +125,19 @@ impl Router<'_> {
             } => {
                 self.clients.authorize(
                     self.store,
-                    from,
-                    session,
+                    caller.connection,
+                    caller.session,
                     Permission::CreateAddress,
                     &name,
                 )?;
-                ensure_address(self.store, Some(from), &name, &[routing], true, turn);
+                ensure_address(
+                    self.store,
+                    Some(caller.connection),
+                    &name,
+                    &[routing],
+                    true,
+                    turn,
+                );
             }
             Creation::Queue {
                 address,
@@ -146,7 +154,7 @@ impl Router<'_> {
                 auto_create_queue(
                     self.store,
                     self.clients,
-                    (from, session),
+                    caller,
                     name,
                     (id, routing),
                     &filter,
@@ -336,7 +344,8 @@ impl Router<'_> {
             let nodes = std::mem::take(&mut hop.nodes);
             route_forwards(
                 self,
-                (&hop.message, hop.arrival),
+                &hop.message,
+                hop.arrival,
                 nodes,
                 hop.scheduled,
                 &mut others,
@@ -354,7 +363,8 @@ impl Router<'_> {
             mirror_message(
                 self.store,
                 self.pages,
-                (&hop, history.is_some()),
+                &hop,
+                history.is_some(),
                 &mut others,
                 turn,
             );

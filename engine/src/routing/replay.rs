@@ -7,7 +7,7 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
 use hind_model::command::Send;
 use hind_model::event::Refusal;
-use hind_model::id::{AddressId, ConnectionId, SessionId};
+use hind_model::id::AddressId;
 use hind_model::message::{Message, Value, properties};
 
 use super::address_stamps::stamp_copy;
@@ -18,6 +18,7 @@ use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
 use crate::audit_log::messages::audit_sent;
 use crate::failure::Failure;
+use crate::keys::SessionKey;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
 use crate::routed::address_of;
@@ -56,7 +57,7 @@ impl ReplayRoute {
     pub fn send(
         &self,
         router: &mut Router<'_>,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         original: &Message,
         turn: &mut Turn<'_>,
     ) -> Result<Replayed, Failure> {
@@ -93,7 +94,7 @@ impl ReplayRoute {
             upload: None,
             ticket: None,
         };
-        let target = match router.target(from, session, &send, turn) {
+        let target = match router.target(caller.connection, caller.session, &send, turn) {
             // The one queue that this message was sent to is gone, which says nothing about the others.
             Err(Refusal::QueueMissing(_)) if is_kept => return Ok(Replayed::Unrouted),
             target => target?,
@@ -125,7 +126,13 @@ impl ReplayRoute {
         routed.records(&mut unit);
         router.store.commit(None, &unit, true, turn);
         if router.store.settings().audit.message {
-            audit_sent(router.store, router.clients, from, &routed.message, turn);
+            audit_sent(
+                router.store,
+                router.clients,
+                caller.connection,
+                &routed.message,
+                turn,
+            );
         }
         routed.enqueue(router.store, router.pages, None, turn);
         Ok(match is_queued {

@@ -11,6 +11,7 @@ use hind_model::security::permissions::Permission;
 use super::stamp::has_validated_user;
 use super::{Router, Target};
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::session::reserved::poses_as_notification;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
@@ -88,7 +89,7 @@ impl Router<'_> {
         {
             return Ok(target);
         }
-        self.decide_for((from, session), turn, |view| {
+        self.decide_for(SessionKey::new(from, session), turn, |view| {
             view.locate(name, routing, is_mqtt)
         })
     }

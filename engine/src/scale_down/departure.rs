@@ -539,7 +539,8 @@ impl Departure {
                 parts.router.store,
                 parts.router.clients,
                 &mut self.link,
-                (id, destination),
+                id,
+                destination,
                 turn,
             );
         }

@@ -30,7 +30,8 @@ impl Drain {
         store: &mut Store,
         clients: &mut Clients,
         link: &mut TargetLink,
-        (id, destination): (QueueId, Destination),
+        id: QueueId,
+        destination: Destination,
         turn: &mut Turn<'_>,
     ) -> Option<Self> {
         // The former consumers of a non-destructive queue have moved its cursor past messages that are still there.

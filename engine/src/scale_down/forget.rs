@@ -18,6 +18,7 @@ use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::cluster::destination::Destination;
 use crate::cluster::member::MemberId;
 use crate::fate::DeadReason;
+use crate::keys::QueuedMessage;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::roaming::unwrap_message;
@@ -132,7 +133,7 @@ impl Forgetting {
         Routed::replace(
             router.store,
             router.pages,
-            (self.queue, stored.id),
+            QueuedMessage::new(self.queue, stored.id),
             copies,
             turn,
         );

@@ -26,6 +26,7 @@ use hind_model::time::{Instant, Now};
 use crate::bridge::{Bridges, Departed, Endpoint, announced};
 use crate::clients::Clients;
 use crate::cluster::Cluster;
+use crate::keys::LinkAttempt;
 use crate::management::facts::ScaleDownEnd;
 use crate::roaming::Roaming;
 use crate::routing::Router;
@@ -135,7 +136,9 @@ impl ScaleDowns {
     /// that have not left in time.
     pub fn proceed(
         &mut self,
-        (router, bridges, roaming): (&mut Router<'_>, &mut Bridges, &mut Roaming),
+        router: &mut Router<'_>,
+        bridges: &mut Bridges,
+        roaming: &mut Roaming,
         stuck: &mut Vec<ConnectionId>,
         turn: &mut Turn<'_>,
     ) -> Option<ScaleDownEnd> {
@@ -195,13 +198,15 @@ impl ScaleDowns {
     pub fn report(
         &mut self,
         store: &mut Store,
-        (number, from): (u64, ConnectionId),
+        attempt: LinkAttempt,
         report: Report,
         turn: &mut Turn<'_>,
     ) {
-        match self.link_of(number) {
-            Some(link) => link.report(store, from, report, turn),
-            None if report == Report::Opened => turn.events.push((from, Event::Stopping)),
+        match self.link_of(attempt.number) {
+            Some(link) => link.report(store, attempt.connection, report, turn),
+            None if report == Report::Opened => {
+                turn.events.push((attempt.connection, Event::Stopping))
+            }
             None => {}
         }
     }

@@ -153,7 +153,8 @@ impl Redirect {
                     router.store,
                     router.clients,
                     &mut self.link,
-                    (queue, destination),
+                    queue,
+                    destination,
                     turn,
                 );
                 self.in_doubt_since.get_or_insert(now);

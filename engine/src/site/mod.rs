@@ -13,13 +13,14 @@ mod view;
 
 use std::sync::Arc;
 
-use hind_model::id::{ConnectionId, SessionId};
+use hind_model::id::ConnectionId;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::security::permissions::Permission;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
 use hind_model::time::{Instant, Now};
 
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::routing::Router;
 use crate::session::role::Role;
 use crate::store::Store;
@@ -65,17 +66,14 @@ impl Sites {
     }
 
     /// A session of an accepted connection has declared its role.
-    pub(crate) fn declared(
-        &mut self,
-        clients: &Clients,
-        (from, session): (ConnectionId, SessionId),
-        now: Instant,
-    ) {
+    pub(crate) fn declared(&mut self, clients: &Clients, caller: SessionKey, now: Instant) {
         let node = clients
-            .get(from)
-            .and_then(|it| it.sessions.get(&session)?.client_id.clone());
-        if let Some(node) = node.filter(|_| clients.role_of(from, session) == Role::Federation) {
-            self.orphans.expect(from, node, now);
+            .get(caller.connection)
+            .and_then(|it| it.sessions.get(&caller.session)?.client_id.clone());
+        if let Some(node) =
+            node.filter(|_| clients.role_of(caller.connection, caller.session) == Role::Federation)
+        {
+            self.orphans.expect(caller.connection, node, now);
         }
     }
 

@@ -184,7 +184,8 @@ impl Peer {
         });
         if let Some(node) = &self.node {
             clients.federated.set_link(
-                (self.connection, node),
+                self.connection,
+                node,
                 queue,
                 link.map(|it| Feed {
                     link: it.id,

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+use hind_model::id::{AddressId, PageId, QueueId};
 use hind_model::ordered::OrderedMap;
 use hind_model::random::Random;
 use hind_model::settings::Plugins;
@@ -20,6 +20,7 @@ use crate::address::pages::{Page, Pages};
 use crate::address::registry::{Address, Addresses};
 use crate::client_session::sessions::ClientSessions;
 use crate::gate::Gate;
+use crate::keys::QueuedMessage;
 use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::settings::ClusteredSettings;
@@ -175,14 +176,13 @@ impl Store {
     }
 
     /// Tells the tracer that a delivered message returns to its queue.
-    pub(crate) fn trace_return(
-        &mut self,
-        (queue, message): (QueueId, MessageId),
-        how: Settlement,
-        now: Now,
-    ) {
-        if let Some((tracer, queue)) = self.tracer.as_mut().zip(self.state.queues.get(queue)) {
-            tracer.returned(queue, message, how, now);
+    pub(crate) fn trace_return(&mut self, queued: QueuedMessage, how: Settlement, now: Now) {
+        if let Some((tracer, queue)) = self
+            .tracer
+            .as_mut()
+            .zip(self.state.queues.get(queued.queue))
+        {
+            tracer.returned(queue, queued.message, how, now);
         }
     }
 

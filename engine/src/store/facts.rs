@@ -10,7 +10,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use crate::capacity::release_capacity;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::queue::consumer::Consumer;
 use crate::storage::record::{AddressRecord, QueueRecord};
 use crate::store::state::State;

@@ -11,17 +11,15 @@ use hind_model::id::{MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use crate::fate::Fate;
+use crate::keys::QueuedMessage;
 use crate::state::State;
-
-/// A message on a queue.
-type Queued = (QueueId, MessageId);
 
 /// The most removals that wait. The target keeps further messages until a comparison removes them.
 const WAITING_MAX: usize = 100_000;
 
 #[derive(Debug)]
 pub(super) struct Removal {
-    pub of: Queued,
+    pub of: QueuedMessage,
     pub origin: Arc<str>,
     pub id: u64,
     pub is_durable: bool,
@@ -31,26 +29,27 @@ pub(super) struct Removal {
 #[derive(Debug, Default)]
 pub(crate) struct Moves {
     /// The copy on a store-and-forward queue of the message that is being removed.
-    pub copy: Option<Queued>,
+    pub copy: Option<QueuedMessage>,
     /// By the message's copy.
-    waiting: OrderedMap<Queued, Removal>,
+    waiting: OrderedMap<QueuedMessage, Removal>,
     /// For a queue and a store-and-forward queue, the last copy that has gone from one to the other.
     last: OrderedMap<(QueueId, QueueId), MessageId>,
 }
 
 impl Moves {
-    pub(super) fn defer(&mut self, copy: Queued, removal: Removal) {
-        self.last.insert((removal.of.0, copy.0), copy.1);
+    pub(super) fn defer(&mut self, copy: QueuedMessage, removal: Removal) {
+        self.last
+            .insert((removal.of.queue, copy.queue), copy.message);
         if self.waiting.len() < WAITING_MAX {
             self.waiting.insert(copy, removal);
         }
     }
 
     /// A message leaves its queue. Returns the removal that has waited for that.
-    pub(super) fn depart(&mut self, copy: Queued) -> Option<Removal> {
+    pub(super) fn depart(&mut self, copy: QueuedMessage) -> Option<Removal> {
         let removal = self.waiting.remove(&copy)?;
-        let way = (removal.of.0, copy.0);
-        if self.last.get(&way) == Some(&copy.1) {
+        let way = (removal.of.queue, copy.queue);
+        if self.last.get(&way) == Some(&copy.message) {
             self.last.remove(&way);
         }
         Some(removal)
@@ -68,7 +67,7 @@ impl Moves {
         self.last.retain(|way, _| state.message_count(way.1) > 0);
         if self.last.len() < before {
             self.waiting
-                .retain(|copy, _| state.message_count(copy.0) > 0);
+                .retain(|copy, _| state.message_count(copy.queue) > 0);
         }
     }
 }

@@ -24,6 +24,7 @@ use super::own_address::is_announced;
 use crate::address::registry::Address;
 use crate::client_session::STAGING;
 use crate::fate::{Counter, Fate};
+use crate::keys::QueuedMessage;
 use crate::queue::Queue;
 use crate::queue::standby::Standby;
 use crate::storage::Position;
@@ -380,7 +381,7 @@ pub(crate) fn highest_received(state: &State, origin: &str) -> Option<u64> {
 #[inline]
 pub(crate) fn mirror_removal(
     store: &mut Store,
-    (queue, message): (QueueId, MessageId),
+    queued: QueuedMessage,
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
@@ -389,11 +390,11 @@ pub(crate) fn mirror_removal(
         && let Some(entry) = store
             .state
             .queues
-            .get(queue)
-            .and_then(|it| it.entry(message))
+            .get(queued.queue)
+            .and_then(|it| it.entry(queued.message))
     {
         let message = Arc::clone(&entry.message);
-        mirror_removal_of(store, queue, &message, fate, unit, turn);
+        mirror_removal_of(store, queued.queue, &message, fate, unit, turn);
     }
 }
 
@@ -422,33 +423,28 @@ pub(crate) fn mirror_removal_of(
         return;
     }
     store.mirrors.in_transit.depart((queue, message.id));
-    if let Some(it) = store.mirrors.moves.depart((queue, message.id)) {
+    let queued = QueuedMessage::new(queue, message.id);
+    if let Some(it) = store.mirrors.moves.depart(queued) {
         let identity = MirrorId {
             origin: &it.origin,
             id: it.id,
         };
-        mirror_departure(store, it.of, (identity, it.is_durable), it.fate, unit, turn);
+        mirror_departure(store, it.of, identity, it.is_durable, it.fate, unit, turn);
     }
     let (origin, id) = (MirrorId::of(message), message.id);
     let identity = origin.unwrap_or(MirrorId {
         origin: "",
         id: id.0,
     });
-    mirror_departure(
-        store,
-        (queue, id),
-        (identity, message.durable),
-        fate,
-        unit,
-        turn,
-    );
+    mirror_departure(store, queued, identity, message.durable, fate, unit, turn);
 }
 
 /// Likewise for a message of which only the identity is known, and whether it is durable.
 pub(crate) fn mirror_departure(
     store: &mut Store,
-    (queue, message): (QueueId, MessageId),
-    (identity, is_durable): (MirrorId<'_>, bool),
+    queued: QueuedMessage,
+    identity: MirrorId<'_>,
+    is_durable: bool,
     fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
@@ -456,7 +452,7 @@ pub(crate) fn mirror_departure(
     let Some(of) = store
         .state
         .queues
-        .get(queue)
+        .get(queued.queue)
         .filter(|it| store.is_mirrored(it))
     else {
         return;
@@ -465,7 +461,7 @@ pub(crate) fn mirror_departure(
     let is_durable = is_durable && of.is_durable();
     if let Some(copy) = store.mirrors.moves.copy {
         let removal = Removal {
-            of: (queue, message),
+            of: queued,
             origin: identity.origin.into(),
             id: identity.id,
             is_durable,
@@ -493,8 +489,8 @@ pub(crate) fn mirror_departure(
         };
         if source.settings.acknowledgements
             && store
-                .queue(queue)
-                .is_some_and(|it| source.has_passed(it, message))
+                .queue(queued.queue)
+                .is_some_and(|it| source.has_passed(it, queued.message))
             && source.takes(&store.state, &address, via.as_deref())
         {
             let event = MirrorEvent {

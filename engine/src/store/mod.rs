@@ -29,8 +29,8 @@ use hind_model::security::permissions::Permission;
 use hind_model::settings::Plugins;
 use rustc_hash::FxHashMap;
 
-use crate::consumer_key::ConsumerKey;
 use crate::gate::{Gate, Held};
+use crate::keys::ConsumerKey;
 use crate::settings::ClusteredSettings;
 use crate::storage::Position;
 use crate::storage::record::{ClusterEntry, Record, Row};

@@ -8,10 +8,10 @@ use hind_model::id::{DeliveryId, QueueId};
 use hind_model::ordered::OrderedMap;
 use hind_model::terminus::{Resumed, Tags, TerminusAttach};
 
-use crate::consumer_key::ConsumerKey;
 use crate::delivery::Consumers;
 use crate::delivery::consumer::leave_queue;
 use crate::delivery::settle::try_settle;
+use crate::keys::ConsumerKey;
 use crate::queue::consumer::Unsettled;
 use crate::queue_operation::Purges;
 use crate::routing::Router;

@@ -8,7 +8,7 @@ use hind_model::terminus::{Resumed, Tag, TerminusAttach};
 
 use super::Termini;
 use super::termini::Terminus;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::settings::ClusteredSettings;
 
 impl Terminus {

@@ -10,7 +10,7 @@ use hind_model::terminus::{Expiry, Tag};
 use hind_model::time::Instant;
 
 use super::source::Source;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 
 /// The approximate size in bytes of a terminus without its strings, and of a delivery tag.
 const TERMINUS_WEIGHT: u64 = 1024;

@@ -17,6 +17,7 @@ use super::Transactions;
 use super::commit::release_bodies;
 use super::end::undo_operations;
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::session::transaction::{Association, Transaction};
@@ -177,17 +178,17 @@ impl Transactions {
         &mut self,
         store: &Store,
         clients: &mut Clients,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         xid: Xid,
         id: TransactionId,
         resumes: bool,
     ) -> Result<(), Refusal> {
         self.check_known(store.state(), &xid)?;
-        let is_busy = association_of(clients, from, session).is_some();
+        let is_busy = association_of(clients, caller.connection, caller.session).is_some();
         if is_busy || self.branches.is_suspended(&xid) != resumes {
             return Err(Refusal::Xa(XaError::Protocol));
         }
-        self.associate(clients, from, session, id, xid)
+        self.associate(clients, caller.connection, caller.session, id, xid)
     }
 
     /// Refuses a branch that is unknown or already prepared.

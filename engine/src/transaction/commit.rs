@@ -14,9 +14,9 @@ use super::{Transactions, keep};
 use crate::address::full_policy::Verdict;
 use crate::audit_log::messages::{TransactionStep, audit_operation};
 use crate::clients::Clients;
-use crate::consumer_key::ConsumerKey;
 use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};
 use crate::flow_control::FlowControl;
+use crate::keys::{ConsumerKey, SessionKey};
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::routing::stamp::stamp;
@@ -30,11 +30,12 @@ impl Transactions {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        (from, id): (ConnectionId, TransactionId),
-        session: SessionId,
+        caller: SessionKey,
+        id: TransactionId,
         timeout: Option<Duration>,
         turn: &mut Turn<'_>,
     ) {
+        let from = caller.connection;
         let deadline = turn.now.monotonic.after(timeout.unwrap_or(Duration::MAX));
         let limit = store.settings().limits.transactions;
         let Some(client) = clients.get_mut(from) else {
@@ -48,7 +49,7 @@ impl Transactions {
                 Refusal::LimitReached("open transactions of one connection")
             }
             Entry::Vacant(place) => {
-                place.insert(Transaction::new(session, deadline));
+                place.insert(Transaction::new(caller.session, deadline));
                 if timeout.is_some() {
                     self.deadlines.insert((deadline, from, id));
                 }

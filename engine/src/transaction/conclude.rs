@@ -10,6 +10,7 @@ use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use super::large_commit::Requester;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
+use crate::keys::SessionKey;
 use crate::routed::is_duplicate;
 use crate::routing::{Router, Target};
 use crate::session::Session;
@@ -39,13 +40,13 @@ impl Transactions {
         &mut self,
         router: &mut Router<'_>,
         flow: &FlowControl,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         xid: &Xid,
         one_phase: bool,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
-        router.store.wait_for_everything(from, turn);
-        self.check_idle(router.clients, from, session, xid)?;
+        router.store.wait_for_everything(caller.connection, turn);
+        self.check_idle(router.clients, caller.connection, caller.session, xid)?;
         if !self.branches.contains(xid) {
             let id = prepared_id(router.store.state(), xid)?;
             if one_phase {
@@ -53,7 +54,7 @@ impl Transactions {
             }
             end_prepared(
                 router,
-                Some(from),
+                Some(caller.connection),
                 id,
                 true,
                 Record::PreparedEnded(id),
@@ -81,11 +82,18 @@ impl Transactions {
         };
         match targets {
             Some(targets) => {
-                apply_operations(router, Some(from), operations, targets, Unit::new(), turn);
+                apply_operations(
+                    router,
+                    Some(caller.connection),
+                    operations,
+                    targets,
+                    Unit::new(),
+                    turn,
+                );
                 Ok(())
             }
             None => {
-                undo_operations(router, Some(from), operations, turn);
+                undo_operations(router, Some(caller.connection), operations, turn);
                 Err(XaError::RolledBack)
             }
         }

@@ -8,7 +8,7 @@ use hind_model::id::{DeliveryId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use crate::clients::Clients;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -10,6 +10,7 @@ use super::conclude::{forget_branch, prepared_id};
 use super::large_commit::Requester;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
+use crate::keys::SessionKey;
 use crate::routing::Router;
 use crate::storage::record::Record;
 use crate::store::Store;
@@ -33,14 +34,14 @@ impl Transactions {
         &mut self,
         router: &mut Router<'_>,
         flow: &FlowControl,
-        (from, session): (ConnectionId, SessionId),
+        caller: SessionKey,
         command: XaCommand,
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
         let request = Request {
-            from,
-            session,
+            from: caller.connection,
+            session: caller.session,
             command,
             ticket,
         };
@@ -50,33 +51,48 @@ impl Transactions {
             command => branch_of(command).is_some_and(|xid| self.large_commits.is_preparing(xid)),
         };
         if must_wait {
-            router.clients.begin_job(Some(from));
+            router.clients.begin_job(Some(caller.connection));
             return self.postponed.push(request);
         }
         if let XaCommand::Prepare(xid) = &request.command
-            && router.clients.acts_as_member(router.store, from, session)
+            && router
+                .clients
+                .acts_as_member(router.store, caller.connection, caller.session)
         {
-            self.store_acknowledged(router.store, from, xid, turn);
+            self.store_acknowledged(router.store, caller.connection, xid, turn);
         }
         if self.begin_storing(router, flow, &request, turn)
             || self.begin_ending(router.store, router.clients, &request, turn)
         {
             return;
         }
-        let result = self.try_xa(router, flow, from, session, request.command, turn);
+        let result = self.try_xa(
+            router,
+            flow,
+            caller.connection,
+            caller.session,
+            request.command,
+            turn,
+        );
         match result {
             Ok(Some(answer)) => {
                 let event = Event::Answer(ticket, Box::new(answer));
-                router.clients.send_event(router.store, from, event, turn);
-            }
-            Ok(None) => router
-                .clients
-                .answer(router.store, from, Some(ticket), Ok(()), turn),
-            Err(refusal) => {
                 router
                     .clients
-                    .answer(router.store, from, Some(ticket), Err(refusal), turn)
+                    .send_event(router.store, caller.connection, event, turn);
             }
+            Ok(None) => {
+                router
+                    .clients
+                    .answer(router.store, caller.connection, Some(ticket), Ok(()), turn)
+            }
+            Err(refusal) => router.clients.answer(
+                router.store,
+                caller.connection,
+                Some(ticket),
+                Err(refusal),
+                turn,
+            ),
         }
     }
 
@@ -93,7 +109,7 @@ impl Transactions {
                 self.xa(
                     router,
                     flow,
-                    (it.from, it.session),
+                    SessionKey::new(it.from, it.session),
                     it.command,
                     it.ticket,
                     turn,
@@ -187,14 +203,19 @@ impl Transactions {
             XaCommand::Join(xid, id) => self.join_branch(
                 router.store,
                 router.clients,
-                (from, session),
+                SessionKey::new(from, session),
                 xid,
                 id,
                 false,
             )?,
-            XaCommand::Resume(xid, id) => {
-                self.join_branch(router.store, router.clients, (from, session), xid, id, true)?
-            }
+            XaCommand::Resume(xid, id) => self.join_branch(
+                router.store,
+                router.clients,
+                SessionKey::new(from, session),
+                xid,
+                id,
+                true,
+            )?,
             XaCommand::Suspend(id) => self.suspend_branch(router.clients, from, id)?,
             XaCommand::End { xid, failed } => {
                 self.end_branch(router.store, router.clients, from, session, &xid, failed)?
@@ -204,8 +225,14 @@ impl Transactions {
                 return prepared.map(Answer::Xa).map(Some).map_err(Refusal::Xa);
             }
             XaCommand::Commit { xid, one_phase } => {
-                let result =
-                    self.commit_branch(router, flow, (from, session), &xid, one_phase, turn);
+                let result = self.commit_branch(
+                    router,
+                    flow,
+                    SessionKey::new(from, session),
+                    &xid,
+                    one_phase,
+                    turn,
+                );
                 result.map_err(Refusal::Xa)?;
             }
             XaCommand::Rollback(xid) => {

@@ -245,7 +245,8 @@ impl Links {
     /// An attempt has ended. Returns the other end if its `reconnect-attempts` are used up with this one.
     pub fn ended(
         &mut self,
-        (number, reason): (u64, String),
+        number: u64,
+        reason: String,
         members: &[Member],
         now: Instant,
         effects: &mut Effects,

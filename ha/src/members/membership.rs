@@ -315,7 +315,7 @@ impl Membership {
     ) {
         let was_open = self.links.remote(number).is_some();
         let members = own.topology.map_or(&[][..], |it| &it.members);
-        let given_up = self.links.ended((number, reason), members, now, effects);
+        let given_up = self.links.ended(number, reason, members, now, effects);
         if let Some(remote) = &given_up {
             let members = self.members.present();
             let unreached = members

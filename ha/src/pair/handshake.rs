@@ -16,8 +16,8 @@ impl Pair {
         }
         if let Err(why) = self.peer_rules(view).validate(self.level_of(link), &hello) {
             if self.partner.is_none_or(|partner| partner == link) {
-                let own = (&self.settings, self.serves());
-                self.refusals.report(why, &hello, own, view);
+                self.refusals
+                    .report(why, &hello, &self.settings, self.serves(), view);
             }
             self.refuse_peer(link, view);
             return;

@@ -94,7 +94,7 @@ impl Pair {
             return self.cut(Position(0), TailState::Parked, view);
         }
         if common < end || self.damage.is_some() {
-            self.resolve_tail((common, end), active, view);
+            self.resolve_tail(common, end, active, view);
             return;
         }
         let state = &*view.state;
@@ -115,7 +115,8 @@ impl Pair {
     /// acknowledged: every acknowledgement needed the disk of the broker that continued the log, and that has lost nothing.
     fn resolve_tail(
         &mut self,
-        (common, end): (Position, Position),
+        common: Position,
+        end: Position,
         active: &Hello,
         view: &mut View<'_>,
     ) {

@@ -33,7 +33,8 @@ impl RefusalLog {
         &mut self,
         why: &'static str,
         hello: &Hello,
-        (settings, serves): (&PairSettings, bool),
+        settings: &PairSettings,
+        serves: bool,
         view: &mut View<'_>,
     ) {
         let known = [&settings.peer_address, &view.state.peer];

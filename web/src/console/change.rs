@@ -107,10 +107,12 @@ pub async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
         ("/history", "cancel") => Some(cancel_replay(cx)),
         ("/history", verb) => of_history(cx, &cx.subject(Kind::Address).await?.name, verb)?,
         ("/node", "forget") => Some(forget_node(cx)),
-        ("/bridge", verb) => switch(cx, (Kind::Bridge, "bridge", "/bridges"), verb),
+        ("/bridge", verb) => switch(cx, Kind::Bridge, "bridge", "/bridges", verb),
         ("/broker-connection", verb @ ("start" | "stop")) => switch(
             cx,
-            (Kind::BrokerConnection, "name", "/broker-connections"),
+            Kind::BrokerConnection,
+            "name",
+            "/broker-connections",
             verb,
         ),
         ("/divert", "delete") => Some(delete_divert(cx)),
@@ -379,7 +381,7 @@ fn forget_node(cx: &Context<'_>) -> Change {
 }
 
 /// Starts or stops the resource that the parameter `key` names. `list` is the page of its kind.
-fn switch(cx: &Context<'_>, (kind, key, list): (Kind, &str, &str), verb: &str) -> Option<Change> {
+fn switch(cx: &Context<'_>, kind: Kind, key: &str, list: &str, verb: &str) -> Option<Change> {
     let verbs = [
         ("start", "Started"),
         ("stop", "Stopped"),

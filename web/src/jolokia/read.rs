@@ -141,9 +141,7 @@ impl<'a> PatternRead<'a> {
                 self.add(&name, values, budget);
             }
         };
-        let outcome = registry
-            .scan((pattern, kind), &attributes, budget, add)
-            .await;
+        let outcome = registry.scan(pattern, kind, &attributes, budget, add).await;
         match outcome {
             Ok(()) => return Ok(()),
             Err(fault) if self.count > before => return Err(Error::of(fault, pattern, "")),
@@ -151,7 +149,7 @@ impl<'a> PatternRead<'a> {
         }
         // Some attribute cannot be read in rows. Each MBean is asked instead, which gives each attribute its own result.
         let mut names = Vec::new();
-        let found = registry.scan((pattern, kind), &[], budget, |name, _, _| names.push(name));
+        let found = registry.scan(pattern, kind, &[], budget, |name, _, _| names.push(name));
         found.await.map_err(|fault| Error::of(fault, pattern, ""))?;
         for name in names {
             self.add_one(&name, class, budget).await?;

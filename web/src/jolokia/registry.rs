@@ -141,7 +141,8 @@ impl Registry<'_> {
     /// Visits the resources of a kind that match a pattern, with the values of the attributes, while the budget lasts.
     pub async fn scan(
         &self,
-        (pattern, kind): (&ObjectName, Kind),
+        pattern: &ObjectName,
+        kind: Kind,
         attributes: &[&str],
         budget: &mut Budget,
         mut visit: impl FnMut(ObjectName, Vec<Json>, &mut Budget) + Send,
@@ -185,7 +186,7 @@ impl Registry<'_> {
                     visit(name, Class::of(kind), budget);
                 }
             };
-            self.scan((pattern, kind), &[], budget, shown)
+            self.scan(pattern, kind, &[], budget, shown)
                 .await
                 .map_err(failed)?;
         }

@@ -316,8 +316,7 @@ impl Acceptor {
                 if let (Protocol::Core | Protocol::HornetQ, Wire::Plain(socket)) =
                     (protocol, &mut wire)
                 {
-                    if Box::pin(self.relay((socket, peer), &mut read, &topology, &handshakes)).await
-                    {
+                    if Box::pin(self.relay(socket, peer, &mut read, &topology, &handshakes)).await {
                         return None;
                     }
                     // This broker may have taken over while it looked for the active one.

@@ -127,7 +127,8 @@ impl Acceptor {
     /// Relays a Core client until its connection ends. `false`: it is not relayed, and `read` holds all that it has sent.
     pub(super) async fn relay(
         &self,
-        (client, peer): (&mut Socket, SocketAddr),
+        client: &mut Socket,
+        peer: SocketAddr,
         read: &mut BytesMut,
         topology: &Topology,
         closing: &CancellationToken,

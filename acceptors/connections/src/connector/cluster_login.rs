@@ -111,7 +111,7 @@ impl ClusterLogin {
         let (mut socket, is_discovered) = (connect().await?, self.is_discovered(address));
         let offered = self
             .secret
-            .offer(&mut socket, opening, (address, is_discovered));
+            .offer(&mut socket, opening, address, is_discovered);
         let Err(why) = offered.await else {
             return Ok(Dialled {
                 socket,

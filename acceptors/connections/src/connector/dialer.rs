@@ -114,7 +114,7 @@ impl Dialer {
     #[doc(hidden)]
     pub async fn connect_as(&self, address: &str, member: &Greeting) -> io::Result<Dialled> {
         let sent = (&*member.user, &*member.password);
-        self.prove((address, Opening::Own), sent, || self.connect(address))
+        self.prove(address, Opening::Own, sent, || self.connect(address))
             .await
     }
 
@@ -131,13 +131,14 @@ impl Dialer {
     ) -> io::Result<Dialled> {
         let [user, password] =
             [&credentials.user, &credentials.password].map(|it| it.as_deref().unwrap_or_default());
-        self.prove((address, Opening::Core), (user, password), connect)
+        self.prove(address, Opening::Core, (user, password), connect)
             .await
     }
 
     async fn prove<F: Future<Output = io::Result<Socket>>>(
         &self,
-        (address, opening): (&str, Opening),
+        address: &str,
+        opening: Opening,
         sent: (&str, &str),
         connect: impl Fn() -> F,
     ) -> io::Result<Dialled> {

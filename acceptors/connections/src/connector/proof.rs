@@ -129,7 +129,8 @@ impl Secret {
         &self,
         socket: &mut (impl AsyncRead + AsyncWrite + Unpin),
         opening: Opening,
-        (address, is_discovered): (&str, bool),
+        address: &str,
+        is_discovered: bool,
     ) -> Result<(), Unproved> {
         let mut magic = [0; MAGIC.len()];
         let answered = async {
@@ -244,7 +245,7 @@ mod tests {
             drop(far);
         };
         let (result, ()) = tokio::join!(
-            dialler.offer(&mut near, Opening::Core, ("a:1", true)),
+            dialler.offer(&mut near, Opening::Core, "a:1", true),
             accepting
         );
         (result, seen.expect("a claim"))
@@ -272,7 +273,7 @@ mod tests {
             let (mut near, mut far) = duplex(4096);
             far.write_all(&answer).await.expect("written");
             let result = secret("right")
-                .offer(&mut near, Opening::Own, ("a:1", false))
+                .offer(&mut near, Opening::Own, "a:1", false)
                 .await;
             assert_eq!(result, Err(expected));
         }

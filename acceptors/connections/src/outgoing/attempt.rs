@@ -22,7 +22,8 @@ const HUNG_UP: &str = "closed by this broker";
 pub(super) async fn run(
     context: Arc<SharedContext>,
     mut dial: Dial,
-    (options, amqp): (Options, AmqpMachine),
+    options: Options,
+    amqp: AmqpMachine,
     mut hung_up: oneshot::Receiver<()>,
 ) {
     let id = dial.id;

@@ -90,7 +90,7 @@ impl Outgoing {
         let (context, options) = (Arc::clone(&self.context), self.options.clone());
         let (amqp, attempts) = (self.amqp, Arc::clone(&self.attempts));
         tokio::spawn(async move {
-            attempt::run(context, dial, (options, amqp), hung_up).await;
+            attempt::run(context, dial, options, amqp, hung_up).await;
             attempts.lock().remove(&id);
         });
     }

@@ -76,9 +76,12 @@ fn publication(it: &mut Generator) -> Packet {
     let topic = if has_alias { it.text() } else { it.name() };
     let qos = it.pick(&QOS).1;
     let has_id = qos != QoS::AtMostOnce;
-    let flags = (has_id && it.flag(), qos, it.flag());
+    let (dup, retain) = (has_id && it.flag(), it.flag());
     let packet_id = if has_id { it.two_bytes() } else { 0 };
-    Packet::Publish(publish(flags, packet_id, &topic, &it.bytes()), properties)
+    Packet::Publish(
+        publish(dup, qos, retain, packet_id, &topic, &it.bytes()),
+        properties,
+    )
 }
 
 fn acknowledgement(it: &mut Generator) -> Packet {
@@ -204,7 +207,7 @@ fn hind_reads_a_publish_at_each_step_of_the_remaining_length() {
     for edge in &VARIABLE_MAX[..3] {
         for length in edge - 5..=*edge {
             for version in VERSIONS {
-                let publish = publish((false, QoS::AtMostOnce, false), 0, "t", &vec![7; length]);
+                let publish = publish(false, QoS::AtMostOnce, false, 0, "t", &vec![7; length]);
                 assert_same_reading(&written(Packet::Publish(publish, None), version), version);
             }
         }

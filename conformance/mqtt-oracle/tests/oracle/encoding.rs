@@ -72,8 +72,14 @@ impl Delivery {
         let mut bytes = encoded(|out| assert!(head.write(size, out)));
         bytes.extend_from_slice(&self.payload);
         assert_eq!(head.packet_size(size), Some(bytes.len()));
-        let flags = (self.dup, theirs, self.retain);
-        let publish = publish(flags, self.packet_id, &self.topic, &self.payload);
+        let publish = publish(
+            self.dup,
+            theirs,
+            self.retain,
+            self.packet_id,
+            &self.topic,
+            &self.payload,
+        );
         let properties = Some(self.properties);
         let properties = properties.filter(|it| version == Version::V5 && *it != <_>::default());
         assert_reads(&bytes, version, Packet::Publish(publish, properties));

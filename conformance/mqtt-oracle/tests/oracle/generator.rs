@@ -37,7 +37,9 @@ pub fn for_each_seed(versions: &[Version], mut case: impl FnMut(&mut Generator))
 
 /// rumqttd's PUBLISH. Its flags and identifier are private, and can be set only through its storage format.
 pub fn publish(
-    (dup, qos, retain): (bool, QoS, bool),
+    dup: bool,
+    qos: QoS,
+    retain: bool,
     packet_id: u16,
     topic: &str,
     payload: &[u8],

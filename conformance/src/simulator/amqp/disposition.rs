@@ -61,7 +61,8 @@ impl Client {
     pub(super) fn answer(
         &mut self,
         at: usize,
-        (first, last): (u32, u32),
+        first: u32,
+        last: u32,
         verdict: Verdict,
         transaction: Option<&OpenTransaction>,
         cx: &mut Context<'_>,

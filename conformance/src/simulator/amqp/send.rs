@@ -10,6 +10,13 @@ use super::session::{self, Sent};
 use crate::simulator::context::Context;
 use crate::simulator::model::{AckMode, Kind, Sending, SubscriptionId, Uid};
 
+/// Identifies a link of a client by the index of its session and its handle.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LinkKey {
+    pub session: usize,
+    pub handle: u32,
+}
+
 /// The most bytes that a transfer frame needs beside its payload.
 const HEAD_MAX: usize = 64;
 
@@ -27,7 +34,7 @@ impl Client {
     /// Sends a new message.
     pub(super) fn send(
         &mut self,
-        (at, handle): (usize, u32),
+        key: LinkKey,
         sending: Sending,
         settled: bool,
         cx: &mut Context<'_>,
@@ -36,16 +43,12 @@ impl Client {
         let message = &mut cx.model.messages[uid.0];
         message.of_amqp = true;
         // What one link sends keeps its order.
-        message.session = self.sessions[at].links[&handle].number;
-        self.transfer_message(at, handle, uid, settled, cx)
+        message.session = self.sessions[key.session].links[&key.handle].number;
+        self.transfer_message(key.session, key.handle, uid, settled, cx)
     }
 
     /// Resends an unconfirmed message with its duplicate id. `None` if there is none.
-    pub(super) fn send_again(
-        &mut self,
-        (at, handle): (usize, u32),
-        cx: &mut Context<'_>,
-    ) -> Option<Vec<u8>> {
+    pub(super) fn send_again(&mut self, key: LinkKey, cx: &mut Context<'_>) -> Option<Vec<u8>> {
         let uid = loop {
             let uid = self.unconfirmed.pop()?;
             if cx.model.may_send_again(uid) {
@@ -54,7 +57,7 @@ impl Client {
         };
         cx.counters.hit("amqp_out.send_again");
         cx.model.sending_again(self.connection(), uid);
-        Some(self.transfer_message(at, handle, uid, false, cx))
+        Some(self.transfer_message(key.session, key.handle, uid, false, cx))
     }
 
     fn transfer_message(
@@ -132,19 +135,26 @@ impl Client {
             true => 1 + cx.random.index(last),
             false => last + 1,
         };
-        self.continue_transfer((at, handle), frames, cx)
+        self.continue_transfer(
+            LinkKey {
+                session: at,
+                handle,
+            },
+            frames,
+            cx,
+        )
     }
 
     /// Sends up to `frames` more frames of a partly sent message.
     pub(super) fn continue_transfer(
         &mut self,
-        (at, handle): (usize, u32),
+        key: LinkKey,
         frames: usize,
         cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let connection = self.connection();
-        let session = &mut self.sessions[at];
-        let link = session.links.get_mut(&handle);
+        let session = &mut self.sessions[key.session];
+        let link = session.links.get_mut(&key.handle);
         let Some(LinkKind::Produces(producer)) = link.map(|link| &mut link.work) else {
             return Vec::new();
         };
@@ -166,10 +176,10 @@ impl Client {
     }
 
     /// Aborts a partly sent message.
-    pub(super) fn abort(&mut self, (at, handle): (usize, u32), cx: &mut Context<'_>) -> Vec<u8> {
+    pub(super) fn abort(&mut self, key: LinkKey, cx: &mut Context<'_>) -> Vec<u8> {
         let connection = self.connection();
-        let session = &mut self.sessions[at];
-        let link = session.links.get_mut(&handle);
+        let session = &mut self.sessions[key.session];
+        let link = session.links.get_mut(&key.handle);
         let Some(LinkKind::Produces(producer)) = link.map(|link| &mut link.work) else {
             return Vec::new();
         };
@@ -181,11 +191,11 @@ impl Client {
         session.break_off(rest.number);
         session.next_outgoing = session.next_outgoing.wrapping_add(1);
         let aborted = Transfer {
-            handle,
+            handle: key.handle,
             aborted: true,
             ..Transfer::default()
         };
-        frame(Self::channel(at), &aborted, &[])
+        frame(Self::channel(key.session), &aborted, &[])
     }
 
     /// A flow frame with the session's incoming window and, optionally, the credit of one link.
@@ -217,14 +227,14 @@ impl Client {
     /// Detaches a link; `closed` ends a subscription for good, if it is this client's alone.
     pub(super) fn detach(
         &mut self,
-        (at, handle): (usize, u32),
+        key: LinkKey,
         mut closed: bool,
         cx: &mut Context<'_>,
     ) -> Vec<u8> {
         cx.counters.hit("amqp_out.detach");
         let connection = self.connection();
-        let session = &mut self.sessions[at];
-        let Some(link) = session.links.get_mut(&handle) else {
+        let session = &mut self.sessions[key.session];
+        let Some(link) = session.links.get_mut(&key.handle) else {
             return Vec::new();
         };
         link.stage = Stage::Detaching;
@@ -244,16 +254,16 @@ impl Client {
                     cx.counters.hit("amqp_out.unsubscribe");
                 }
                 cx.model.unsubscribing(consumer.id, delete);
-                session.held.retain(|_, held| held.handle != handle);
+                session.held.retain(|_, held| held.handle != key.handle);
             }
-            LinkKind::Coordinates => self.end_transactions(at, cx),
+            LinkKind::Coordinates => self.end_transactions(key.session, cx),
         }
         let detach = Detach {
-            handle,
+            handle: key.handle,
             closed,
             error: None,
         };
-        frame(Self::channel(at), &detach, &[])
+        frame(Self::channel(key.session), &detach, &[])
     }
 
     /// Ends a session: what is open in it is undone, and what it holds goes back.

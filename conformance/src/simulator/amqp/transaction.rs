@@ -5,6 +5,7 @@ use bytes::BytesMut;
 use hind_amqp::codec::{Composite, Declare, Descriptor, Discharge, Encoder, Transfer};
 
 use super::client::{Client, frame};
+use super::send::LinkKey;
 use super::session::Sent;
 use crate::simulator::context::Context;
 use crate::simulator::model::TransactionNumber;
@@ -20,38 +21,33 @@ pub(super) struct OpenTransaction {
 }
 
 impl Client {
-    fn request<'p>(
-        &mut self,
-        (at, handle): (usize, u32),
-        request: &impl Composite<'p>,
-        sent: Sent,
-    ) -> Vec<u8> {
+    fn request<'p>(&mut self, key: LinkKey, request: &impl Composite<'p>, sent: Sent) -> Vec<u8> {
         let mut payload = BytesMut::new();
         let mut out = Encoder::new(&mut payload);
         out.descriptor(Descriptor::Code(0x77));
         request.write(&mut out);
-        let session = &mut self.sessions[at];
+        let session = &mut self.sessions[key.session];
         let number = session.next_delivery;
         session.next_delivery = number.wrapping_add(1);
         session.next_outgoing = session.next_outgoing.wrapping_add(1);
         session.sent.insert(number, sent);
-        if let Some(link) = session.links.get_mut(&handle) {
+        if let Some(link) = session.links.get_mut(&key.handle) {
             link.count = link.count.wrapping_add(1);
         }
         let transfer = Transfer {
-            handle,
+            handle: key.handle,
             delivery_id: Some(number),
             delivery_tag: Some(&number.to_be_bytes()),
             message_format: Some(0),
             ..Transfer::default()
         };
-        frame(Self::channel(at), &transfer, &payload)
+        frame(Self::channel(key.session), &transfer, &payload)
     }
 
     /// Declares a transaction. It is open once the broker has returned its id.
-    pub(super) fn declare(&mut self, to: (usize, u32), cx: &mut Context<'_>) -> Vec<u8> {
+    pub(super) fn declare(&mut self, to: LinkKey, cx: &mut Context<'_>) -> Vec<u8> {
         cx.counters.hit("amqp_out.declare");
-        self.request(to, &Declare { global_id: None }, Sent::Declare(to.1))
+        self.request(to, &Declare { global_id: None }, Sent::Declare(to.handle))
     }
 
     /// Whether a declare waits for its outcome.
@@ -63,7 +59,7 @@ impl Client {
     /// Commits an open transaction or, with `fail`, rolls it back.
     pub(super) fn discharge(
         &mut self,
-        to: (usize, u32),
+        to: LinkKey,
         number: TransactionNumber,
         fail: bool,
         cx: &mut Context<'_>,
@@ -93,7 +89,7 @@ impl Client {
     }
 
     /// Tries to commit a transaction that the broker rolled back when its coordinator link was detached.
-    pub(super) fn discharge_late(&mut self, to: (usize, u32), cx: &mut Context<'_>) -> Vec<u8> {
+    pub(super) fn discharge_late(&mut self, to: LinkKey, cx: &mut Context<'_>) -> Vec<u8> {
         let Some(name) = self.gone.take() else {
             return Vec::new();
         };

@@ -4,7 +4,7 @@
 use super::client::{Client, ClientOutput};
 use super::disposition::Verdict;
 use super::link::{Link, LinkKind, Stage, To};
-use super::send::Credit;
+use super::send::{Credit, LinkKey};
 use super::session::{self, Session};
 use crate::simulator::clock;
 use crate::simulator::context::Context;
@@ -51,17 +51,26 @@ pub fn step(client: &mut Client, cx: &mut Context<'_>) -> ClientOutput {
     let bytes = match choose(client, at, cx) {
         Action::Send => send(client, at, cx),
         Action::SendAgain => {
-            let to = (at, cx.random.pick(&for_retries(&client.sessions[at])));
+            let to = LinkKey {
+                session: at,
+                handle: cx.random.pick(&for_retries(&client.sessions[at])),
+            };
             let again = client.send_again(to, cx);
             again.unwrap_or_else(|| client.ping())
         }
         Action::ContinueTransfer => {
-            let with = (at, cx.random.pick(&unfinished(&client.sessions[at])));
+            let with = LinkKey {
+                session: at,
+                handle: cx.random.pick(&unfinished(&client.sessions[at])),
+            };
             let frames = cx.random.pick(&[1, 5, usize::MAX]);
             client.continue_transfer(with, frames, cx)
         }
         Action::Abort => {
-            let with = (at, cx.random.pick(&unfinished(&client.sessions[at])));
+            let with = LinkKey {
+                session: at,
+                handle: cx.random.pick(&unfinished(&client.sessions[at])),
+            };
             client.abort(with, cx)
         }
         Action::Answer => answer(client, at, cx),
@@ -80,7 +89,14 @@ pub fn step(client: &mut Client, cx: &mut Context<'_>) -> ClientOutput {
         Action::Detach => {
             let link = cx.random.pick(&attached(&client.sessions[at]));
             let closed = cx.random.chance(50);
-            client.detach((at, link), closed, cx)
+            client.detach(
+                LinkKey {
+                    session: at,
+                    handle: link,
+                },
+                closed,
+                cx,
+            )
         }
         Action::Declare => client.declare(coordinator(client, at), cx),
         Action::Commit => discharge(client, false, cx),
@@ -144,9 +160,12 @@ fn attached(session: &Session) -> Vec<u32> {
     handles(session, |link| link.stage == Stage::Attached)
 }
 
-fn coordinator(client: &Client, at: usize) -> (usize, u32) {
+fn coordinator(client: &Client, at: usize) -> LinkKey {
     let handle = client.sessions[at].coordinator();
-    (at, handle.expect("asked for where there is one"))
+    LinkKey {
+        session: at,
+        handle: handle.expect("asked for where there is one"),
+    }
 }
 
 fn choose(client: &Client, at: usize, cx: &mut Context<'_>) -> Action {
@@ -227,7 +246,7 @@ fn send(client: &mut Client, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
     let transaction = (!open.is_empty() && random.chance(60)).then(|| random.pick(&open));
     let persistent = random.chance(85);
     let may_retry = place == Some(RETRIED) && persistent && transaction.is_none();
-    let sending = Sending::any((place, persistent, transaction), may_retry, wall, random);
+    let sending = Sending::any(place, persistent, transaction, may_retry, wall, random);
     let sending = Sending {
         size: match random.below(100) {
             0 => random.between(10_000, 60_000),
@@ -240,7 +259,15 @@ fn send(client: &mut Client, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
     let limits = cx.model.limits.as_ref();
     let may_refuse = limits.is_some_and(|limits| limits.refuses(place));
     let settled = !sending.duplicate_id && !may_refuse && random.chance(20);
-    client.send((at, handle), sending, settled, cx)
+    client.send(
+        LinkKey {
+            session: at,
+            handle,
+        },
+        sending,
+        settled,
+        cx,
+    )
 }
 
 /// Answers one delivery, or all from one to another.
@@ -252,8 +279,8 @@ fn answer(client: &mut Client, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
         true => first + cx.random.index(numbers.len() - first),
         false => first,
     };
-    let range = (numbers[first], numbers[last]);
-    let calm = session.held.range(range.0..=range.1);
+    let (first, last) = (numbers[first], numbers[last]);
+    let calm = session.held.range(first..=last);
     let places = calm.map(|(_, held)| cx.model.subscriptions[held.id.0].place);
     let is_calm = places.into_iter().any(|place| place == CALM);
     let open = client.transactions.clone();
@@ -273,7 +300,7 @@ fn answer(client: &mut Client, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
             (2, Verdict::NoOutcome),
         ]),
     };
-    client.answer(at, range, verdict, transaction, cx)
+    client.answer(at, first, last, verdict, transaction, cx)
 }
 
 fn credit(client: &mut Client, at: usize, drain: bool, cx: &mut Context<'_>) -> Vec<u8> {
@@ -319,15 +346,22 @@ fn discharge(client: &mut Client, fail: bool, cx: &mut Context<'_>) -> Vec<u8> {
     if open.is_empty() {
         return client.ping();
     }
-    let (number, at, handle) = cx.random.pick(&open);
-    client.discharge((at, handle), number, fail, cx)
+    let (number, session, handle) = cx.random.pick(&open);
+    client.discharge(LinkKey { session, handle }, number, fail, cx)
 }
 
 /// Completes the client's open work, and closes once it has every outcome and credit to send again.
 pub fn end(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
     for at in 0..client.sessions.len() {
         if let Some(handle) = unfinished(&client.sessions[at]).first() {
-            return client.continue_transfer((at, *handle), usize::MAX, cx);
+            return client.continue_transfer(
+                LinkKey {
+                    session: at,
+                    handle: *handle,
+                },
+                usize::MAX,
+                cx,
+            );
         }
     }
     if !client.transactions.is_empty() {

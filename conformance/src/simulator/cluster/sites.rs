@@ -47,7 +47,7 @@ pub(super) fn settings(layout: &Layout, node: usize) -> SiteSettings {
     };
     // An AMQP federation serves both directions over one connection.
     let others = (0..NODES).filter(|it| *it > node || sites.over_core && *it < node);
-    let federated = others.map(|to| federation(layout, (node, to), sites.over_core, sites.credits));
+    let federated = others.map(|to| federation(layout, node, to, sites.over_core, sites.credits));
     let connections = federated.chain(bridge(layout, node, sites.bridge_pulls));
     SiteSettings {
         connections: connections.map(Arc::new).collect(),
@@ -99,7 +99,8 @@ fn policy(
 
 fn federation(
     layout: &Layout,
-    (node, to): (usize, usize),
+    node: usize,
+    to: usize,
     over_core: bool,
     credits: u32,
 ) -> BrokerConnection {

@@ -235,7 +235,8 @@ impl Client {
         let mut bytes = self.delivered(
             session_kind,
             consumer_id,
-            (&message.head, &body),
+            &message.head,
+            &body,
             delivery_count,
             cx,
         )?;
@@ -293,8 +294,14 @@ impl Client {
             } else {
                 cx.counters.hit("core_in.large");
                 let body = incoming.body.freeze();
-                let whole = (&incoming.head, &body);
-                bytes.extend(self.delivered(session_kind, id, whole, incoming.attempt, cx)?);
+                bytes.extend(self.delivered(
+                    session_kind,
+                    id,
+                    &incoming.head,
+                    &body,
+                    incoming.attempt,
+                    cx,
+                )?);
             }
         }
         Ok(bytes)
@@ -306,7 +313,8 @@ impl Client {
         &mut self,
         session_kind: SessionKind,
         consumer_id: i64,
-        (head, body): (&Head, &Bytes),
+        head: &Head,
+        body: &Bytes,
         attempt: i32,
         cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {

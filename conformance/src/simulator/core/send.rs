@@ -89,7 +89,7 @@ impl Client {
         let head = head(uid, kind, cx);
         if is_large {
             cx.counters.hit("core_out.send_large");
-            return self.send_large(session_kind, head, &body, (awaited, correlation));
+            return self.send_large(session_kind, head, &body, awaited, correlation);
         }
         let body = match is_text {
             true => text_body(Some(&String::from_utf8_lossy(&body))),
@@ -109,7 +109,8 @@ impl Client {
         session_kind: SessionKind,
         head: codec::Head,
         body: &[u8],
-        (awaited, correlation): (bool, i64),
+        awaited: bool,
+        correlation: i64,
     ) -> Vec<u8> {
         let mut bytes = self.packet(session_kind, &Packet::SendLarge(SendLarge { head }));
         let parts = body.chunks(PART);

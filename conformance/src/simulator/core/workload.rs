@@ -165,7 +165,7 @@ fn send(client: &mut Client, session_kind: SessionKind, cx: &mut Context<'_>) ->
     let place = (!random.chance(10)).then(|| PlaceId(random.index(QUEUES.len())));
     let persistent = random.chance(85);
     let may_retry = place == Some(RETRIED) && persistent && session_kind == SessionKind::Auto;
-    let sending = Sending::any((place, persistent, transaction), may_retry, wall, random);
+    let sending = Sending::any(place, persistent, transaction, may_retry, wall, random);
     let sending = Sending {
         size: match random.below(100) {
             0 => random.between(10_000, 60_000),

@@ -74,7 +74,9 @@ impl Retention {
     /// A history has lost messages within its limit, or exceeds the limit while the broker is idle.
     pub fn observe(
         &mut self,
-        (node, incarnation, now): (&Node, u64, Now),
+        node: &Node,
+        incarnation: u64,
+        now: Now,
         ledgers: &mut [Ledger],
         model: &Model,
         counters: &mut Counters,
@@ -99,16 +101,24 @@ impl Retention {
             if model.forked {
                 continue;
             }
-            let sizes = (history, histories.disk_bytes());
             if has_deleted {
                 let reason = match self.short == Some(incarnation) {
                     true => Some("history.deleted_for_disk"),
-                    false => self.reason_to_delete(extent, sizes, model, now.wall),
+                    false => self.reason_to_delete(
+                        extent,
+                        history,
+                        histories.disk_bytes(),
+                        model,
+                        now.wall,
+                    ),
                 };
                 counters.hit(reason.ok_or_else(|| self.broken("is trimmed within", history))?);
             }
             let has_work = || (node.engine().deadline(now)).is_some_and(|at| at <= now.monotonic);
-            if self.is_exceeded(extent, sizes, now.wall) && node.is_running_jobs() && !has_work() {
+            if self.is_exceeded(extent, history, histories.disk_bytes(), now.wall)
+                && node.is_running_jobs()
+                && !has_work()
+            {
                 return Err(self.broken("exceeds", history));
             }
         }
@@ -119,7 +129,8 @@ impl Retention {
     fn reason_to_delete(
         &self,
         extent: &Extent,
-        (history, total): (&History, u64),
+        history: &History,
+        total: u64,
         model: &Model,
         wall: u64,
     ) -> Option<&'static str> {
@@ -137,7 +148,7 @@ impl Retention {
         }
     }
 
-    fn is_exceeded(&self, extent: &Extent, (history, total): (&History, u64), wall: u64) -> bool {
+    fn is_exceeded(&self, extent: &Extent, history: &History, total: u64, wall: u64) -> bool {
         match self.limit {
             Limit::None => false,
             Limit::Age(age) => {

@@ -97,7 +97,8 @@ impl<D: Deployment> Hosts<D> {
         let what = format_args!("dials {address} for {task}: {id:?}, link {link}");
         self.note(from.machine, what);
         let stream = Link::new(
-            (from.machine, to),
+            from.machine,
+            to,
             ConnectionNumber(0),
             self.now,
             &mut self.random,

@@ -61,7 +61,9 @@ impl Sending {
     /// Random headers for a message to this place, with size 0. With `may_retry`, it may get a duplicate id so that it
     /// can be resent.
     pub fn any(
-        (place, persistent, transaction): (Option<PlaceId>, bool, Option<TransactionNumber>),
+        place: Option<PlaceId>,
+        persistent: bool,
+        transaction: Option<TransactionNumber>,
         may_retry: bool,
         wall: u64,
         random: &mut Random,

@@ -245,7 +245,7 @@ impl Client {
             Version::V5 => cx.random.pick(&[0, 0, 1, 2]),
         };
         let topic = format!("home/will{}", self.number);
-        let uid = self.message((&topic, qos), 20, false, mqtt_model, cx);
+        let uid = self.message(&topic, qos, 20, false, mqtt_model, cx);
         let message = &mut cx.model.messages[uid.0];
         message.fate = Fate::Doubtful;
         message.retried = true;
@@ -281,7 +281,8 @@ impl Client {
     /// A message of this client, for the model.
     pub(super) fn message(
         &mut self,
-        (topic, qos): (&str, u8),
+        topic: &str,
+        qos: u8,
         size: usize,
         clears: bool,
         mqtt_model: &mut MqttModel,

@@ -33,7 +33,7 @@ impl Client {
                 "mqtt.publish_qos2",
             ][usize::from(qos)],
         );
-        let uid = self.message((topic, qos), size, clears, mqtt_model, cx);
+        let uid = self.message(topic, qos, size, clears, mqtt_model, cx);
         if retain {
             mqtt_model.retained.add(self.number, uid, clears);
         }

@@ -103,7 +103,7 @@ fn send(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
         place = Some(CALM);
     }
     let may_retry = place == Some(RETRIED) && persistent && transaction.is_none();
-    let sending = Sending::any((place, persistent, transaction), may_retry, wall, random);
+    let sending = Sending::any(place, persistent, transaction, may_retry, wall, random);
     let sending = Sending {
         size: size(random),
         ..sending

@@ -127,9 +127,10 @@ impl World {
         if is_late || !process.node().activation().serves() {
             return Ok(());
         }
-        let broker = (process.node(), self.machine.incarnation, now);
         (histories.retention).observe(
-            broker,
+            process.node(),
+            self.machine.incarnation,
+            now,
             &mut histories.ledgers,
             &self.model,
             &mut self.counters,

@@ -236,7 +236,7 @@ impl World {
     fn new_link(&mut self, client: usize, to: usize, connection: ConnectionNumber) -> LinkId {
         self.last_link += 1;
         let id = LinkId(self.last_link);
-        let mut link = Link::new((client, to), connection, self.now, &mut self.random);
+        let mut link = Link::new(client, to, connection, self.now, &mut self.random);
         let arrival = link.arrival(Direction::Up, self.now, &mut self.random);
         self.links.insert(id, link);
         self.at(arrival, WorldEvent::Accept(id));

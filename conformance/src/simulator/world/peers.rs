@@ -127,12 +127,12 @@ impl World {
             format_args!("wire"),
             format_args!("{link:?} between node{one} and node{other}"),
         );
-        self.send_to_peer((one, other), link, PeerEvent::Opened);
-        self.send_to_peer((other, one), link, PeerEvent::Opened);
+        self.send_to_peer(one, other, link, PeerEvent::Opened);
+        self.send_to_peer(other, one, link, PeerEvent::Opened);
     }
 
     /// Sends an event from one machine to another.
-    fn send_to_peer(&mut self, (from, to): (usize, usize), link: LinkId, event: PeerEvent) {
+    fn send_to_peer(&mut self, from: usize, to: usize, link: LinkId, event: PeerEvent) {
         let is_beat = matches!(
             event,
             PeerEvent::Said(Message::Beat { .. } | Message::Echo { .. })
@@ -161,13 +161,13 @@ impl World {
             PeerRequest::Say(_, Message::ClosesPort) if drops_port => {}
             PeerRequest::Say(link, message) => {
                 if let Some(to) = self.peer_network.other_end(from, link) {
-                    self.send_to_peer((from, to), link, PeerEvent::Said(message));
+                    self.send_to_peer(from, to, link, PeerEvent::Said(message));
                 }
             }
             PeerRequest::HangUp(link) => {
                 if let Some(to) = self.peer_network.other_end(from, link) {
                     self.peer_network.set_link(from, to, None);
-                    self.send_to_peer((from, to), link, PeerEvent::Lost(Loss::Closed));
+                    self.send_to_peer(from, to, link, PeerEvent::Lost(Loss::Closed));
                 }
             }
             PeerRequest::Probe(link, address) => self.probe(link, &address),
@@ -202,7 +202,7 @@ impl World {
             let link = self.peer_network.link(from, to);
             self.peer_network.set_link(from, to, None);
             if let (Some(link), Crash::Kill) = (link, crash) {
-                self.send_to_peer((from, to), link, PeerEvent::Lost(Loss::Closed));
+                self.send_to_peer(from, to, link, PeerEvent::Lost(Loss::Closed));
             }
         }
         if crash == Crash::PowerLoss {
@@ -273,7 +273,7 @@ impl World {
         let until = self.now + self.random.between(0, 2_000) * MILLISECOND;
         for (from, to) in [(one, other), (other, one)] {
             self.peer_network.paths[from][to].dials_from = until;
-            self.send_to_peer((from, to), link, PeerEvent::Lost(Loss::Closed));
+            self.send_to_peer(from, to, link, PeerEvent::Lost(Loss::Closed));
         }
         if self.random.chance(50) {
             let after = self.random.between(0, 300 * MILLISECOND);

@@ -8,7 +8,7 @@ use crate::address::divert::DivertDeployment;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::management::runtime_settings::{remove_setting, store_setting};
+use crate::management::runtime_settings::{SettingKey, remove_setting, store_setting};
 use crate::settings::divert_json::{invalid_member, of, parse, parse_object, set, to_json};
 use crate::storage::record::SettingKind;
 
@@ -65,7 +65,10 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         if !call.router.own.diverts.destroy(&name) {
             return Err(missing(&name));
         }
-        let setting = (SettingKind::Divert, &*name);
+        let setting = SettingKey {
+            kind: SettingKind::Divert,
+            name: &name,
+        };
         remove_setting(
             &mut call.router,
             call.deployment,
@@ -146,7 +149,11 @@ impl Call<'_, '_> {
     }
 
     fn store_divert(&mut self, divert: &DivertDeployment) -> Outcome {
-        let (setting, text) = ((SettingKind::Divert, &*divert.name), to_json(divert));
+        let setting = SettingKey {
+            kind: SettingKind::Divert,
+            name: &divert.name,
+        };
+        let text = to_json(divert);
         store_setting(
             &mut self.router,
             self.deployment,

@@ -8,7 +8,9 @@ use crate::additions::{Additions, Naming};
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::management::runtime_settings::{remove_setting, store_setting, store_with_additions};
+use crate::management::runtime_settings::{
+    SettingKey, remove_setting, store_setting, store_with_additions,
+};
 use crate::settings::{ClusteredSettings, address_json, security_json};
 use crate::storage::record::{Row, RowKey, SettingKind};
 
@@ -198,13 +200,17 @@ impl Call<'_, '_> {
                 .admits(pattern),
         )?;
         let text = address_json::to_json(settings).to_string();
-        let setting = (SettingKind::Address, pattern);
+        let setting = SettingKey {
+            kind: SettingKind::Address,
+            name: pattern,
+        };
         store_with_additions(
             &mut self.router,
             self.deployment,
             self.from,
             setting,
-            (text, additions),
+            text,
+            additions,
             self.turn,
         )?;
         Ok(shown(settings.clone(), additions))
@@ -221,7 +227,10 @@ impl Call<'_, '_> {
         let pattern = with.name(0)?;
         security_json::parse(text)?;
         check(self.router.store.settings().security.admits(&pattern))?;
-        let setting = (SettingKind::Security, &*pattern);
+        let setting = SettingKey {
+            kind: SettingKind::Security,
+            name: &pattern,
+        };
         store_setting(
             &mut self.router,
             self.deployment,
@@ -241,7 +250,10 @@ impl Call<'_, '_> {
             &mut self.router,
             self.deployment,
             self.from,
-            (kind, &pattern),
+            SettingKey {
+                kind,
+                name: &pattern,
+            },
             self.turn,
         );
         if !was_set && is_configured {

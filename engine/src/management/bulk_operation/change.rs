@@ -10,6 +10,7 @@ use crate::delivery::redelivery::{dead_letter, expire_message};
 use crate::failure::Failure;
 use crate::fate::{DeadReason, Fate};
 use crate::flow_control::FlowControl;
+use crate::keys::QueuedMessage;
 use crate::management::operation::Outcome;
 use crate::management::relocate::{Subject, deliver_now, is_duplicate_on};
 use crate::notice::Notice;
@@ -156,7 +157,7 @@ impl Subject {
                 dead_letter(
                     router,
                     by,
-                    (queue, message),
+                    QueuedMessage::new(queue, message),
                     DeadReason::Operator,
                     None,
                     turn,

@@ -11,6 +11,7 @@ use hind_model::message::Message;
 use super::{BulkOperation, PORTION, ScanPosition, Step, Task};
 use crate::flow_control::FlowControl;
 use crate::management::Management;
+use crate::paging::chunk::PageChunk;
 use crate::paging::depage::next_place;
 use crate::paging::intake::mark_of_absent;
 use crate::paging::paged_message::{deliver_from_page, load_paged, unload_paged};
@@ -31,11 +32,11 @@ impl Management {
         &mut self,
         router: &mut Router<'_>,
         flow: &FlowControl,
-        (page, offset, cut_short): (PageId, u64, bool),
+        chunk: PageChunk,
         bytes: &Bytes,
         turn: &mut Turn<'_>,
     ) {
-        let waiting = self.awaiting_read.remove(&(page, offset));
+        let waiting = self.awaiting_read.remove(&(chunk.page, chunk.offset));
         for mut pending in waiting.unwrap_or_default() {
             let bulk = &mut pending.bulk;
             if let Step::Pages(place, _) = bulk.step {
@@ -46,10 +47,11 @@ impl Management {
                     router.store.state(),
                     bulk,
                     place,
-                    (offset, cut_short),
+                    chunk.offset,
+                    chunk.is_cut_short,
                     bytes,
                 );
-                bulk.visit_paged(router, flow, page, &found, turn);
+                bulk.visit_paged(router, flow, chunk.page, &found, turn);
             }
             self.bulk_operations.push_back(pending);
         }
@@ -85,7 +87,8 @@ impl BulkOperation {
         router: &mut Router<'_>,
         flow: &FlowControl,
         depager: &mut Depager,
-        (place, at_least): (Place, u64),
+        place: Place,
+        at_least: u64,
         turn: &mut Turn<'_>,
     ) -> Option<(PageId, u64)> {
         let next = next_place(router.store.state(), self.queue, place);
@@ -99,8 +102,13 @@ impl BulkOperation {
         };
         if place.index < page.in_file {
             self.step = Step::Pages(place, at_least);
-            let part = (place, at_least.max(CHUNK));
-            depager.request_read(router.store.state(), Reader::BulkOperation, part, turn);
+            depager.request_read(
+                router.store.state(),
+                Reader::BulkOperation,
+                place,
+                at_least.max(CHUNK),
+                turn,
+            );
             return Some((place.page, place.offset));
         }
         let visible = page.visible();
@@ -193,7 +201,8 @@ fn decode_chunk(
     state: &State,
     bulk: &mut BulkOperation,
     from: Place,
-    (offset, cut_short): (u64, bool),
+    offset: u64,
+    cut_short: bool,
     bytes: &Bytes,
 ) -> Vec<(u32, Arc<Message>)> {
     let mut found = Vec::new();

@@ -7,7 +7,7 @@ use hind_model::id::ConnectionId;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject, forwarding, holders, mirrors, sites};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::queue::consumer::Consumer;
 use crate::queue::{Entry, Queue};
 
@@ -173,7 +173,7 @@ fn ready_messages(of: Subject<'_>, report: &mut Report) {
 fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut Report) {
     match obstacle {
         Obstacle::Selector => selector_mismatch(of, entry, report),
-        Obstacle::Role(key, consumer) => missing_role(of, entry, (key, consumer), report),
+        Obstacle::Role(key, consumer) => missing_role(of, entry, key, consumer, report),
         Obstacle::Stuck(key, consumer) => {
             let text = format!(
                 "No consumer can take the next message. The consumer on {} {}.",
@@ -225,7 +225,8 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
 fn missing_role(
     of: Subject<'_>,
     entry: &Entry,
-    (key, consumer): (ConsumerKey, &Consumer),
+    key: ConsumerKey,
+    consumer: &Consumer,
     report: &mut Report,
 ) {
     let roles = consumer.roles.as_ref();

@@ -176,7 +176,7 @@ pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) -> bo
         excerpt(binding.announced.node_id())
     );
     let before = report.findings.len();
-    check_redistribution(of, (binding, member), &there, report);
+    check_redistribution(of, binding, member, &there, report);
     let is_wanted = |entry: &Entry, by: &RemoteBinding| {
         let message = &*entry.message;
         by.filter.as_ref().is_none_or(|it| it.matches(message)) && by.consumers.take(message)
@@ -219,7 +219,8 @@ pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) -> bo
 
 fn check_redistribution(
     of: Subject<'_>,
-    (binding, member): (&RemoteBinding, &Member),
+    binding: &RemoteBinding,
+    member: &Member,
     there: &str,
     report: &mut Report,
 ) {

@@ -5,7 +5,7 @@ use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject};
 use crate::client_session::ClientSession;
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::queue::consumer::Consumer;
 
 /// A consumer that still receives is reported after this many ms without settling. Clients acknowledge in batches.

@@ -158,7 +158,8 @@ impl Call<'_, '_> {
         let end = history.bounds().next;
         let scan = Scan::new(
             self.router.store.state(),
-            (history, end),
+            history,
+            end,
             selection,
             self.turn.now.wall,
         )?;
@@ -166,7 +167,7 @@ impl Call<'_, '_> {
             self.router.store.new_id(self.turn),
             ReplayRoute { source, target },
         );
-        let replay = Replay::new(id, scan, (route, identity), is_dry_run, self.turn);
+        let replay = Replay::new(id, scan, route, identity, is_dry_run, self.turn);
         Ok(Box::new(replay))
     }
 
@@ -184,7 +185,8 @@ impl Call<'_, '_> {
         let (history, wall) = (history(self.router.store, &address)?, self.turn.now.wall);
         let scan = Scan::new(
             self.router.store.state(),
-            (history, history.end()),
+            history,
+            history.end(),
             options.selection()?,
             wall,
         )?;

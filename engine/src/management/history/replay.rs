@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::id::{AddressId, ConnectionId, SessionId};
+use hind_model::id::AddressId;
 use hind_model::json::Json;
 use hind_model::security::user::Identity;
 use hind_model::time::Instant;
@@ -15,6 +15,7 @@ use hind_model::time::Instant;
 use super::scan::{Progress, Scan};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
+use crate::keys::SessionKey;
 use crate::management::operation::Outcome;
 use crate::notice::Notice;
 use crate::notice::history::{HistoryEvent, ReplayEnd, ReplayReport};
@@ -71,7 +72,8 @@ impl Replay {
     pub(super) fn new(
         id: u64,
         scan: Scan,
-        (route, identity): (ReplayRoute, Identity),
+        route: ReplayRoute,
+        identity: Identity,
         is_dry_run: bool,
         turn: &mut Turn<'_>,
     ) -> Self {
@@ -132,7 +134,7 @@ impl Replay {
             if self.obstacle.is_none() {
                 let (session, before) = (Session::new(self.identity.clone(), None), self.messages);
                 router.on_behalf(session, |router, from, session| {
-                    self.send_portion(router, (from, session), depager, turn);
+                    self.send_portion(router, SessionKey::new(from, session), depager, turn);
                 });
                 self.scan.pause();
                 if self.messages > before && !self.is_dry_run {
@@ -181,7 +183,7 @@ impl Replay {
     fn send_portion(
         &mut self,
         router: &mut Router<'_>,
-        sender: (ConnectionId, SessionId),
+        sender: SessionKey,
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) {

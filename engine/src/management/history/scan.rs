@@ -63,7 +63,8 @@ impl Scan {
     /// The selection ends before it begins.
     pub fn new(
         state: &State,
-        (history, end): (&History, u64),
+        history: &History,
+        end: u64,
         selection: Selection,
         wall: u64,
     ) -> Result<Self, Failure> {

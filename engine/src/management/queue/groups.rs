@@ -4,7 +4,7 @@
 use hind_model::id::QueueId;
 use hind_model::json::Json;
 
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::management::handler::{Handler, operation};
 use crate::management::operation::{Call, Outcome};
 use crate::queue_operation::update::reset_group;

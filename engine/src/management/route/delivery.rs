@@ -88,7 +88,7 @@ impl Trace<'_> {
             if !self.may_examine() {
                 break;
             }
-            let (passes, text) = self.judge(view, (hop, &decisions), binding);
+            let (passes, text) = self.judge(view, hop, &decisions, binding);
             let [queue, node] =
                 [binding.announced.queue_name(), binding.announced.node_id()].map(excerpt);
             self.remote += usize::from(passes == Some(true));
@@ -248,7 +248,8 @@ impl Trace<'_> {
     fn judge(
         &mut self,
         view: &View<'_>,
-        (hop, decisions): (&Hop, &Decisions<'_>),
+        hop: &Hop,
+        decisions: &Decisions<'_>,
         binding: &RemoteBinding,
     ) -> Verdict {
         let (cluster, announced, sent) = (view.cluster, &binding.announced, decisions.sent);

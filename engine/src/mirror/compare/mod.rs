@@ -145,7 +145,7 @@ impl Schedule {
             (Some((_, Reply::Differs)), _) => return self.expect_at(now.after(RECHECK)),
             (Some((serial, reply)), Some((running, _))) => {
                 running.move_to(index);
-                running.replied(store, (serial, reply), turn)
+                running.replied(store, serial, reply, turn)
             }
             (None, Some(_)) => Some(Findings {
                 is_declined: true,

@@ -9,7 +9,7 @@ use super::Parts;
 use super::repair::send_again;
 use super::summary::{Bounds, Certain, Key, Scope, is_within};
 use crate::fate::{Counter, Fate};
-use crate::mirror::removal::{is_held, remove_at};
+use crate::mirror::removal::{Location, is_held, remove_at};
 use crate::mirror::scan::{Portion, Scan};
 use crate::store::mirrors::Source;
 use crate::turn::{Turn, Unit};
@@ -97,15 +97,20 @@ impl Reconciliation {
                     .inspect(|is_finished| {
                         let is_settled = *is_finished
                             || self.certain.has_earlier(key)
-                                && give_back(to, (&message, queue), turn);
+                                && give_back(to, &message, queue, turn);
                         self.unknown += u64::from(!is_settled);
                     }),
             };
             if is_surplus == Some(true) && !is_held(to.store, queue, message.id) {
                 remove_at(
                     to.store,
-                    (queue, message.id, place),
-                    (identity, Fate::Mirrored(Counter::Killed)),
+                    Location {
+                        queue,
+                        message: message.id,
+                        place,
+                    },
+                    identity,
+                    Fate::Mirrored(Counter::Killed),
                     &mut unit,
                     turn,
                 );
@@ -118,11 +123,7 @@ impl Reconciliation {
 }
 
 /// Sends a message that the source has lost back to it. Returns false if no mirror leads there.
-fn give_back(
-    to: &mut Parts<'_>,
-    (message, queue): (&Message, QueueId),
-    turn: &mut Turn<'_>,
-) -> bool {
+fn give_back(to: &mut Parts<'_>, message: &Message, queue: QueueId, turn: &mut Turn<'_>) -> bool {
     let (watch, address) = (
         to.store.mirrors(),
         to.store.queue(queue).map(|it| it.address_name()),
@@ -140,7 +141,8 @@ fn give_back(
     send_again(
         to,
         index,
-        (message, queue),
+        message,
+        queue,
         Traits::REPAIRED.with(Traits::REPEATED, true),
         turn,
     );

@@ -67,7 +67,8 @@ pub(super) struct Repair {
 impl Repair {
     /// `None` if no range differs.
     pub fn of(
-        (queue, last): (QueueId, MessageId),
+        queue: QueueId,
+        last: MessageId,
         ranges: &[Range],
         verdict: &Verdict,
     ) -> Option<Self> {
@@ -173,7 +174,7 @@ impl Repair {
             Step::Sending(mut scan, mut missing) => match scan.next(to.store, to.depager, turn) {
                 Portion::Messages(found) => {
                     for (message, _) in found {
-                        self.send(to, session, (&message, &name), &mut missing, turn);
+                        self.send(to, session, &message, &name, &mut missing, turn);
                     }
                     // Otherwise it would follow the producers for nothing.
                     scan.last = if self.moves.1 && self.moves.0 > 0 {
@@ -212,7 +213,8 @@ impl Repair {
         store: &Store,
         findings: &mut Findings,
         bits: &[u8],
-        (removed, unknown): (u64, u64),
+        removed: u64,
+        unknown: u64,
     ) {
         let Step::Reconciled(keys) = &self.step else {
             return;
@@ -249,7 +251,8 @@ impl Repair {
         &mut self,
         to: &mut Parts<'_>,
         session: &mut Session,
-        (message, name): (&Message, &Arc<str>),
+        message: &Message,
+        name: &Arc<str>,
         missing: &mut Ticks,
         turn: &mut Turn<'_>,
     ) {
@@ -285,7 +288,7 @@ impl Repair {
                 Traits::MOVED
             }
         };
-        send_again(to, session.index, (message, self.queue), traits, turn);
+        send_again(to, session.index, message, self.queue, traits, turn);
     }
 }
 
@@ -293,7 +296,8 @@ impl Repair {
 pub(super) fn send_again(
     to: &mut Parts<'_>,
     index: usize,
-    (message, queue): (&Message, QueueId),
+    message: &Message,
+    queue: QueueId,
     traits: Traits,
     turn: &mut Turn<'_>,
 ) {
@@ -309,11 +313,12 @@ pub(super) fn send_again(
     let event = send_event(
         store,
         source,
-        (message, To::Queues(&[queue])),
+        message,
+        To::Queues(&[queue]),
         extension,
         turn.now.wall,
     );
-    if let Some(routed) = Routed::moved(store, event, (source.queue, 0), turn) {
+    if let Some(routed) = Routed::moved(store, event, source.queue, 0, turn) {
         let mut unit = Unit::new();
         routed.records(&mut unit);
         store.commit(None, &unit, false, turn);

@@ -296,7 +296,8 @@ impl Comparison {
     pub fn replied(
         &mut self,
         store: &mut Store,
-        (serial, reply): (u64, Reply),
+        serial: u64,
+        reply: Reply,
         turn: &mut Turn<'_>,
     ) -> Option<Findings> {
         let findings = &mut self.session.findings;
@@ -331,7 +332,7 @@ impl Comparison {
             ) => {
                 self.repairs
                     .front_mut()?
-                    .reconciled(store, findings, &missing, (removed, unknown));
+                    .reconciled(store, findings, &missing, removed, unknown);
             }
             (
                 Step::End,
@@ -379,8 +380,7 @@ impl Comparison {
                         turn,
                     );
                 }
-                self.repairs
-                    .extend(Repair::of((id, last), &ranges, verdict));
+                self.repairs.extend(Repair::of(id, last, &ranges, verdict));
             }
             Item::Mqtt(item, _) => {
                 mqtt::announce(store, index, &item, &MqttChange::default(), turn)

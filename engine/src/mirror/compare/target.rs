@@ -71,7 +71,8 @@ fn send(
     store: &mut Store,
     clients: &mut Clients,
     to: ConnectionId,
-    (serial, reply): (u64, &Reply),
+    serial: u64,
+    reply: &Reply,
     turn: &mut Turn<'_>,
 ) {
     let order = Order::Site(SiteOrder::MirrorReply(reply.encode(serial)));
@@ -85,7 +86,7 @@ pub(in crate::mirror) fn ask_for_comparison(
     to: ConnectionId,
     turn: &mut Turn<'_>,
 ) {
-    send(store, clients, to, (0, &Reply::Differs), turn);
+    send(store, clients, to, 0, &Reply::Differs, turn);
 }
 
 impl Responder {
@@ -97,13 +98,14 @@ impl Responder {
         current: &mut Option<Self>,
         store: &mut Store,
         connection: ConnectionId,
-        (event, body): (&MirrorEvent<'_>, &[u8]),
+        event: &MirrorEvent<'_>,
+        body: &[u8],
         verified: &mut Verified,
     ) -> Result<(), Refusal> {
         let (serial, request) = Request::decode(body).ok_or(MALFORMED)?;
         store.spend_each(body.len() / 256);
         if let Request::Begin(filter) = request {
-            *current = Some(Self::begin(store, connection, (event.via, serial), filter));
+            *current = Some(Self::begin(store, connection, event.via, serial, filter));
             return Ok(());
         }
         let Some(this) = current.as_mut().filter(|it| it.serial == serial) else {
@@ -180,7 +182,8 @@ impl Responder {
     fn begin(
         store: &Store,
         connection: ConnectionId,
-        (source, serial): (&str, u64),
+        source: &str,
+        serial: u64,
         filter: Arc<str>,
     ) -> Self {
         let others = store
@@ -268,7 +271,7 @@ impl Responder {
                     items,
                     verdicts,
                     scan,
-                } => self.judge(to, clients, (items, verdicts), scan, turn),
+                } => self.judge(to, clients, items, verdicts, scan, turn),
                 Work::Reconciling(mut scan, mut reconciliation) => {
                     match reconciliation.advance(to, &mut scan, &self.scope, turn) {
                         true => reconciled(reconciliation, to.store.last_id()),
@@ -323,7 +326,8 @@ impl Responder {
                         to.store,
                         clients,
                         self.connection,
-                        (self.serial, &reply),
+                        self.serial,
+                        &reply,
                         turn,
                     );
                     Work::Nothing
@@ -338,7 +342,8 @@ impl Responder {
         &mut self,
         to: &mut Parts<'_>,
         clients: &Clients,
-        (mut items, mut verdicts): (VecDeque<(u32, Item)>, Vec<Verdict>),
+        mut items: VecDeque<(u32, Item)>,
+        mut verdicts: Vec<Verdict>,
         scan: Option<Tally>,
         turn: &mut Turn<'_>,
     ) -> Work {

@@ -93,7 +93,8 @@ impl Cluster {
 /// Appends the copies for the members to `copies`. As in Artemis, a scheduled message waits on this node.
 pub(crate) fn route_forwards(
     router: &mut Router<'_>,
-    (message, Arrival { from, origin, .. }): (&Message, Arrival),
+    message: &Message,
+    Arrival { from, origin, .. }: Arrival,
     forwards: Forwards,
     scheduled: u64,
     copies: &mut Vec<Routed>,
@@ -135,7 +136,7 @@ impl Routed {
                 properties: without_routes(&message.properties, 0).finish(),
                 ..message.clone()
             };
-            let mut routed = Self::moved(router.store, copy, (id, scheduled), turn)?;
+            let mut routed = Self::moved(router.store, copy, id, scheduled, turn)?;
             mirror_moved(router.store, router.pages, &mut routed, id, turn);
             return Some(routed);
         };
@@ -189,5 +190,5 @@ fn route_copy(
         properties: properties.finish(),
         ..message.clone()
     };
-    Routed::moved(router.store, copy, (queue, scheduled), turn)
+    Routed::moved(router.store, copy, queue, scheduled, turn)
 }

@@ -37,7 +37,7 @@ impl Router<'_> {
         }
         let of = settings.cluster.connections.get(connection);
         let balancing = of.map_or(MessageLoadBalancing::Off, |it| it.message_load_balancing);
-        let member = Member::new(connection, node_id.into(), (queue, name.clone()), balancing);
+        let member = Member::new(connection, node_id.into(), queue, name.clone(), balancing);
         let id = MemberId(self.store.new_id(turn));
         self.cluster.members.insert(id, member);
         self.cluster.begin_outage(id, turn.now.monotonic);

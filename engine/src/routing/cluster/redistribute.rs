@@ -18,6 +18,7 @@ use crate::cluster::member::MemberId;
 use crate::cluster::outbound::routing_name;
 use crate::cluster::redistribution::Stall;
 use crate::cluster::registry::Namesakes;
+use crate::keys::QueuedMessage;
 use crate::paging::search::forget_left_behind;
 use crate::queue::Queue;
 use crate::queue::redistributor::Demand;
@@ -314,7 +315,7 @@ fn move_message(
     Routed::replace(
         router.store,
         router.pages,
-        (id, message),
+        QueuedMessage::new(id, message),
         [copy].into(),
         turn,
     );

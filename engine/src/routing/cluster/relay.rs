@@ -33,7 +33,8 @@ pub(crate) fn relayed_from<'a>(
 pub(crate) fn relay(
     router: &mut Router<'_>,
     from: ConnectionId,
-    (message, source): (&Message, &str),
+    message: &Message,
+    source: &str,
     mut unit: Unit,
     turn: &mut Turn<'_>,
 ) {
@@ -59,7 +60,7 @@ pub(crate) fn relay(
     let scheduled = scheduled_time(message).unwrap_or(0);
     let queue = router.store.queues().named(&name).map(|it| it.id());
     let routed = queue
-        .and_then(|it| Routed::moved(router.store, copy, (it, scheduled), turn))
+        .and_then(|it| Routed::moved(router.store, copy, it, scheduled, turn))
         .expect("a member's queue exists after `add_member`");
     if let Some(paged) = routed.paged.first() {
         router

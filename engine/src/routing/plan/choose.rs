@@ -137,7 +137,8 @@ impl Planner<'_> {
     pub(super) fn choose_named(
         &mut self,
         sent: Sent<'_>,
-        (named, origin): (&[QueueId], Origin),
+        named: &[QueueId],
+        origin: Origin,
         chosen: &mut Chosen,
         nodes: &mut Forwards,
     ) {

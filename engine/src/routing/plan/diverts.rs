@@ -66,7 +66,7 @@ impl Planner<'_> {
         for divert in diverts {
             self.path.diverts.push(Arc::clone(&divert));
             for to in &divert.deployment.forwarding {
-                let hop = self.forward((message, &name), arrival, &divert, to);
+                let hop = self.forward(message, &name, arrival, &divert, to);
                 copies.push(Copied {
                     divert: Some(Arc::clone(&divert)),
                     to: Arc::clone(to),
@@ -83,7 +83,8 @@ impl Planner<'_> {
 
     fn forward(
         &mut self,
-        (message, address): (&Message, &str),
+        message: &Message,
+        address: &str,
         arrival: Arrival,
         divert: &Divert,
         to: &Arc<str>,

@@ -62,7 +62,7 @@ impl View<'_> {
             && remote_temporary(self.cluster, name).is_none()
         {
             check_new_binding(self.store, name)?;
-            self.draft_queue(id, (name, routing, ""), Creator::Client);
+            self.draft_queue(id, name, routing, "", Creator::Client);
         }
         Ok(id)
     }
@@ -125,7 +125,7 @@ impl View<'_> {
         let (id, routing) = self.address_for_use(&address.into(), routing)?;
         check_new_binding(self.store, queue)?;
         let filter = if routing == Multicast { filter } else { "" };
-        let created = self.draft_queue(id, (queue, routing, filter), Creator::Client);
+        let created = self.draft_queue(id, queue, routing, filter, Creator::Client);
         created.ok_or_else(|| Refusal::AddressMissing(queue.into()))
     }
 
@@ -198,7 +198,7 @@ impl View<'_> {
             .address(address)
             .is_some_and(|it| self.has(it, routing) && it.settings.auto_create_queues);
         if is_allowed && self.queue_named(name).is_none() {
-            self.draft_queue(address, (name, routing, ""), Creator::Broker);
+            self.draft_queue(address, name, routing, "", Creator::Broker);
         }
     }
 
@@ -235,7 +235,7 @@ impl View<'_> {
         if self.queue_named(queue).is_none() {
             let routing = self.store.settings_for(address).default_queue_routing_type;
             let address = self.add_routing(&address.into(), routing, Creator::Broker);
-            self.draft_queue(address, (queue, routing, filter), Creator::Broker);
+            self.draft_queue(address, queue, routing, filter, Creator::Broker);
         }
     }
 

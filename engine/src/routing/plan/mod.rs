@@ -241,7 +241,7 @@ impl<'a> Planner<'a> {
         let (mut queues, mut nodes) = (Chosen::default(), Forwards::default());
         match named {
             _ if is_taken => {}
-            Some(named) => self.choose_named(sent, (named, origin), &mut queues, &mut nodes),
+            Some(named) => self.choose_named(sent, named, origin, &mut queues, &mut nodes),
             None => {
                 self.choose(sent, matches, &mut queues);
                 if origin.is_balanced() && is_grouped(self.view.store.settings(), &message) {

@@ -267,7 +267,9 @@ impl<'a> View<'a> {
     pub(super) fn draft_queue(
         &mut self,
         address: AddressId,
-        (name, routing, filter): (&str, RoutingType, &str),
+        name: &str,
+        routing: RoutingType,
+        filter: &str,
         creator: Creator,
     ) -> Option<QueueId> {
         let of = self.address(address)?;

@@ -57,7 +57,8 @@ impl Compaction {
         &mut self,
         settings: &JournalSettings,
         live: &Liveness,
-        (current, unused): (Segment, u64),
+        current: Segment,
+        unused: u64,
         usual: u64,
     ) -> Option<u64> {
         let is_repairing = self.is_repairing(live);

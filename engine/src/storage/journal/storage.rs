@@ -372,9 +372,14 @@ impl Storage {
         let Some(current) = self.current.filter(|_| self.follower.is_none()) else {
             return Vec::new();
         };
-        let current = (current.segment, current.file_size - current.offset);
         let compaction = &mut self.compaction;
-        let Some(budget) = compaction.budget(&self.settings, &self.live, current, budget) else {
+        let Some(budget) = compaction.budget(
+            &self.settings,
+            &self.live,
+            current.segment,
+            current.file_size - current.offset,
+            budget,
+        ) else {
             return Vec::new();
         };
         let mut portion = self.live.portion(budget);

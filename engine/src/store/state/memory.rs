@@ -9,7 +9,7 @@ use hind_model::ordered::OrderedMap;
 
 use super::State;
 use crate::address::ledger::{Ledger, OVERHEAD, weight};
-use crate::consumer_key::ConsumerKey;
+use crate::keys::ConsumerKey;
 use crate::queue::Entry;
 use crate::storage::record::PagePlace;
 

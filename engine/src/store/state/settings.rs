@@ -96,10 +96,8 @@ impl State {
     fn put_override(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
         override_setting(
             &mut Arc::make_mut(&mut self.settings).base,
-            (
-                &self.configured,
-                stored_additions(&self.cluster_entries, pattern),
-            ),
+            &self.configured,
+            stored_additions(&self.cluster_entries, pattern),
             kind,
             pattern,
             text,
@@ -120,7 +118,8 @@ impl State {
         let mut settings = ClusteredSettings::clone(&self.settings);
         override_setting(
             &mut settings.base,
-            (&self.configured, additions),
+            &self.configured,
+            additions,
             kind,
             pattern,
             text,
@@ -134,10 +133,8 @@ impl State {
         for record in self.made.0.values() {
             override_setting(
                 settings,
-                (
-                    &self.configured,
-                    stored_additions(&self.cluster_entries, &record.name),
-                ),
+                &self.configured,
+                stored_additions(&self.cluster_entries, &record.name),
                 record.kind,
                 &record.name,
                 Some(&record.text),
@@ -210,7 +207,8 @@ fn stored_additions(entries: &ClusterEntries, pattern: &str) -> Additions {
 /// a later version wrote it, counts as `None`.
 fn override_setting(
     settings: &mut Settings,
-    (configured, stored): (&Settings, Additions),
+    configured: &Settings,
+    stored: Additions,
     kind: SettingKind,
     pattern: &str,
     text: Option<&str>,

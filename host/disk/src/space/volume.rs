@@ -69,7 +69,7 @@ fn target(total: u64, segment_size: u64) -> u64 {
 
 /// What producers may use of a file system whose reserve file holds `held` of `target` bytes, beside `journal` bytes of
 /// segments.
-fn budget(usage: DiskUsage, (held, target): (u64, u64), journal: u64) -> DiskSpace {
+fn budget(usage: DiskUsage, held: u64, target: u64, journal: u64) -> DiskSpace {
     // Sends in flight may use a part of the reserve file, in case another process fills the disk at once.
     let lent = target / 8;
     // Acknowledgements arrive while compaction works through the journal.
@@ -146,7 +146,7 @@ disks::RESERVE_NOT_ALLOCATED.line(format!(
         if self.is_over_quota.load(Ordering::Relaxed) {
             usage.free = 0;
         }
-        let space = budget(usage, (held, self.target), journal);
+        let space = budget(usage, held, self.target, journal);
         let configured = self.shared.limit.map_or(0, |it| it.bytes(usage.total));
         let allowed = usage.free.saturating_sub(configured);
         self.set_spare(space.until_blocked.min(allowed));
@@ -294,8 +294,12 @@ mod tests {
     fn producers_get_what_the_reserve_and_sends_in_flight_leave() {
         let left = |free: u64, held: u64, journal: u64| {
             let (total, free) = (1600 * MIB, free * MIB);
-            let reserve = (held * MIB, 40 * MIB);
-            let space = budget(DiskUsage { total, free }, reserve, journal * MIB);
+            let space = budget(
+                DiskUsage { total, free },
+                held * MIB,
+                40 * MIB,
+                journal * MIB,
+            );
             (space.until_blocked / MIB, space.until_refused / MIB)
         };
         assert_eq!(left(1000, 40, 0), (900, 1005));

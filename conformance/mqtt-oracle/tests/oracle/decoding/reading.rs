@@ -169,7 +169,6 @@ fn connect(it: &Connect<'_>) -> Packet {
 }
 
 fn publication(it: &codec::Publish<'_>) -> Packet {
-    let flags = (it.dup, theirs(&QOS, &it.qos), it.retain);
     let properties = if_any(it.properties).map(|block| oracle::PublishProperties {
         payload_format_indicator: find!(block, PayloadFormatIndicator),
         message_expiry_interval: find!(block, MessageExpiryInterval),
@@ -181,7 +180,14 @@ fn publication(it: &codec::Publish<'_>) -> Packet {
         content_type: find!(block, ContentType),
     });
     Packet::Publish(
-        publish(flags, it.packet_id, it.topic, it.payload.bytes()),
+        publish(
+            it.dup,
+            theirs(&QOS, &it.qos),
+            it.retain,
+            it.packet_id,
+            it.topic,
+            it.payload.bytes(),
+        ),
         properties,
     )
 }
