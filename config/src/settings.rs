@@ -20,7 +20,7 @@ use crate::broker::addresses::{self, Address};
 use crate::broker::bridges::BridgeContext;
 use crate::broker::broker_connections::{self, SiteContext};
 use crate::broker::colocated::Colocation;
-use crate::broker::connection_routers::{self, ConnectionRouter, RouterContext};
+use crate::broker::connection_routers::{self, ConnectionRouter, ConnectionRouterContext};
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
 use crate::broker::discovery_groups::{self, DiscoveryGroups};
@@ -194,7 +194,7 @@ pub(crate) fn read(
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
     let acceptors = acceptors::read(core, vocabulary, &codec, findings);
     passive_note::note(&ha_policy, &acceptors, findings);
-    let routers = RouterContext {
+    let routers = ConnectionRouterContext {
         connectors: &connectors,
         cluster: &cluster,
         groups: &forwarding.discovery_groups,

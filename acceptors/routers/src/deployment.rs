@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::pool::PoolMonitor;
-use crate::router::Router;
+use crate::router::ConnectionRouterState;
 
 /// How often a client that waits for a pool is routed again.
 pub(crate) const RETRY_PERIOD: Duration = Duration::from_millis(50);
@@ -42,7 +42,7 @@ struct State {
 struct Running {
     /// As they were read; the router's own have the changes of management.
     settings: ConnectionRouter,
-    router: Arc<Mutex<Router>>,
+    router: Arc<Mutex<ConnectionRouterState>>,
     /// Dropping them ends them.
     _tasks: JoinSet<()>,
 }
@@ -117,7 +117,11 @@ impl ConnectionRouters {
     }
 
     /// Calls `act` with the router of this name, if it runs, and stores what that changes in its cache.
-    pub(crate) fn with<T>(&self, name: &str, act: impl FnOnce(&mut Router) -> T) -> Option<T> {
+    pub(crate) fn with<T>(
+        &self,
+        name: &str,
+        act: impl FnOnce(&mut ConnectionRouterState) -> T,
+    ) -> Option<T> {
         let router = {
             let state = self.state.lock();
             let running = state.running.iter().find(|it| *it.settings.name == *name)?;
@@ -148,7 +152,7 @@ impl ConnectionRouters {
         let node_id = self.context.node_id.get().cloned().unwrap_or_default();
         // Routers that start together must not all begin with the same target.
         let position = entropy::bytes().map_or(0, u16::from_le_bytes);
-        let router = Router::new(settings.clone(), node_id, position.into());
+        let router = ConnectionRouterState::new(settings.clone(), node_id, position.into());
         if router.awaits_cache() {
             report(
                 &self.context,
@@ -236,7 +240,7 @@ fn report(context: &SharedContext, report: RouterReport) {
         .leave_to_worker([Input::ConnectionRouter(Box::new(report))]);
 }
 
-fn store_changes(router: &mut Router, context: &SharedContext) {
+fn store_changes(router: &mut ConnectionRouterState, context: &SharedContext) {
     for (key, node_id) in router.take_changes() {
         let router = Arc::clone(&router.settings.name);
         report(
@@ -250,7 +254,7 @@ fn store_changes(router: &mut Router, context: &SharedContext) {
     }
 }
 
-async fn expire_cache(router: Arc<Mutex<Router>>, context: Arc<SharedContext>) {
+async fn expire_cache(router: Arc<Mutex<ConnectionRouterState>>, context: Arc<SharedContext>) {
     loop {
         sleep(EXPIRY_PERIOD).await;
         let mut router = router.lock();

@@ -27,7 +27,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, sleep_until, timeout};
 
-use crate::router::Router;
+use crate::router::ConnectionRouterState;
 
 /// Artemis's checks use the default, whatever this broker's own management address is.
 const MANAGEMENT_ADDRESS: &str = "activemq.management";
@@ -38,7 +38,7 @@ pub(crate) struct PoolMonitor {
     pub name: Arc<str>,
     pub pool: Pool,
     pub policy: Option<Policy>,
-    pub router: Arc<Mutex<Router>>,
+    pub router: Arc<Mutex<ConnectionRouterState>>,
     pub context: Arc<SharedContext>,
 }
 

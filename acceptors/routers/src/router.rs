@@ -15,7 +15,7 @@ use crate::policy::{self, Candidate};
 
 /// The state of a connection router. It is given the pool's brokers and the results of their checks, and decides.
 #[derive(Debug)]
-pub(crate) struct Router {
+pub(crate) struct ConnectionRouterState {
     /// Management may change the filters.
     pub settings: ConnectionRouter,
     node_id: Arc<str>,
@@ -46,7 +46,7 @@ enum Health {
 /// A ready target; `None` stands for this broker.
 type Ready<'a> = (Candidate<'a>, Option<&'a Arc<Target>>);
 
-impl Router {
+impl ConnectionRouterState {
     /// A router of the node `node_id`, whose round robin begins at `position`.
     pub fn new(settings: ConnectionRouter, node_id: Arc<str>, position: usize) -> Self {
         let cache = settings.cache.filter(|_| settings.pool.is_some());
@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     /// A router of the node `own` whose pool lists the connectors `a` and `b`.
-    fn router(router: &str, pool: &str) -> Router {
+    fn router(router: &str, pool: &str) -> ConnectionRouterState {
         let xml = format!(
             r#"<configuration xmlns="urn:activemq"><core xmlns="urn:activemq:core">
             <connectors><connector name="a">tcp://a:1</connector><connector name="b">tcp://b:1</connector></connectors>
@@ -222,11 +222,11 @@ mod tests {
         );
         let loaded = hind_config::load("broker.xml", &mut |_| Ok(xml.clone()), &|_| None);
         let mut routers = loaded.expect("valid").settings.connection_routers;
-        Router::new(routers.remove(0), "own".into(), 0)
+        ConnectionRouterState::new(routers.remove(0), "own".into(), 0)
     }
 
     /// Sets the node id behind each connector; an empty one fails its check.
-    fn check(router: &mut Router, nodes: [&str; 2]) {
+    fn check(router: &mut ConnectionRouterState, nodes: [&str; 2]) {
         for (index, node) in nodes.into_iter().enumerate() {
             let readiness = (!node.is_empty()).then(|| Readiness {
                 node_id: node.into(),
@@ -236,7 +236,7 @@ mod tests {
         }
     }
 
-    fn route(router: &mut Router, key: &str, waited_seconds: u64) -> String {
+    fn route(router: &mut ConnectionRouterState, key: &str, waited_seconds: u64) -> String {
         let arrived = Instant::from_nanos(0);
         match router.route(
             key,

@@ -139,7 +139,7 @@ impl KeyType {
 
 /// What a router refers to.
 #[derive(Clone, Copy)]
-pub(crate) struct RouterContext<'a> {
+pub(crate) struct ConnectionRouterContext<'a> {
     pub connectors: &'a Connectors,
     pub cluster: &'a Cluster,
     /// The usable discovery groups.
@@ -151,7 +151,7 @@ pub(crate) struct RouterContext<'a> {
 pub(crate) fn read(
     core: &Element,
     acceptors: &[Acceptor],
-    context: RouterContext<'_>,
+    context: ConnectionRouterContext<'_>,
     findings: &mut Findings,
 ) -> Vec<ConnectionRouter> {
     let earlier = findings.errors.len();
@@ -184,7 +184,7 @@ fn router(
     name: &str,
     core: &Element,
     element: &Element,
-    context: RouterContext<'_>,
+    context: ConnectionRouterContext<'_>,
     findings: &mut Findings,
 ) -> ConnectionRouter {
     let prefix = format!("connection-routers[{name}]/");
@@ -313,7 +313,7 @@ fn pool(
     core: &Element,
     element: &Element,
     prefix: &str,
-    context: RouterContext<'_>,
+    context: ConnectionRouterContext<'_>,
     findings: &mut Findings,
 ) -> Pool {
     let prefix = format!("{prefix}pool/");
@@ -369,7 +369,7 @@ fn members(
     core: &Element,
     pool: &Element,
     prefix: &str,
-    context: RouterContext<'_>,
+    context: ConnectionRouterContext<'_>,
     findings: &mut Findings,
 ) -> Members {
     if let Some(reference) = pool.child("cluster-connection") {

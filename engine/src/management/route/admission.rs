@@ -11,7 +11,7 @@ use hind_model::id::AddressId;
 use hind_model::security::permissions::Permission;
 
 use super::probe::Probe;
-use super::{End, Trace};
+use super::{DryRun, End};
 use crate::address::full_policy::Admission;
 use crate::management::explain::permissions::Asker;
 use crate::management::explain::wording::excerpt;
@@ -21,7 +21,7 @@ use crate::routing::plan::view::{Creation, Creator, View};
 
 const NO_QUEUE: &str = "It has no anycast queue, and none is created (auto-create-queues). No divert takes the message.";
 
-impl Trace<'_> {
+impl DryRun<'_> {
     /// The destination of a message that is accepted.
     pub(super) fn admit(&mut self, view: &mut View<'_>, probe: &Probe) -> Result<Target, End> {
         let name = &probe.message.address;

@@ -9,7 +9,7 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
-use super::Trace;
+use super::DryRun;
 use crate::address::divert::Divert;
 use crate::bridge::Control;
 use crate::cluster::binding::RemoteBinding;
@@ -38,7 +38,7 @@ struct Decisions<'a> {
     candidates: OrderedSet<QueueId>,
 }
 
-impl Trace<'_> {
+impl DryRun<'_> {
     /// Lists what becomes of a message at one address. `path` has the diverts that it has passed.
     pub(super) fn describe(&mut self, view: &View<'_>, hop: &Hop, path: &mut Vec<Arc<Divert>>) {
         let Some(address) = view.address(hop.arrival.target.address) else {

@@ -38,7 +38,7 @@ enum End {
 }
 
 /// The way of one message so far.
-struct Trace<'a> {
+struct DryRun<'a> {
     look: Look<'a, ()>,
     steps: Vec<Json>,
     /// The steps beyond [`LISTED_MAX`].
@@ -60,7 +60,7 @@ struct Trace<'a> {
 fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
     let probe = Probe::read(with.name(0)?, with.text(1), call.turn.now.wall)?;
     let look = call.look(&());
-    let mut trace = Trace {
+    let mut dry_run = DryRun {
         look,
         steps: Vec::new(),
         omitted: 0,
@@ -71,15 +71,15 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
         examined: 0,
         notes: Vec::new(),
     };
-    let end = trace.follow(&probe);
+    let end = dry_run.follow(&probe);
     let units =
-        trace.examined + 4 * trace.steps.len() + look.store.queues().count().min(EXAMINED_MAX);
-    let result = trace.finish(&probe.message.address, end);
+        dry_run.examined + 4 * dry_run.steps.len() + look.store.queues().count().min(EXAMINED_MAX);
+    let result = dry_run.finish(&probe.message.address, end);
     call.router.store.spend_each(units);
     Ok(result.to_string().into())
 }
 
-impl Trace<'_> {
+impl DryRun<'_> {
     fn follow(&mut self, probe: &Probe) -> End {
         let mut planner = Planner::new(self.look.router.view(), self.look.now);
         planner.view.reach_max = EXAMINED_MAX + 1;

@@ -5,7 +5,7 @@ use hind_model::message::Message;
 use hind_model::selector::Selector;
 use hind_model::site::Direction;
 
-use super::Trace;
+use super::DryRun;
 use crate::address::registry::Address;
 use crate::management::explain::wording::excerpt;
 use crate::management::explain::{Scene, policies};
@@ -13,7 +13,7 @@ use crate::queue::Queue;
 use crate::routing::plan::view::View;
 use crate::routing::plan::{Hop, InHistory};
 
-impl Trace<'_> {
+impl DryRun<'_> {
     /// Lists what each mirror does with a message that this node keeps.
     pub(super) fn describe_mirrors(&mut self, view: &View<'_>, hop: &Hop, address: &Address) {
         let (store, is_stream) = (self.look.store, hop.history == InHistory::Stream);
