@@ -152,6 +152,7 @@ impl Rechecks {
         identity: &Identity,
         expiry: Option<Expiry>,
     ) -> Watch {
+        let expiry = expiry.filter(|it| it.at != Expiry::UNCACHED.at);
         let sent = subject.applicant.as_ref();
         let sent = sent.map(|(it, proof)| {
             (

@@ -18,6 +18,15 @@ pub struct Expiry {
     pub closes: bool,
 }
 
+impl Expiry {
+    /// The login is not cached, and lasts for as long as its provider confirms it.
+    #[doc(hidden)]
+    pub const UNCACHED: Self = Self {
+        at: SystemTime::UNIX_EPOCH,
+        closes: false,
+    };
+}
+
 /// A successful login.
 #[derive(Clone, Debug)]
 pub struct Accepted {

@@ -15,6 +15,7 @@ from security.logins import admits, identity, timed
 from support.broker import PASSWORD, USER, wait_until
 from support.oidc import WithLogins, module, properties_module
 from support.paths import TLS_SAMPLES
+from support.stomp_py import Client
 
 pytestmark = pytest.mark.hind_only
 
@@ -158,3 +159,10 @@ def test_a_silent_service_is_asked_by_one_login_at_a_time_until_it_answers(broke
         assert admits(port, USER, PASSWORD)
         assert len(service.requests) == before + 1 and not probe.result()
     assert admits(port, "later", "right")
+
+
+def test_an_uncached_login_is_checked_again_and_keeps_its_rights(broker, service):
+    with Client(broker.port("stomp"), user="lasting", password="once") as client:
+        wait_until(lambda: sum(it["user"] == "lasting" for it in service.requests) > 1, 60, "a second request")
+        client.send("lasting", "still allowed")
+    assert 'user "lasting" has ended' not in broker.log_text()

@@ -106,6 +106,7 @@ fn reply(status: u16, content: &Value, named: Option<&str>, closes: bool) -> Res
     };
     let expiry = match &content["expiresIn"] {
         Value::Null => None,
+        seconds if seconds == 0 && !closes => Some(Expiry::UNCACHED),
         seconds => {
             let seconds = seconds.as_u64().filter(|it| *it <= u64::from(u32::MAX));
             let seconds =
