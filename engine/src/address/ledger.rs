@@ -24,7 +24,7 @@ impl Ledger {
     }
 }
 
-/// The memory of a message beyond its own bytes, as measured (docs/reference/performance.md): its envelope, its queue entry and
+/// The memory of a message beyond its own bytes, as `conformance/scripts/growth.py` measures it: its envelope, its queue entry and
 /// its entries in the journal's indexes.
 pub(crate) const OVERHEAD: u64 = 352;
 
