@@ -162,7 +162,7 @@ def test_a_silent_service_is_asked_by_one_login_at_a_time_until_it_answers(broke
 
 
 def test_an_uncached_login_is_checked_again_and_keeps_its_rights(broker, service):
-    with Client(broker.port("stomp"), user="lasting", password="once") as client:
+    with Client(broker.port("stomp"), login="lasting", passcode="once") as client:
         wait_until(lambda: sum(it["user"] == "lasting" for it in service.requests) > 1, 60, "a second request")
         client.send("lasting", "still allowed")
     assert 'user "lasting" has ended' not in broker.log_text()
