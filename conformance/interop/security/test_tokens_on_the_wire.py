@@ -204,7 +204,8 @@ def test_each_connection_and_console_session_ends_when_its_token_expires(broker,
             at, error = errors[client].get(timeout=20)
             assert text in error and at > earliest - 0.1, client
         wait_until(lambda: console_status(broker, cookie) == 302, 1, "the end of the console session")
-        assert lasting.publish("tokens/lasting") == 0
+        # Without closeOnExpiry the connection stays open, and loses its rights at the next recheck.
+        wait_until(lambda: lasting.publish("tokens/lasting") == 0x87, what="the refusal of a publish", pause=0.1)
     wait_until(lambda: broker.log_text().count("the token of user bob has expired") == 7, what="one line for each connection")
 
 
