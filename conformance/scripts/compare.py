@@ -47,7 +47,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--hind", action="append", required=True, metavar="[LABEL=]PATH", help="repeat it to compare builds")
     parser.add_argument("--mqload", metavar="PATH", help="the load generator; default: built from conformance/mqload")
     for _, kind, program in PEERS:
-        parser.add_argument(f"--{kind}", default=program, metavar="PATH", help="default: %(default)s; skipped if absent")
+        parser.add_argument(f"--{kind}", default=program, metavar="PATH", help="default: %(default)s; skipped if absent or empty")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     parser.add_argument("--only", default="", metavar="REGEX", help="of " + ", ".join([*(each.name for each in NAMED), IDLE]))
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies the numbers of messages and connections")
@@ -70,7 +70,7 @@ def contenders(options: argparse.Namespace) -> list[Contender]:
     for label, kind, _ in PEERS:
         if program := find(getattr(options, kind)):
             found.append(Contender(label, kind, program))
-        else:
+        elif getattr(options, kind):
             print(f"skipped: no {label} (--{kind})")
     if len({each.label for each in found}) < len(found):
         sys.exit("two brokers have the same label")
