@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use hind_acceptors::Exporter;
+use hind_acceptors::connector::dialer::Dialer;
 use hind_config::Settings;
 use hind_config::security::bootstrap::BootstrapUsers;
 use hind_config::security::login_chain::Module;
@@ -13,7 +14,6 @@ use hind_model::ha::connector::Connector;
 use hind_model::ha::kubernetes::ApiServer;
 use hind_model::ha::policy::{Arbiter, HaPolicy, LockService};
 use hind_model::site::Wire;
-use hind_tls::{Client, Options};
 
 use crate::configuration::{Configuration, Remark};
 use crate::instance::Instance;
@@ -30,7 +30,7 @@ pub(crate) fn faults(instance: &Instance, configuration: &Configuration) -> Vec<
             .flat_map(|web| web.try_key_stores(instance)),
     );
     for (name, connector) in amqp_connectors(settings) {
-        if let Err(error) = open_stores(connector, configuration.folder()) {
+        if let Err(error) = Dialer::check_stores(&connector.parameters, configuration.folder()) {
             let text = format!(
                 "broker connection {name}: {error}; it cannot connect to {}:{} until that is corrected",
                 connector.host, connector.port
@@ -100,22 +100,6 @@ pub(crate) fn amqp_connectors(settings: &Settings) -> impl Iterator<Item = (&str
         };
         connectors.iter().map(|it| (&*connection.name, it))
     })
-}
-
-fn open_stores(connector: &Connector, folder: &Path) -> Result<(), String> {
-    if connector.parameter("sslEnabled") != Some("true") {
-        return Ok(());
-    }
-    let pairs = connector
-        .parameters
-        .iter()
-        .map(|(name, value)| (&**name, &**value));
-    let options = Options::connector()
-        .parse(pairs)
-        .map_err(|bad| format!("invalid parameter {}", bad.key))?;
-    Client::open(&options, folder)
-        .map(drop)
-        .map_err(|error| error.to_string())
 }
 
 fn locks(settings: &Settings) -> impl Iterator<Item = &LockService> {

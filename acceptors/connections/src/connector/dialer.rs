@@ -50,6 +50,18 @@ struct Connectors {
 }
 
 impl Dialer {
+    /// Opens the stores of a broker connection as an attempt to connect does.
+    ///
+    /// # Errors
+    /// A file or a parameter of TLS cannot be used.
+    #[doc(hidden)]
+    pub fn check_stores(parameters: &Parameters, folder: &Path) -> io::Result<()> {
+        if has_tls(parameters) {
+            open(parameters, folder)?;
+        }
+        Ok(())
+    }
+
     /// A dialer for the connectors in `named`, by address. `own` applies to all other addresses, such as discovered ones.
     pub fn new(named: BTreeMap<String, Option<Client>>, own: Option<Client>) -> Self {
         Self::with_resolver(named, own, Resolver::default())
