@@ -250,7 +250,6 @@ impl Routed {
     /// Stores copies of a waiting message and removes it from its queue, atomically.
     pub(crate) fn replace(
         store: &mut Store,
-
         pages: &mut PageStore,
         queued: QueuedMessage,
         copies: SmallVec<[Self; 1]>,
@@ -318,7 +317,6 @@ impl Routed {
     pub(crate) fn put_in_page(
         &self,
         store: &mut Store,
-
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         paged: &PagedTo,

@@ -108,16 +108,28 @@ pub(crate) fn create_broker_queue(
     create_queue(store, None, new, turn);
 }
 
+/// A queue that a client uses, and that does not exist yet.
+pub(crate) struct MissingQueue<'a> {
+    pub name: Arc<str>,
+    pub address: AddressId,
+    pub routing: RoutingType,
+    pub filter: &'a str,
+}
+
 /// Creates a durable queue because a client uses it.
 pub(crate) fn auto_create_queue(
     store: &mut Store,
     clients: &mut Clients,
     caller: SessionKey,
-    name: Arc<str>,
-    (address, routing): (AddressId, RoutingType),
-    filter: &str,
+    missing: MissingQueue<'_>,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
+    let MissingQueue {
+        name,
+        address,
+        routing,
+        filter,
+    } = missing;
     check_new_binding(store, &name)?;
     let Some(of) = store.address(address) else {
         return Err(Refusal::AddressMissing(name));

@@ -18,7 +18,6 @@ impl Cluster {
     pub(crate) fn announce_dropping(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         queues: &[QueueId],
         turn: &mut Turn<'_>,
@@ -37,7 +36,6 @@ impl Cluster {
     pub(crate) fn review_dropping(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {

@@ -38,9 +38,10 @@ pub(crate) const REPEAT: Duration = Duration::from_millis(500);
 /// The [work](crate::work) of adding or removing an assignment.
 const ASSIGNMENT: u64 = 8;
 
-/// The content of one of the three notifications.
+/// One of the three notifications.
 #[derive(Clone, Copy)]
-struct Proposal<'a> {
+pub(crate) struct Proposal<'a> {
+    kind: &'a str,
     key: &'a str,
     /// A cluster name.
     queue: &'a str,
@@ -50,8 +51,9 @@ struct Proposal<'a> {
 }
 
 impl<'a> Proposal<'a> {
-    fn new(key: &'a str, queue: &'a str) -> Self {
+    fn new(kind: &'a str, key: &'a str, queue: &'a str) -> Self {
         Self {
+            kind,
             key,
             queue,
             alternative: None,
@@ -59,8 +61,9 @@ impl<'a> Proposal<'a> {
         }
     }
 
-    fn read(properties: &'a Properties) -> Option<Self> {
+    pub fn read(kind: &'a str, properties: &'a Properties) -> Option<Self> {
         Some(Self {
+            kind,
             key: properties.text(KEY)?,
             queue: properties.text(PROPOSED)?,
             alternative: properties.text(ALTERNATIVE),
@@ -71,10 +74,8 @@ impl<'a> Proposal<'a> {
     fn send(
         self,
         store: &mut Store,
-
         pages: &mut PageStore,
         cluster: &mut Cluster,
-        kind: &str,
         turn: &mut Turn<'_>,
     ) {
         let mut feeds = cluster.feeds.iter();
@@ -93,7 +94,7 @@ impl<'a> Proposal<'a> {
         properties.push(ADDRESS, Value::Text(&handler.address));
         let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
         properties.push(DISTANCE, Value::Int(distance));
-        cluster.notify_members(store, pages, kind, properties, turn);
+        cluster.notify_members(store, pages, self.kind, properties, turn);
     }
 }
 
@@ -131,15 +132,14 @@ impl Cluster {
         clients: &mut Clients,
         pages: &mut PageStore,
         member: MemberId,
-        (kind, properties): (&str, &Properties),
+        proposal: Proposal<'_>,
         turn: &mut Turn<'_>,
     ) {
-        let has_handler = store.settings().cluster.grouping.is_some();
-        let Some(proposal) = Proposal::read(properties).filter(|_| has_handler) else {
+        if store.settings().cluster.grouping.is_none() {
             return;
-        };
+        }
         let key = Arc::from(proposal.key);
-        if kind == PROPOSAL
+        if proposal.kind == PROPOSAL
             && is_decider(store.settings())
             && self.is_orphaned(store, proposal, turn.now.monotonic)
         {
@@ -147,7 +147,7 @@ impl Cluster {
         }
         let known = self.grouping.assignments.get(&key);
         let known = known.map(|it| it.queue.clone());
-        match (kind, is_decider(store.settings())) {
+        match (proposal.kind, is_decider(store.settings())) {
             (PROPOSAL, true) => {
                 match known {
                     Some(_) => self.grouping.assignments.touch(&key, turn.now.wall),
@@ -155,14 +155,13 @@ impl Cluster {
                 }
                 let response = Proposal {
                     alternative: known.as_deref().filter(|it| *it != proposal.queue),
-                    ..Proposal::new(proposal.key, proposal.queue)
+                    ..Proposal::new(PROPOSAL_RESPONSE, proposal.key, proposal.queue)
                 };
                 // Like every notification, it waits until the journal is durable.
-                response.send(store, pages, self, PROPOSAL_RESPONSE, turn);
+                response.send(store, pages, self, turn);
             }
             (PROPOSAL_RESPONSE, false) => {
-                let queue = proposal.alternative.unwrap_or(proposal.queue);
-                self.learn_decision(store, clients, pages, member, (&key, queue.into()), turn);
+                self.learn_decision(store, clients, pages, member, proposal, turn);
             }
             // A withdrawal that took a detour may be older than the current decision.
             (UNPROPOSAL, _)
@@ -178,7 +177,7 @@ impl Cluster {
                 distance,
                 ..proposal
             }
-            .send(store, pages, self, kind, turn);
+            .send(store, pages, self, turn);
         }
     }
 
@@ -245,7 +244,6 @@ impl Cluster {
     pub(crate) fn propose_replacement(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: &Arc<str>,
         queue: &str,
@@ -261,7 +259,7 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, now);
             let grouping = &mut self.grouping;
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(key, queue).send(store, pages, self, PROPOSAL, turn);
+            Proposal::new(PROPOSAL, key, queue).send(store, pages, self, turn);
         }
     }
 
@@ -271,9 +269,11 @@ impl Cluster {
         clients: &mut Clients,
         pages: &mut PageStore,
         member: MemberId,
-        (key, queue): (&Arc<str>, Arc<str>),
+        response: Proposal<'_>,
         turn: &mut Turn<'_>,
     ) {
+        let key = &Arc::from(response.key);
+        let queue = response.alternative.unwrap_or(response.queue).into();
         self.check_decider();
         let generation = self.members.get(&member).map_or(0, |it| it.generation);
         self.grouping.decider = Some((member, generation, turn.now.monotonic));
@@ -307,7 +307,6 @@ impl Cluster {
     pub(crate) fn propose(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: &Arc<str>,
         queue: Arc<str>,
@@ -320,7 +319,7 @@ impl Cluster {
             let record = store.row_record(Row::Group { key, queue }, turn.now.wall, turn);
             store.commit(None, &[record], true, turn);
         } else {
-            Proposal::new(key, &queue).send(store, pages, self, PROPOSAL, turn);
+            Proposal::new(PROPOSAL, key, &queue).send(store, pages, self, turn);
         }
         self.insert_assignment(
             store,
@@ -336,7 +335,6 @@ impl Cluster {
     pub(crate) fn use_assignment(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: &Arc<str>,
         turn: &mut Turn<'_>,
@@ -358,14 +356,13 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, turn.now);
             let queue = renewed.queue.clone();
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(key, &queue).send(store, pages, self, PROPOSAL, turn);
+            Proposal::new(PROPOSAL, key, &queue).send(store, pages, self, turn);
         }
     }
 
     fn insert_assignment(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: &Arc<str>,
         assignment: Assignment,
@@ -384,13 +381,12 @@ impl Cluster {
     pub(crate) fn withdraw_assignment(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: &str,
         turn: &mut Turn<'_>,
     ) {
         if let Some(queue) = self.forget_assignment(store, key, turn) {
-            Proposal::new(key, &queue).send(store, pages, self, UNPROPOSAL, turn);
+            Proposal::new(UNPROPOSAL, key, &queue).send(store, pages, self, turn);
         }
     }
 
@@ -398,7 +394,6 @@ impl Cluster {
     fn expire_assignment(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: &str,
         turn: &mut Turn<'_>,

@@ -93,7 +93,6 @@ impl Cluster {
     pub(crate) fn announce_queue(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         id: QueueId,
         kind: &str,
@@ -107,7 +106,6 @@ impl Cluster {
     pub(crate) fn announce_binding(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         queue: &Binding,
         kind: &str,
@@ -131,7 +129,6 @@ impl Cluster {
     pub(crate) fn announce_removal(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         queue: &Binding,
         turn: &mut Turn<'_>,
@@ -144,7 +141,6 @@ impl Cluster {
     pub(crate) fn announce_consumer(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         consumer: &Subscriber,
         kind: &str,
@@ -162,7 +158,6 @@ impl Cluster {
     pub(crate) fn notify_members(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         kind: &str,
         properties: PropertiesBuilder,
@@ -176,7 +171,6 @@ impl Cluster {
     pub(crate) fn begin_list(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
@@ -301,7 +295,6 @@ impl Cluster {
     pub(crate) fn send_to_feeds(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         queues: &[QueueId],
         kind: &str,
@@ -353,7 +346,6 @@ pub(crate) fn selector_of(consumer: &Consumer) -> Arc<str> {
 /// Puts the message that begins or ends a list on a queue, whatever its filter.
 fn send_mark(
     store: &mut Store,
-
     pages: &mut PageStore,
     queue: QueueId,
     mark: &str,

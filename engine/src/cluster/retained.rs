@@ -207,7 +207,6 @@ impl Cluster {
     pub(super) fn send_retained(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
@@ -224,7 +223,6 @@ impl Cluster {
     fn send_next_retained(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         id: MemberId,
         turn: &mut Turn<'_>,

@@ -15,6 +15,7 @@ use super::source::{filter_for, find_source};
 use crate::bindings::delete_queue;
 use crate::clients::Clients;
 use crate::gate::Held;
+use crate::history::streams::open::StreamRequest;
 use crate::keys::ConsumerKey;
 use crate::paging::non_destructive::restart_depaging;
 use crate::paging::search::forget_left_behind;
@@ -189,13 +190,23 @@ impl Consumers {
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         let is_stream = router.store.state().stream_in(&open.address);
         let (queue_id, selector) = match is_stream {
-            Some(name) => {
+            Some((address, options)) => {
                 let roles = role_filter(router.store, router.clients, from, open, None);
-                let parts = (&mut *router.store, &mut *router.clients);
-                let filter = (selector, roles);
-                let queue =
-                    self.streams
-                        .open(parts, router.pages, (from, open), name, filter, turn)?;
+                let request = StreamRequest {
+                    open,
+                    address,
+                    options,
+                    selector,
+                    roles,
+                };
+                let queue = self.streams.open(
+                    router.store,
+                    router.clients,
+                    router.pages,
+                    from,
+                    request,
+                    turn,
+                )?;
                 (queue, None)
             }
             None => (find_source(router, from, open, turn)?, selector),

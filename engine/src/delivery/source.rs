@@ -14,7 +14,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::no_local;
 
 use super::mqtt_subscription::make_queue_durable;
-use crate::bindings::{NewQueue, auto_create_queue, check_queue_limit, create_queue};
+use crate::bindings::{MissingQueue, NewQueue, auto_create_queue, check_queue_limit, create_queue};
 use crate::clients::Clients;
 use crate::keys::SessionKey;
 use crate::routing::Router;
@@ -175,9 +175,12 @@ fn anycast_source(
         store,
         clients,
         SessionKey::new(from, open.session),
-        name,
-        (id, RoutingType::Anycast),
-        "",
+        MissingQueue {
+            name,
+            address: id,
+            routing: RoutingType::Anycast,
+            filter: "",
+        },
         turn,
     )
 }

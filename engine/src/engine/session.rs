@@ -188,6 +188,7 @@ impl Engine {
             } => {
                 let request = CreditRequest {
                     session: id,
+                    ticket,
                     address,
                     waits_on_fail: patient,
                 };
@@ -196,7 +197,7 @@ impl Engine {
                     &mut self.clients,
                     &self.pages,
                     from,
-                    (request, ticket),
+                    request,
                     turn,
                 );
             }

@@ -26,19 +26,14 @@ const ADDRESS_LOG_INTERVAL: Duration = Duration::from_secs(10);
 const GLOBAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 impl FlowControl {
-    /// Applies the address's policy and its `max-size-bytes-reject-threshold` to a message.
-    ///
-    /// # Errors
-    /// The address refuses the message.
-    pub(crate) fn admit_message(
-        &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
-        pages: &mut PageStore,
+    /// Refuses an AMQP message while its address is above `max-size-bytes-reject-threshold`.
+    pub(crate) fn check_reject_threshold(
+        store: &Store,
+        clients: &Clients,
         from: ConnectionId,
-        (message, id): (&Message, AddressId),
-        turn: &mut Turn<'_>,
-    ) -> Result<Verdict, Refusal> {
+        message: &Message,
+        id: AddressId,
+    ) -> Result<(), Refusal> {
         if message.original.is_some()
             && let Some(address) = store.address(id)
             && address.exceeds_reject_threshold()
@@ -46,7 +41,7 @@ impl FlowControl {
         {
             return Err(full(address));
         }
-        self.admit(store, clients, pages, from, id, turn)
+        Ok(())
     }
 
     /// Applies the address's policy to one more message, and blocks its producer if the policy says so.

@@ -30,6 +30,7 @@ pub(super) struct CreditRequests {
 #[derive(Debug)]
 pub(crate) struct CreditRequest {
     pub session: SessionId,
+    pub ticket: Ticket,
     pub address: Arc<str>,
     /// Wait for a full address with the policy `FAIL` too, instead of being refused.
     pub waits_on_fail: bool,
@@ -75,9 +76,10 @@ impl FlowControl {
         clients: &mut Clients,
         pages: &PageStore,
         from: ConnectionId,
-        (request, ticket): (CreditRequest, Ticket),
+        request: CreditRequest,
         turn: &mut Turn<'_>,
     ) {
+        let ticket = request.ticket;
         let refusal = match self.blocking_reason(store, clients, pages, from, &request) {
             Ok(Some(_)) if self.credit_requests.count(from) >= store.settings().limits.rooms => {
                 Refusal::LimitReached("producers that wait for credit")
@@ -116,8 +118,8 @@ impl FlowControl {
         block: &Block,
         turn: &mut Turn<'_>,
     ) {
-        for ((client, ticket), request) in self.credit_requests.take(block) {
-            self.request_credit(store, clients, pages, client, (request, ticket), turn);
+        for ((client, _), request) in self.credit_requests.take(block) {
+            self.request_credit(store, clients, pages, client, request, turn);
         }
     }
 

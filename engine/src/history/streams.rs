@@ -3,7 +3,7 @@
 //!
 //! Credit, settlement, transactions and packet ids therefore work as for any consumer, in every protocol.
 
-mod open;
+pub(crate) mod open;
 
 use std::collections::VecDeque;
 use std::ops::Range;

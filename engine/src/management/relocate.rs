@@ -141,7 +141,6 @@ impl Subject {
     pub(super) fn change_priority(
         self,
         store: &mut Store,
-
         pages: &mut PageStore,
         priority: u8,
         turn: &mut Turn<'_>,
@@ -250,7 +249,6 @@ impl Subject {
     fn put_copy(
         self,
         store: &mut Store,
-
         pages: &mut PageStore,
         routed: Option<Routed>,
         fate: Option<Fate>,

@@ -5,6 +5,8 @@
 //! one unit. For the branches that both had prepared, the source lists those that are still in doubt there. A
 //! branch that is in doubt and stored in parts is sent as an ordinary one, so that the target never has only some of them.
 
+use std::ops::RangeInclusive;
+
 use hind_model::id::{LargeId, MessageId, PreparedId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
@@ -58,13 +60,13 @@ impl MergeTarget {
         &mut self,
         state: &State,
         queue: QueueId,
-        (from, to): (MessageId, MessageId),
+        ids: RangeInclusive<MessageId>,
         left: &[MessageId],
     ) {
         let branches = state.prepared().iter().map(|(record, _)| record);
         let acknowledged = branches.flat_map(|record| record.acknowledged.iter().copied());
         let gone = acknowledged.filter(|(on, message)| {
-            *on == queue && (from..=to).contains(message) && left.binary_search(message).is_err()
+            *on == queue && ids.contains(message) && left.binary_search(message).is_err()
         });
         self.branches.gone.extend(gone);
     }

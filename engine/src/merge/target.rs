@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The target of a merge: the active broker applies what its peer has accepted alone.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
@@ -128,9 +129,9 @@ impl MergeTarget {
                 of,
                 messages,
             } => {
-                self.note_gone(router.store.state(), queue, of, &messages);
+                self.note_gone(router.store.state(), queue, of.0..=of.1, &messages);
                 self.counts.consumed +=
-                    remove_all_consumed(router.store, queue, of, &messages, turn);
+                    remove_all_consumed(router.store, queue, of.0..=of.1, &messages, turn);
             }
             Item::Branches(waiting) => self.end_finished_branches(router, &waiting, turn),
             Item::OfBranch(piece) => self.add_piece(piece, body),
@@ -437,7 +438,7 @@ fn parking_queue(store: &mut Store, queue: &str, turn: &mut Turn<'_>) -> QueueId
 fn remove_all_consumed(
     store: &mut Store,
     queue: QueueId,
-    (from, to): (MessageId, MessageId),
+    ids: RangeInclusive<MessageId>,
     left: &[MessageId],
     turn: &mut Turn<'_>,
 ) -> u64 {
@@ -447,7 +448,7 @@ fn remove_all_consumed(
     let mut gone: Vec<MessageId> = on
         .entries()
         .filter(|(id, entry)| {
-            (from..=to).contains(id)
+            ids.contains(id)
                 && entry.paged.is_none()
                 && entry.place != Place::Delivering
                 && on.logs(&entry.message)

@@ -31,6 +31,9 @@ pub(super) enum Located {
     Nowhere,
 }
 
+/// An index covers the messages of one queue in one page.
+type IndexKey = (PageId, QueueId);
+
 /// Why a message is searched.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Purpose {
@@ -47,7 +50,7 @@ pub(super) enum Purpose {
 /// *Invariant*: `messages` is the sum of the indices' lengths.
 #[derive(Debug, Default)]
 pub(super) struct Locator {
-    indices: OrderedMap<(PageId, QueueId), Index>,
+    indices: OrderedMap<IndexKey, Index>,
     messages: usize,
     /// The latest chunk whose messages were needed themselves.
     loaded: Vec<Found>,
@@ -130,7 +133,7 @@ impl Locator {
         let mut from = waiting.map_or(PageId(0), |it| it.2);
         while let Some(page) = Self::next_candidate(store, queue, wanted, from) {
             self.make_room(store, (page, queue));
-            match self.search(store, depager, (page, queue), (wanted, purpose), turn) {
+            match self.search(store, depager, (page, queue), wanted, purpose, turn) {
                 Located::Reading => {
                     self.waiting = Some((queue, wanted.id, page));
                     return Located::Reading;
@@ -173,8 +176,9 @@ impl Locator {
         &mut self,
         store: &mut Store,
         depager: &mut Depager,
-        (page, queue): (PageId, QueueId),
-        (wanted, purpose): (MirrorId<'_>, Purpose),
+        (page, queue): IndexKey,
+        wanted: MirrorId<'_>,
+        purpose: Purpose,
         turn: &mut Turn<'_>,
     ) -> Located {
         let index = self.indices.entry((page, queue)).or_insert_with(|| Index {
@@ -232,7 +236,7 @@ impl Locator {
     }
 
     /// Before an index is added or grows: drops those of deleted pages, and others at the limits.
-    fn make_room(&mut self, store: &mut Store, kept: (PageId, QueueId)) {
+    fn make_room(&mut self, store: &mut Store, kept: IndexKey) {
         if self.messages < MESSAGES_MAX && self.indices.contains_key(&kept) {
             return;
         }

@@ -32,6 +32,13 @@ use crate::turn::{Turn, Unit};
 /// The queues that have a message, each with its id and its place there.
 pub(super) type Holders = SmallVec<[Location; 1]>;
 
+/// A mirrored message with its address here, and its queues if the source has named them.
+struct AddressedCopy {
+    message: Message,
+    address: AddressId,
+    named: Option<Named>,
+}
+
 impl Applied<'_> {
     /// The queues that an event names and that have its message already; `None` if a page must be read first.
     pub(super) fn find_holders(
@@ -139,7 +146,12 @@ impl Applied<'_> {
                 turn,
             );
         }
-        self.place(from, (event, message), (address, named), unit, turn);
+        let copy = AddressedCopy {
+            message,
+            address,
+            named,
+        };
+        self.place(from, event, copy, unit, turn);
         Ok(has_created)
     }
 
@@ -164,11 +176,16 @@ impl Applied<'_> {
     fn place(
         &mut self,
         from: ConnectionId,
-        (event, mut message): (&MirrorEvent<'_>, Message),
-        (address, named): (AddressId, Option<Named>),
+        event: &MirrorEvent<'_>,
+        copy: AddressedCopy,
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) {
+        let AddressedCopy {
+            mut message,
+            address,
+            named,
+        } = copy;
         let identity = MirrorId {
             origin: event.origin,
             id: event.id,

@@ -25,7 +25,15 @@ pub(super) fn acknowledge_packet(
     confirmed: bool,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    end_packet(store, clients, (from, id), packet, false, confirmed, turn)
+    end_packet(
+        store,
+        clients,
+        from,
+        id,
+        packet,
+        Reply::PubAck { confirmed },
+        turn,
+    )
 }
 
 /// PUBREC: removes the message from its queue. The packet id stays in use until PUBCOMP.
@@ -42,18 +50,29 @@ pub(super) fn receive_packet(
         store.wait_for_everything(from, turn);
         return Ok(());
     }
-    end_packet(store, clients, (from, id), packet, true, true, turn)
+    end_packet(store, clients, from, id, packet, Reply::PubRec, turn)
+}
+
+/// The packet with which a client takes a message.
+#[derive(Clone, Copy)]
+enum Reply {
+    PubAck { confirmed: bool },
+    PubRec,
 }
 
 fn end_packet(
     store: &mut Store,
     clients: &Clients,
-    (from, id): (ConnectionId, ClientSessionId),
+    from: ConnectionId,
+    id: ClientSessionId,
     packet: PacketId,
-    received: bool,
-    confirmed: bool,
+    reply: Reply,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
+    let (received, confirmed) = match reply {
+        Reply::PubAck { confirmed } => (false, confirmed),
+        Reply::PubRec => (true, true),
+    };
     let session = store.client_session_mut(id).ok_or(UNKNOWN)?;
     let flight = session.packets.flight(packet).ok_or(UNKNOWN)?;
     let kept = session.kept;

@@ -39,6 +39,13 @@ pub(crate) struct Advisories {
     pub(super) temporary: TemporaryWatch,
 }
 
+/// A queue or topic, as OpenWire names it.
+#[derive(Clone, Copy)]
+struct Destination<'a> {
+    kind: ReplyKind,
+    name: &'a str,
+}
+
 impl Advisories {
     /// Handles a connection's command about advisories.
     pub(crate) fn handle(
@@ -81,7 +88,6 @@ impl Advisories {
     pub(crate) fn advise_of_disconnection(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         client: ConnectionId,
         turn: &mut Turn<'_>,
@@ -94,7 +100,6 @@ impl Advisories {
     pub(crate) fn advise_of_closed_consumer(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
@@ -106,7 +111,6 @@ impl Advisories {
     pub(crate) fn advise_of_slow_consumer(
         &self,
         store: &mut Store,
-
         pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
@@ -122,7 +126,6 @@ impl Advisories {
     pub(crate) fn replay(
         &self,
         store: &mut Store,
-
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
@@ -158,7 +161,6 @@ impl Advisories {
     pub(super) fn advise_of_temporary(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
@@ -173,7 +175,14 @@ impl Advisories {
         };
         let (name, owner) = (queue.name().clone(), queue.owner());
         if self.temporary.add(kind, &name, turn.events) {
-            self.advise_of_destination(store, pages, (kind, &name), false, owner, turn);
+            self.advise_of_destination(
+                store,
+                pages,
+                Destination { kind, name: &name },
+                false,
+                owner,
+                turn,
+            );
         }
     }
 
@@ -181,7 +190,6 @@ impl Advisories {
     pub(super) fn advise_of_queue(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         queue: &Binding,
@@ -190,7 +198,7 @@ impl Advisories {
     ) {
         let name = &queue.record.name;
         if is_deleted && let Some(kind) = self.temporary.remove(name, turn.events) {
-            self.advise_of_destination(store, pages, (kind, name), true, from, turn);
+            self.advise_of_destination(store, pages, Destination { kind, name }, true, from, turn);
         } else if !self.presences.is_empty()
             && let Some(name) =
                 queue_destination(&queue.record, &queue.address).filter(|_| queue.is_durable)
@@ -198,7 +206,10 @@ impl Advisories {
             self.advise_of_destination(
                 store,
                 pages,
-                (ReplyKind::Queue, &name),
+                Destination {
+                    kind: ReplyKind::Queue,
+                    name: &name,
+                },
                 is_deleted,
                 from,
                 turn,
@@ -210,7 +221,6 @@ impl Advisories {
     pub(super) fn advise_of_address(
         &self,
         store: &mut Store,
-
         pages: &mut PageStore,
         from: Option<ConnectionId>,
         address: &AddressRecord,
@@ -221,7 +231,10 @@ impl Advisories {
             self.advise_of_destination(
                 store,
                 pages,
-                (ReplyKind::Topic, &address.name),
+                Destination {
+                    kind: ReplyKind::Topic,
+                    name: &address.name,
+                },
                 is_deleted,
                 from,
                 turn,
@@ -232,16 +245,18 @@ impl Advisories {
     fn advise_of_destination(
         &self,
         store: &mut Store,
-
         pages: &mut PageStore,
-        (kind, name): (ReplyKind, &str),
+        destination: Destination<'_>,
         is_deleted: bool,
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) {
         let addresses = store.addresses();
-        if !self.presences.is_empty() && addresses.has_queues_for(destination_topic(kind)) {
-            let advisory = self.destination_advisory(kind, name, is_deleted, from);
+        if !self.presences.is_empty()
+            && addresses.has_queues_for(destination_topic(destination.kind))
+        {
+            let advisory =
+                self.destination_advisory(destination.kind, destination.name, is_deleted, from);
             publish(store, pages, advisory, from, turn);
         }
     }
@@ -290,7 +305,6 @@ impl Advisories {
     fn announce(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         subject: Subject,
         presence: Box<Presence>,
@@ -311,7 +325,6 @@ impl Advisories {
     fn withdraw(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         subject: Subject,
         turn: &mut Turn<'_>,
@@ -337,7 +350,6 @@ impl Advisories {
 
 fn publish(
     store: &mut Store,
-
     pages: &mut PageStore,
     advisory: Message,
     origin: Option<ConnectionId>,
@@ -352,7 +364,6 @@ fn publish(
 /// Puts an advisory on those of the queues that accept it and have room.
 fn publish_to(
     store: &mut Store,
-
     pages: &mut PageStore,
     queues: &[QueueId],
     mut advisory: Message,

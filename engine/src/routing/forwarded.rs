@@ -122,12 +122,19 @@ pub(crate) fn receive(
         let named = ids_in(&send.message, ROUTE_TO).unwrap_or_default();
         (router.cluster).announce_dropping(router.store, router.pages, &named, turn);
     }
-    match flow.admit_message(
+    FlowControl::check_reject_threshold(
+        router.store,
+        router.clients,
+        from,
+        &send.message,
+        address,
+    )?;
+    match flow.admit(
         router.store,
         router.clients,
         router.pages,
         from,
-        (&send.message, address),
+        address,
         turn,
     )? {
         Verdict::Drop => router.store.commit(Some(from), &unit, true, turn),

@@ -295,7 +295,6 @@ pub(crate) fn release_events(store: &mut Store, pages: &mut PageStore, turn: &mu
 /// Makes a staged event deliverable, or moves it to a page if the mirror's queue is paging.
 fn release_event(
     store: &mut Store,
-
     pages: &mut PageStore,
     queue: QueueId,
     event: &Message,

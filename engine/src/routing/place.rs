@@ -18,7 +18,7 @@ use super::plan::view::{Creation, Creator, View};
 use super::plan::{
     Advances, Arrival, Copied, Hop, InHistory, NotCopied, Outcome, Plan, Planner, prepare,
 };
-use crate::bindings::{auto_create_queue, create_broker_queue, ensure_address};
+use crate::bindings::{MissingQueue, auto_create_queue, create_broker_queue, ensure_address};
 use crate::flow_control::address_full::note_dropped;
 use crate::incident::Incident;
 use crate::keys::SessionKey;
@@ -155,9 +155,12 @@ impl Router<'_> {
                     self.store,
                     self.clients,
                     caller,
-                    name,
-                    (id, routing),
-                    &filter,
+                    MissingQueue {
+                        name,
+                        address: id,
+                        routing,
+                        filter: &filter,
+                    },
                     turn,
                 )?;
             }

@@ -143,12 +143,19 @@ impl Router<'_> {
         if self.view().overflows(target, is_diverted) {
             return Ok(Verdict::Accept);
         }
-        flow.admit_message(
+        FlowControl::check_reject_threshold(
+            self.store,
+            self.clients,
+            from,
+            &send.message,
+            target.address,
+        )?;
+        flow.admit(
             self.store,
             self.clients,
             self.pages,
             from,
-            (&send.message, target.address),
+            target.address,
             turn,
         )
     }

@@ -7,6 +7,7 @@ use hind_model::xa::XaError;
 use super::Transactions;
 use super::branches::is_associated;
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
+use super::large_branch::Decision;
 use super::large_commit::Requester;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
@@ -159,8 +160,11 @@ impl Transactions {
                 router.store,
                 router.clients,
                 requester,
-                id,
-                (commits, last),
+                Decision {
+                    branch: id,
+                    commits,
+                    last,
+                },
                 turn,
             );
         } else {

@@ -15,17 +15,29 @@ use crate::storage::record::{CommitPart, PartKind, PreparedRecord, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
+/// The commit or rollback of a branch that is stored in parts.
+pub(super) struct Decision {
+    pub branch: PreparedId,
+    pub commits: bool,
+    /// It is written atomically with the decision.
+    pub last: Record,
+}
+
 impl LargeCommits {
-    /// Decides a branch that is stored in parts, atomically with the record `last`, and starts to apply or discard the parts.
+    /// Decides a branch that is stored in parts, and starts to apply or discard the parts.
     pub(super) fn decide(
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
         requester: Option<Requester>,
-        branch: PreparedId,
-        (commits, last): (bool, Record),
+        decision: Decision,
         turn: &mut Turn<'_>,
     ) {
+        let Decision {
+            branch,
+            commits,
+            last,
+        } = decision;
         let link = store.prepared().link_of(branch);
         let (link, name) = link.expect("the branch is stored in parts");
         let parts = store.prepared().inner_parts(name.commit);

@@ -7,6 +7,7 @@ use hind_model::id::{ConnectionId, SessionId, Ticket};
 
 use super::Transactions;
 use super::conclude::{forget_branch, prepared_id};
+use super::large_branch::Decision;
 use super::large_commit::Requester;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
@@ -182,8 +183,17 @@ impl Transactions {
         };
         let requester = Requester::of_branch(request.from, request.ticket);
         let last = Record::PreparedEnded(id);
-        self.large_commits
-            .decide(store, clients, Some(requester), id, (commits, last), turn);
+        self.large_commits.decide(
+            store,
+            clients,
+            Some(requester),
+            Decision {
+                branch: id,
+                commits,
+                last,
+            },
+            turn,
+        );
         true
     }
 

@@ -15,6 +15,6 @@ mod startup;
 
 pub use crate::event::Integrity;
 pub(crate) use checkpoint::Checkpoint;
-pub(crate) use repair::{Repairs, Round};
+pub(crate) use repair::{PeerCopy, Repairs, Round};
 pub(crate) use scrub::Scrub;
 pub(crate) use startup::Startup;

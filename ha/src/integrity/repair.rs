@@ -49,6 +49,14 @@ struct Held {
     is_in_doubt: bool,
 }
 
+/// The peer's copy of a part of a file.
+pub(crate) struct PeerCopy {
+    pub file: File,
+    pub offset: u64,
+    /// Empty if the peer has none.
+    pub bytes: Bytes,
+}
+
 impl Held {
     fn new(part: Part, answer: Option<Completion>, damage: Option<String>) -> Self {
         Self {
@@ -154,16 +162,20 @@ impl Repairs {
         }
     }
 
-    /// The peer has sent its copy of a part; no bytes if it has none.
+    /// The peer has sent its copy of a part.
     pub fn on_peer_copy(
         &mut self,
         now: Instant,
-        (file, offset): (File, u64),
-        bytes: Bytes,
+        copy: PeerCopy,
         state: &State,
         scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
+        let PeerCopy {
+            file,
+            offset,
+            bytes,
+        } = copy;
         let is_in_use = has_file(state, file);
         let mut all = self.held.iter_mut();
         let held =

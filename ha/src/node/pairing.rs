@@ -16,6 +16,7 @@ use crate::effect::{Effects, HostCommand};
 use crate::event::{HaEvent, Integrity};
 use crate::identity::{IDENTIFIED, Mark, TailState};
 use crate::input::Input;
+use crate::integrity::PeerCopy;
 use crate::pair::{Order, Pair, View};
 use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::rejoin::TailCut;
@@ -114,8 +115,12 @@ impl Node {
                 replication.read_for_repair(link, file, offset, length, effects);
             }
             PeerEvent::Said(Message::File(file, FileMessage::Copy { offset, bytes })) => {
-                let (part, scrub) = ((file, offset), &mut self.scrub);
-                replication.on_peer_copy(now.monotonic, part, bytes, state, scrub, effects);
+                let copy = PeerCopy {
+                    file,
+                    offset,
+                    bytes,
+                };
+                replication.on_peer_copy(now.monotonic, copy, state, &mut self.scrub, effects);
             }
             PeerEvent::Said(message @ (Message::Records(_) | Message::File(..))) => {
                 match replication.on_body_piece(link, message, effects) {

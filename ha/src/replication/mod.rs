@@ -14,17 +14,15 @@ mod replica_wait;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use hind_engine::engine::Engine;
 use hind_engine::state::State;
-use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment};
 use hind_engine::storage::{Content, Damage, Level, PeerSynced, Position, Storage};
 use hind_model::time::Instant;
 
 use crate::effect::Effects;
 use crate::input::Input;
-use crate::integrity::{Repairs, Round, Scrub};
+use crate::integrity::{PeerCopy, Repairs, Round, Scrub};
 use crate::pair::{Pair, PairOptions, Progress, Role};
 use crate::peer::{LinkId, Message, PeerEvent};
 use crate::reads::Reads;
@@ -431,18 +429,16 @@ impl Replication {
         self.repairs.abandon()
     }
 
-    /// The peer has sent its copy of the part of a file at an offset; no bytes if it has none.
+    /// The peer has sent its copy of a part of a file.
     pub fn on_peer_copy(
         &mut self,
         now: Instant,
-        part: (File, u64),
-        bytes: Bytes,
+        copy: PeerCopy,
         state: &State,
         scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
-        self.repairs
-            .on_peer_copy(now, part, bytes, state, scrub, effects);
+        self.repairs.on_peer_copy(now, copy, state, scrub, effects);
     }
 
     /// Begins the round of repairs at the end of a turn, if any read is held.

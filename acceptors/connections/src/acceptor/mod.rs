@@ -91,6 +91,13 @@ struct Acceptor {
     attempts: Option<attempts::Attempts>,
 }
 
+/// The state machine of a connection that has not begun.
+struct NewMachine {
+    id: ConnectionId,
+    protocol: Protocol,
+    machine: ProtocolMachine,
+}
+
 impl Acceptor {
     fn protocol_names(&self) -> String {
         let names: Vec<_> = self.protocols.iter().map(|it| it.word()).collect();
@@ -296,21 +303,19 @@ impl Acceptor {
         if admission == Admission::PeersOnly || self.stopped.load(Ordering::Relaxed) {
             return None;
         }
-        let Some((id, mut machine)) = self.machine(protocol, peer) else {
+        let Some(mut new) = self.machine(protocol, peer) else {
             self.log_not_implemented(protocol, peer);
             return None;
         };
         if wire.socket().is_some_and(Socket::is_proved) {
-            machine.admit_member();
+            new.machine.admit_member();
         }
         let is_held = !*self.context.serves.borrow();
         let served = self.served(protocol == Protocol::Core, &handshakes).await;
         // The hold can be longer than `handshake-timeout`.
         let handshake = if is_held { self.handshake() } else { handshake };
         match served {
-            ServedBy::ThisBroker => {
-                Some(self.connection(wire, protocol, (id, machine), read, origin, handshake))
-            }
+            ServedBy::ThisBroker => Some(self.connection(wire, new, read, origin, handshake)),
             ServedBy::Other(topology) => {
                 let (mut wire, mut read) = (wire, read);
                 if let (Protocol::Core | Protocol::HornetQ, Wire::Plain(socket)) =
@@ -321,25 +326,18 @@ impl Acceptor {
                     }
                     // This broker may have taken over while it looked for the active one.
                     if *self.context.serves.borrow() {
-                        let machine = (id, machine);
-                        return Some(
-                            self.connection(wire, protocol, machine, read, origin, handshake),
-                        );
+                        return Some(self.connection(wire, new, read, origin, handshake));
                     }
                 }
                 let topology = self.shown_topology(protocol, peer.ip(), topology);
-                Box::pin(self.redirect((wire, peer), machine, topology, read)).await;
+                Box::pin(self.redirect((wire, peer), new.machine, topology, read)).await;
                 None
             }
         }
     }
 
     /// The id and state machine for a new connection; `None` if the acceptor has no factory for the protocol.
-    fn machine(
-        &self,
-        protocol: Protocol,
-        peer: SocketAddr,
-    ) -> Option<(ConnectionId, ProtocolMachine)> {
+    fn machine(&self, protocol: Protocol, peer: SocketAddr) -> Option<NewMachine> {
         let served = self.options.protocols.iter();
         let machine = served
             .filter(|served| served.protocol == protocol)
@@ -363,7 +361,11 @@ impl Acceptor {
         if may_reauthenticate || matches!(protocol, Protocol::Core | Protocol::HornetQ) {
             machine.guard_passwords(self.context.throttle.guard(peer.ip()));
         }
-        Some((id, machine))
+        Some(NewMachine {
+            id,
+            protocol,
+            machine,
+        })
     }
 
     /// The realm of SCRAM logins, if it is not that of other logins.
@@ -375,12 +377,16 @@ impl Acceptor {
     fn connection(
         &self,
         wire: Wire,
-        protocol: Protocol,
-        (id, mut machine): (ConnectionId, ProtocolMachine),
+        new: NewMachine,
         read: BytesMut,
         origin: Origin,
         handshake: Option<Handshake>,
     ) -> Box<Connection> {
+        let NewMachine {
+            id,
+            protocol,
+            mut machine,
+        } = new;
         for event in self.context.turn.topology_events() {
             // A machine writes nothing before its first input.
             machine.event(self.context.clock.now(), event, &mut Outbound::default());

@@ -109,6 +109,14 @@ pub struct Client {
     ended: bool,
 }
 
+/// What a client asks for in its CONNECT.
+#[derive(Clone, Copy, Debug)]
+pub struct ConnectOptions {
+    pub clean: bool,
+    pub expiry: u32,
+    pub with_will: bool,
+}
+
 impl Client {
     /// A client that has never connected.
     pub fn new(number: usize) -> Self {
@@ -168,15 +176,20 @@ impl Client {
         self.outgoing.is_empty() && self.unanswered.is_empty() && self.asked.is_empty()
     }
 
-    /// A new link is up: CONNECT. `clean` and `expiry` are what it asks for of its session.
+    /// A new link is up: CONNECT.
     pub fn connect(
         &mut self,
-        (link, connection): (LinkId, ConnectionNumber),
-        (clean, expiry): (bool, u32),
-        with_will: bool,
+        link: LinkId,
+        connection: ConnectionNumber,
+        options: ConnectOptions,
         mqtt_model: &mut MqttModel,
         cx: &mut Context<'_>,
     ) -> Vec<u8> {
+        let ConnectOptions {
+            clean,
+            expiry,
+            with_will,
+        } = options;
         mqtt_model.observe(cx.model);
         self.link = Some(link);
         self.connection = Some(connection);

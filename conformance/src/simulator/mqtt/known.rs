@@ -3,6 +3,7 @@
 
 use super::{MISSED, MqttModel, SLACK, after, broken};
 use crate::simulator::check::Violation;
+use crate::simulator::context::Context;
 
 /// Bounds on the existence and the expiry of a client's session.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,9 +41,11 @@ impl Known {
         before: &Self,
         clean: bool,
         present: bool,
-        (sent, now): (u64, u64),
-        (crashes, mqtt_model): (u32, &MqttModel),
+        sent: u64,
+        mqtt_model: &MqttModel,
+        cx: &Context<'_>,
     ) -> Result<(), Violation> {
+        let (now, crashes) = (cx.now, cx.model.crashes);
         let lasts = after(before.left, before.expiry.0) > now + SLACK;
         if !clean && !present && before.certain && before.expiry.0 > 0 && lasts {
             return broken(format!("a session is gone at {now}: {before:?}"));

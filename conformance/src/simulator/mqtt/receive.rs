@@ -95,10 +95,9 @@ impl Client {
         }
         self.stage = Stage::Connected;
         self.starts_over = false;
-        let (before, times) = (self.before, (self.began, cx.now));
-        let crashes = cx.model.crashes;
+        let before = self.before;
         self.known
-            .connected(&before, self.clean, present, times, (crashes, mqtt_model))?;
+            .connected(&before, self.clean, present, self.began, mqtt_model, cx)?;
         let own = self.will;
         let uid = own.map(|will| mqtt_model.wills[will].uid);
         for will in mqtt_model.wills_of(self.number) {

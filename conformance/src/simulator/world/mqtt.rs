@@ -6,7 +6,7 @@ use crate::simulator::amqp;
 use crate::simulator::check::Violation;
 use crate::simulator::context::Context;
 use crate::simulator::core;
-use crate::simulator::mqtt::client::{Client, ClientOutput, Stage};
+use crate::simulator::mqtt::client::{Client, ClientOutput, ConnectOptions, Stage};
 use crate::simulator::mqtt::{self, MqttModel, SECOND, workload};
 use crate::simulator::network::{Direction, End, LinkId};
 
@@ -150,7 +150,7 @@ impl World {
         let id = self.new_link(FIRST + number, self.machine.number, connection);
         let phase = self.phase;
         let bytes = self.with_mqtt(number, |client, mqtt_model, cx| {
-            let session = match phase {
+            let (clean, expiry) = match phase {
                 Phase::Leave => (true, 0),
                 Phase::Drain => (
                     client.checks_retained(),
@@ -160,7 +160,12 @@ impl World {
             };
             let works = matches!(phase, Phase::Work | Phase::Listen);
             let with_will = works && cx.random.chance(50);
-            client.connect((id, connection), session, with_will, mqtt_model, cx)
+            let options = ConnectOptions {
+                clean,
+                expiry,
+                with_will,
+            };
+            client.connect(id, connection, options, mqtt_model, cx)
         });
         let known = self.mqtt.clients[number].known;
         let asks = self.mqtt.clients[number].asks();

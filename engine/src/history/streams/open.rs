@@ -28,20 +28,38 @@ use crate::storage::record::{HistoryId, QueueRecord, StoredOffset};
 use crate::store::Store;
 use crate::turn::Turn;
 
+/// What a new stream consumer asks for.
+pub(crate) struct StreamRequest<'a> {
+    pub open: &'a ConsumerOpen,
+    /// The address whose history it reads.
+    pub address: &'a str,
+    /// The text of its [`StreamOptions`].
+    pub options: &'a str,
+    pub selector: Option<Selector>,
+    pub roles: Option<Box<RoleFilter>>,
+}
+
 impl Streams {
-    /// The queue for a consumer that reads `address` with these options, this selector and these roles.
+    /// The queue for a new stream consumer.
     ///
     /// # Errors
     /// The options are invalid, the user may not browse the address, it has no history, or the consumer's name is another user's.
     pub fn open(
         &mut self,
-        (store, clients): (&mut Store, &mut Clients),
+        store: &mut Store,
+        clients: &mut Clients,
         pages: &mut PageStore,
-        (from, open): (ConnectionId, &ConsumerOpen),
-        (address, options): (&str, &str),
-        (selector, roles): (Option<Selector>, Option<Box<RoleFilter>>),
+        from: ConnectionId,
+        request: StreamRequest<'_>,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
+        let StreamRequest {
+            open,
+            address,
+            options,
+            selector,
+            roles,
+        } = request;
         let (address, mut options) = (Arc::from(address), StreamOptions::parse(options)?);
         clients.authorize(store, from, open.session, Permission::Browse, &address)?;
         let session = clients

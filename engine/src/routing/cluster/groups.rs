@@ -69,7 +69,6 @@ impl Cluster {
     pub(in crate::routing) fn assign_groups(
         &mut self,
         store: &mut Store,
-
         pages: &mut PageStore,
         groups: &[Assignment],
         turn: &mut Turn<'_>,

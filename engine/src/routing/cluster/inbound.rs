@@ -12,7 +12,7 @@ use super::remote_address::binding_vanished;
 use crate::cluster::Cluster;
 use crate::cluster::binding::{RemoteBinding, RemoteConsumers};
 use crate::cluster::client_ids::SESSION_CREATED;
-use crate::cluster::grouping_handler::{PROPOSAL, PROPOSAL_RESPONSE, UNPROPOSAL};
+use crate::cluster::grouping_handler::{PROPOSAL, PROPOSAL_RESPONSE, Proposal, UNPROPOSAL};
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CLUSTER_NAME, CONSUMER_CLOSED,
@@ -71,14 +71,16 @@ fn apply(
     }
     match (kind, known) {
         (PROPOSAL | PROPOSAL_RESPONSE | UNPROPOSAL, _) => {
-            router.cluster.handle_proposal(
-                router.store,
-                router.clients,
-                router.pages,
-                member,
-                (kind, properties),
-                turn,
-            );
+            if let Some(proposal) = Proposal::read(kind, properties) {
+                router.cluster.handle_proposal(
+                    router.store,
+                    router.clients,
+                    router.pages,
+                    member,
+                    proposal,
+                    turn,
+                );
+            }
         }
         (SESSION_CREATED, _) => {
             router

@@ -90,13 +90,15 @@ impl Planner<'_> {
             None => view.reach(sent.target.address),
         };
         let (group, mut choices) = (group_of(sent.message).unwrap_or_default(), Vec::new());
+        let key = |routing_name: &str| Arc::from([&*group, ".", routing_name].concat());
         view.visit_candidates(sent, |all| {
             let pick = || all.pick(cluster, sent, &mut positions);
             choices.extend(cluster.choose_among(
                 view.store,
-                (&group, &all.key.1),
+                key(&all.key.1),
                 &all.queues,
-                (earlier, now),
+                earlier,
+                now,
                 pick,
             ));
         });
@@ -131,9 +133,10 @@ impl Planner<'_> {
             };
             choices.extend(cluster.choose_among(
                 view.store,
-                (&group, name),
+                key(name),
                 &queues,
-                (earlier, now),
+                earlier,
+                now,
                 pick,
             ));
         }
@@ -147,12 +150,12 @@ impl Cluster {
     fn choose_among<'a>(
         &'a self,
         store: &'a Store,
-        (group, routing_name): (&str, &str),
+        key: Arc<str>,
         candidates: &[Candidate<'a>],
-        (earlier, now): (&[Assignment], Instant),
+        earlier: &[Assignment],
+        now: Instant,
         pick: impl FnOnce() -> Option<Candidate<'a>>,
     ) -> Option<Assignment> {
-        let key: Arc<str> = [group, ".", routing_name].concat().into();
         let id_of = |candidate: &Candidate<'_>| match candidate {
             Candidate::Local(queue) => queue.id(),
             Candidate::Remote(binding) => binding.id,
