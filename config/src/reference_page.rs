@@ -275,7 +275,7 @@ fn the_page_of_uri_parameters_is_current() {
                 side,
                 &word.value.expected(),
                 &code(default),
-                "",
+                if word.reason == "-" { "" } else { word.reason },
             ]),
             false => row([&code(word.name), side, "", "", &status(&word)]),
         }
