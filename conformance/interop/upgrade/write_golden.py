@@ -601,6 +601,23 @@ def write_owner(program: Path, folder: Path) -> None:
     writer.save(folder / "owner.json")
 
 
+def write_drained(program: Path, folder: Path) -> None:
+    """A killed cluster node that has deleted its queue of a shared subscription, which continues on the other node."""
+    first, second = free_offset(), free_offset()
+    with Instance(program, first, "", second, "") as node, Instance(program, second, "", first, "") as member:
+        here, there = Writer(node), Writer(member)
+        leaving = mqtt_client(here, "leaving", 5)
+        for client in (leaving, mqtt_client(there, "staying", 5)):
+            client.subscribe("$share/group/news", 1)
+        for writer in (here, there):
+            writer.stomp.wait_for_binding("news", "group.news")
+        leave(leaving)
+        leave(mqtt_client(here, "leaving", clean=True))
+        there.stomp.wait_for_binding("news", "group.news", is_bound=False)
+        node.kill9()
+        node.save(folder / "drained")
+
+
 def write_source_and_standby(program: Path, folder: Path) -> None:
     """Both ends of a mirror, killed one after the other. The source has an event of each extended kind left."""
     target = Instance(program, free_offset())
@@ -657,7 +674,7 @@ def main() -> None:
         writers["history"] = lambda: write_history(options.hind, folder)
     if options.level == 4:
         writers = {"quiet": lambda: write_quiet(options.hind, folder), "source": lambda: write_source_and_standby(options.hind, folder),
-                   "owner": lambda: write_owner(options.hind, folder)}
+                   "owner": lambda: write_owner(options.hind, folder), "drained": lambda: write_drained(options.hind, folder)}
     missing = [write for name, write in writers.items() if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")

@@ -4,7 +4,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use hind_model::id::QueueId;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{QueueId, SettingId};
 use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::time::{Instant, Now};
@@ -12,15 +13,15 @@ use hind_model::time::{Instant, Now};
 use super::Cluster;
 use super::destination::Destination;
 use super::precedence::retired;
-use crate::queue::Queue;
 use crate::state::State;
+use crate::storage::Level;
+use crate::storage::record::{DrainedRecord, Record};
 use crate::store::Store;
 use crate::store::facts::Fact;
+use crate::turn::Turn;
 
 /// How often a draining queue is checked. It lasts at least this long, for the messages that other nodes have forwarded to it.
 const CHECK_PERIOD: Duration = Duration::from_secs(2);
-/// How many drained queues are remembered, for the forwards that arrive later still.
-const DRAINED_MAX: usize = 10_000;
 
 /// The draining queues. Their precedence is below that of their namesakes, so they get no new messages, and two of them never
 /// pass a message back and forth.
@@ -29,10 +30,6 @@ pub(crate) struct Draining {
     queues: OrderedMap<QueueId, Drain>,
     /// In order of time. An entry whose time is not its queue's is outdated.
     checks: VecDeque<(Instant, QueueId)>,
-    /// The queues that were deleted while their subscriptions continued elsewhere.
-    drained: OrderedMap<QueueId, Destination>,
-    /// Their ids, in the order of deletion.
-    drained_order: VecDeque<QueueId>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -51,22 +48,6 @@ impl Draining {
     /// When [`Cluster::next_drained`] is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.checks.front().map(|(at, _)| *at)
-    }
-
-    fn remember(&mut self, queue: &Queue) {
-        if self.drained_order.len() == DRAINED_MAX
-            && let Some(oldest) = self.drained_order.pop_front()
-        {
-            self.drained.remove(&oldest);
-        }
-        let subscription = Destination {
-            queue: queue.name().clone(),
-            address: queue.address_name().clone(),
-            routing: queue.routing(),
-            is_volatile: queue.is_temporary(),
-        };
-        self.drained.insert(queue.id(), subscription);
-        self.drained_order.push_back(queue.id());
     }
 
     fn schedule(&mut self, queue: QueueId, precedence: i64, now: Instant) {
@@ -104,7 +85,12 @@ impl Cluster {
 
     /// Runs the checks that are due, and returns the next queue that is to be deleted: it is empty, or its subscription has ended
     /// everywhere.
-    pub(crate) fn next_drained(&mut self, store: &mut Store, now: Instant) -> Option<QueueId> {
+    pub(crate) fn next_drained(
+        &mut self,
+        store: &mut Store,
+        turn: &mut Turn<'_>,
+    ) -> Option<QueueId> {
+        let now = turn.now.monotonic;
         while !store.is_exhausted() {
             let (at, id) = self.draining.checks.pop_front_if(|it| it.0 <= now)?;
             store.spend(2);
@@ -122,8 +108,8 @@ impl Cluster {
                 self.note_local_change(id, false);
             } else {
                 self.draining.queues.remove(&id);
-                if let Some(queue) = state.queues().get(id).filter(|_| is_continued) {
-                    self.draining.remember(queue);
+                if is_continued {
+                    remember_drained(store, id, turn);
                 }
                 return Some(id);
             }
@@ -138,7 +124,18 @@ impl Cluster {
         id: QueueId,
         message: &Message,
     ) -> Option<QueueId> {
-        self.substitute(state, self.draining.drained.get(&id)?, message)
+        // A crash may have prevented the deletion.
+        let drained = state
+            .drained()
+            .of(id)
+            .filter(|_| state.queues().get(id).is_none())?;
+        let subscription = Destination {
+            queue: drained.name.clone(),
+            address: drained.address.clone(),
+            routing: RoutingType::Multicast,
+            is_volatile: false,
+        };
+        self.substitute(state, &subscription, message)
     }
 
     /// Whether the queue is a shared subscription that a node has with a higher precedence.
@@ -155,4 +152,19 @@ impl Cluster {
                 && member.is_some_and(|it| it.takes_redistributed() && !it.is_forgotten)
         })
     }
+}
+
+/// Stores which subscription a queue belongs to, for the messages that arrive after its deletion.
+fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
+    let id = SettingId(store.new_id(turn));
+    let Some(drained) = store.queue(queue) else {
+        return;
+    };
+    let record = Record::Drained(DrainedRecord {
+        id,
+        queue,
+        name: drained.name().clone(),
+        address: drained.address_name().clone(),
+    });
+    store.commit_at(Level::FOURTH, None, record, turn);
 }

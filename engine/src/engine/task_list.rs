@@ -121,10 +121,7 @@ pub(super) const TIMERS: &[Timer] = &[
     Timer {
         deadline: |engine, _| engine.cluster.draining.deadline(),
         step: |engine, turn| {
-            while let Some(id) = engine
-                .cluster
-                .next_drained(&mut engine.store, turn.now.monotonic)
-            {
+            while let Some(id) = engine.cluster.next_drained(&mut engine.store, turn) {
                 delete_queue(&mut engine.store, &mut engine.clients, None, id, turn);
             }
         },

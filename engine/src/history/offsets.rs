@@ -103,10 +103,7 @@ pub(crate) fn change_owner(
     change(&mut owner);
     if owner != before {
         let record = Record::History(HistoryRecord::Owner(owner));
-        match turn.storage.allows(Level::FOURTH) {
-            true => store.commit(from, &[record], true, turn),
-            false => store.apply(&record, turn.storage.live()),
-        }
+        store.commit_at(Level::FOURTH, from, record, turn);
     }
 }
 

@@ -18,7 +18,7 @@ impl Level {
     /// Adds record kinds for cluster entries, remote bindings and the parts of large commits.
     #[doc(hidden)]
     pub const THIRD: Self = Self(3);
-    /// Adds the records of quiet histories and of mirrors, and the extended events of mirrors.
+    /// Adds the records of quiet histories, mirrors and drained queues, and the extended events of mirrors.
     #[doc(hidden)]
     pub const FOURTH: Self = Self(4);
     /// The highest level that this build reads and writes.

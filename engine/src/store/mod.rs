@@ -32,8 +32,8 @@ use rustc_hash::FxHashMap;
 use crate::gate::{Gate, Held};
 use crate::keys::ConsumerKey;
 use crate::settings::ClusteredSettings;
-use crate::storage::Position;
 use crate::storage::record::{ClusterEntry, Record, Row};
+use crate::storage::{Level, Position};
 use crate::tracer::Tracer;
 use crate::turn::Turn;
 use causes::Caused;
@@ -107,6 +107,20 @@ impl Store {
             next_id: 1,
             id_margin: 0,
             id_gap: None,
+        }
+    }
+
+    /// Commits a record that needs a format level. While the peer may lack that level, the record is applied only in memory.
+    pub(crate) fn commit_at(
+        &mut self,
+        level: Level,
+        from: Option<ConnectionId>,
+        record: Record,
+        turn: &mut Turn<'_>,
+    ) {
+        match turn.storage.allows(level) {
+            true => self.commit(from, &[record], true, turn),
+            false => self.apply(&record, turn.storage.live()),
         }
     }
 

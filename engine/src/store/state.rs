@@ -11,6 +11,7 @@ pub(crate) mod cluster_entries;
 pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
 mod digest;
+mod drained;
 pub mod duplicate_id_cache;
 mod fates;
 mod files;
@@ -54,6 +55,7 @@ use crate::storage::record::{
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
 use cluster_entries::ClusterEntries;
+use drained::DrainedQueues;
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
 use prepared::PreparedBranches;
@@ -109,10 +111,11 @@ with_released_fields! {
         pub histories: Histories,
         /// The bindings of other nodes that must be known right after a start.
         remote_bindings: StoredBindings,
+        drained: DrainedQueues,
         /// What the node stores about other brokers.
         cluster_entries: ClusterEntries,
-pub(super) mirrors: Option<MirrorsRecord>,
-/// The memory of all messages, once `counting` is set.
+        pub(super) mirrors: Option<MirrorsRecord>,
+        /// The memory of all messages, once `counting` is set.
         memory: Ledger,
         /// The part of it that depaged messages take.
         from_pages: Ledger,
@@ -157,6 +160,7 @@ impl State {
             client_sessions: ClientSessions::default(),
             prepared: PreparedBranches::default(),
             remote_bindings: StoredBindings::default(),
+            drained: DrainedQueues::default(),
             cluster_entries: ClusterEntries::default(),
             mirrors: None,
             merged: None,
@@ -282,6 +286,7 @@ impl State {
             }
             Record::ClusterEntry(_)
             | Record::Mirrors(_)
+            | Record::Drained(_)
             | Record::RemoteBinding(_)
             | Record::RemoteBindingRemoved(_) => self.apply_to_cluster(record, live),
             Record::SettingRemoved(id) => self.apply_setting_removed(*id, live),
@@ -345,6 +350,10 @@ impl State {
             Record::Mirrors(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);
                 self.mirrors = Some(MirrorsRecord::clone(record));
+            }
+            Record::Drained(record) => {
+                self.highest_id = self.highest_id.max(record.id.0);
+                self.drained.put(record, live);
             }
             Record::RemoteBinding(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);
@@ -580,6 +589,7 @@ impl State {
             {
                 Record::Mirrors(Box::new(it.clone()))
             }
+            Key::Setting(id) if let Some(it) = self.drained.get(*id) => Record::Drained(it.clone()),
             Key::Setting(id) => match self.made.record(*id) {
                 Some(record) => Record::Setting(record),
                 None => Record::ClusterEntry(self.cluster_entries.get(*id)?.clone()),

@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use hind_engine::storage::Level;
 
 /// The highest record kind of each level, from level 1 on.
-const LAST_KINDS: [u8; 4] = [36, 36, 45, 48];
+const LAST_KINDS: [u8; 4] = [36, 36, 45, 49];
 
-/// The brokers whose stores have a level. Level 4 changes only mirrors and histories.
+/// The brokers whose stores have a level. Level 4 changes only mirrors, histories and clusters.
 fn brokers(level: usize) -> &'static [&'static str] {
     match level {
         ..=3 => &["single", "primary", "backup"],
-        _ => &["quiet", "source", "standby", "owner"],
+        _ => &["quiet", "source", "standby", "owner", "drained"],
     }
 }
 

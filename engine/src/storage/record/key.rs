@@ -36,7 +36,7 @@ pub enum Key {
     Prepared(PreparedId),
     /// A message of a prepared branch.
     PreparedSend(MessageId),
-    /// A setting that an operator has created, a cluster entry, or the record of mirrors.
+    /// A setting that an operator has created, a cluster entry, a drained queue, or the record of mirrors.
     Setting(SettingId),
     /// The progress of the last merge.
     Merged,
@@ -68,6 +68,7 @@ impl Record {
             Self::Merged(_) => Some(Key::Merged),
             Self::ClusterEntry(entry) => Some(Key::Setting(entry.id)),
             Self::Mirrors(record) => Some(Key::Setting(record.id)),
+            Self::Drained(record) => Some(Key::Setting(record.id)),
             Self::RemoteBinding(record) => Some(Key::RemoteBinding(record.id)),
             Self::CommitPart(record) => Some(Key::Prepared(record.id)),
             Self::History(record) => record.key(),

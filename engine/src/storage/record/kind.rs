@@ -51,8 +51,9 @@ pub const HISTORY_REMOVED: u8 = 45;
 pub const HISTORY_REWRITTEN: u8 = 46;
 pub const MIRRORS: u8 = 47;
 pub const OFFSET_OWNER: u8 = 48;
+pub const DRAINED: u8 = 49;
 /// The highest kind of this build.
-pub const LAST: u8 = OFFSET_OWNER;
+pub const LAST: u8 = DRAINED;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

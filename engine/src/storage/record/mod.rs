@@ -17,6 +17,7 @@ mod branch;
 mod client_session;
 mod cluster_entry;
 mod commit_part;
+mod drained;
 mod duplicate_id;
 mod history;
 mod key;
@@ -41,6 +42,8 @@ pub use client_session::{ClientSessionRecord, Flight, SignedWill, SubscriptionRe
 pub use cluster_entry::{ClusterEntry, Table};
 pub use commit_part::CommitPartRecord;
 pub(crate) use commit_part::{CommitPart, PartKind};
+#[doc(hidden)]
+pub use drained::DrainedRecord;
 pub use duplicate_id::DuplicateIdRecord;
 #[doc(hidden)]
 pub use history::{
@@ -233,6 +236,9 @@ pub enum Record {
     /// Replaces what is known of the other ends of mirrors.
     #[doc(hidden)]
     Mirrors(Box<MirrorsRecord>),
+    /// The queue of a shared subscription was drained.
+    #[doc(hidden)]
+    Drained(DrainedRecord),
 }
 
 impl Record {
@@ -281,6 +287,7 @@ impl Record {
             Self::CommitPart(_) => kind::COMMIT_PART,
             Self::History(record) => record.kind(),
             Self::Mirrors(_) => kind::MIRRORS,
+            Self::Drained(_) => kind::DRAINED,
         }
     }
 
@@ -367,6 +374,7 @@ impl Record {
             Self::CommitPart(record) => record.encode(out),
             Self::History(record) => record.encode_envelope(out),
             Self::Mirrors(record) => record.encode(out),
+            Self::Drained(record) => record.encode(out),
             Self::ClientSessionLeft {
                 session,
                 at,
@@ -419,6 +427,7 @@ impl Record {
                 Self::History(HistoryRecord::decode(kind, from, near)?)
             }
             kind::MIRRORS => Self::Mirrors(Box::new(MirrorsRecord::decode(from)?)),
+            kind::DRAINED => Self::Drained(DrainedRecord::decode(from)?),
             kind::DUPLICATE_IDS_CLEARED => {
                 let address = from.shared_text()?;
                 from.end()?;

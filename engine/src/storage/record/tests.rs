@@ -388,6 +388,12 @@ fn all() -> Vec<Record> {
         sources: standings.map(|it| ("source".into(), it)).into(),
         targets: vec![("dr".into(), "target".into())],
     })));
+    records.push(Record::Drained(DrainedRecord {
+        id: SettingId(68),
+        queue: QueueId(67),
+        name: "group.news".into(),
+        address: "news".into(),
+    }));
     records
 }
 

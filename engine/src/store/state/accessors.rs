@@ -4,6 +4,7 @@
 use hind_model::id::{MessageId, QueueId};
 
 use super::cluster_entries::ClusterEntries;
+use super::drained::DrainedQueues;
 use super::duplicate_id_cache::DuplicateIdCaches;
 use super::prepared::PreparedBranches;
 use super::remote_bindings::StoredBindings;
@@ -102,6 +103,11 @@ impl State {
     /// The stored bindings of other nodes.
     pub(crate) fn remote_bindings(&self) -> &StoredBindings {
         &self.remote_bindings
+    }
+
+    /// The deleted queues of shared subscriptions that have continued on other nodes.
+    pub(crate) fn drained(&self) -> &DrainedQueues {
+        &self.drained
     }
 
     /// The cluster's stored entries.

@@ -147,3 +147,16 @@ fn large_transactions_have_their_outcomes() {
         assert_eq!((queue("taken").len(), queue("taken").ready_len()), (2, 1));
     }
 }
+
+#[test]
+fn a_drained_queue_is_read_before_its_removal() {
+    let records = records(4, "drained");
+    let mut rest = records
+        .iter()
+        .skip_while(|it| !matches!(it, Record::Drained(_)));
+    let Some(Record::Drained(drained)) = rest.next() else {
+        panic!("no drained queue")
+    };
+    assert_eq!((&*drained.name, &*drained.address), ("group.news", "news"));
+    assert!(rest.any(|it| *it == Record::QueueRemoved(drained.queue)));
+}

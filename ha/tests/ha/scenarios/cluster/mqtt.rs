@@ -456,3 +456,33 @@ fn a_forward_that_arrives_after_draining_reaches_the_remaining_members() {
         assert_eq!(nodes.held_on("other"), ["a b", ""]);
     }
 }
+
+#[test]
+fn a_forward_to_a_drained_queue_is_passed_on_after_compaction_and_a_restart() {
+    for durable in [true, false] {
+        let mut nodes = Nodes::with(2, |_, settings| settings.journal.file_size = 8 << 10);
+        join_group(&mut nodes[0], "first", durable);
+        nodes.exchange();
+        nodes.stall(Some(0));
+        nodes.send(1, "t", Multicast, "a b");
+        join_group(&mut nodes[1], "second", true);
+        nodes.exchange();
+        nodes[0].lose(DEVICE);
+        let clean = Attach {
+            clean: true,
+            ..attach("first")
+        };
+        nodes[0].attach(DEVICE, clean);
+        nodes.pass(2_000);
+        assert_eq!(nodes[0].queue_len("group.t"), None);
+        let newest = *nodes[0].files.keys().last().expect("a segment");
+        for n in 0..1_000 {
+            retain(&mut nodes, 0, "busy", &n.to_string());
+        }
+        assert!(!nodes[0].files.contains_key(&newest));
+        nodes.restart(0);
+        nodes.stall(None);
+        nodes.rejoin(0);
+        assert_eq!(nodes.held_on("group.t"), ["", "a b"], "durable: {durable}");
+    }
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The queues of shared subscriptions that were drained and deleted. FORMAT.md, "Drained queues".
+
+use hind_model::id::{QueueId, SettingId};
+use hind_model::ordered::OrderedMap;
+
+use crate::storage::Liveness;
+use crate::storage::record::{DrainedRecord, Key};
+
+/// It is part of the format, because no record ends an older one.
+const DRAINED_MAX: usize = 100_000;
+
+/// The records with the highest ids, whatever the order in which compaction has left them.
+#[derive(Debug, Default)]
+pub(crate) struct DrainedQueues {
+    by_id: OrderedMap<SettingId, DrainedRecord>,
+    /// A queue has two records if a crash prevented its first deletion.
+    newest: OrderedMap<QueueId, SettingId>,
+}
+
+impl DrainedQueues {
+    pub(super) fn put(&mut self, record: &DrainedRecord, live: &mut Liveness) {
+        if let Some(oldest) = self.insert(record.clone()) {
+            live.dead(Key::Setting(oldest));
+        }
+    }
+
+    /// Returns the id of the record that has had to go.
+    fn insert(&mut self, record: DrainedRecord) -> Option<SettingId> {
+        let newest = self.newest.entry(record.queue).or_insert(record.id);
+        *newest = record.id.max(*newest);
+        self.by_id.insert(record.id, record);
+        if self.by_id.len() <= DRAINED_MAX {
+            return None;
+        }
+        let (id, oldest) = self.by_id.pop_first()?;
+        if self.newest.get(&oldest.queue) == Some(&id) {
+            self.newest.remove(&oldest.queue);
+        }
+        Some(id)
+    }
+
+    pub(super) fn get(&self, id: SettingId) -> Option<&DrainedRecord> {
+        self.by_id.get(&id)
+    }
+
+    pub fn of(&self, queue: QueueId) -> Option<&DrainedRecord> {
+        self.get(*self.newest.get(&queue)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_records_stay_in_either_order_of_replay() {
+        let last = DRAINED_MAX as u64 + 2;
+        let record = |id| DrainedRecord {
+            id: SettingId(id),
+            queue: QueueId(if id == last { 1 } else { id }),
+            name: "group.t".into(),
+            address: "t".into(),
+        };
+        for ids in [Vec::from_iter(1..=last), Vec::from_iter((1..=last).rev())] {
+            let mut all = DrainedQueues::default();
+            let mut ended = Vec::from_iter(ids.into_iter().filter_map(|id| all.insert(record(id))));
+            ended.sort_unstable();
+            assert_eq!(ended, [SettingId(1), SettingId(2)]);
+            let found = [1, 2, 3].map(|queue| all.of(QueueId(queue)).map(|it| it.id.0));
+            assert_eq!(found, [Some(last), None, Some(3)]);
+        }
+    }
+}
