@@ -291,7 +291,9 @@ def test_a_broker_without_a_replica_is_not_stopped_for_values_that_it_cannot_sta
     site.deploy({})
     pod = site.kubelet.pods["hind-0"]
     site.release.secret("empty", {"password-admin": ""})
-    for values, complaint in [(BROKEN, "broker.xml:"), ({"auth": {"existingSecret": "empty"}}, "password-admin of the credentials")]:
+    of_one_node = {"nodes": 2, "broker": {"properties": "broker-1.persistenceEnabled=bad"}}
+    for values, complaint in [(BROKEN, "broker.xml:"), ({"auth": {"existingSecret": "empty"}}, "password-admin of the credentials"),
+                              (of_one_node, "hind-1 could not start with its properties")]:
         with pytest.raises(HelmFailure, match="hind-upgrade-check"):
             site.release.deploy(values)
         assert complaint in site.hook_log()

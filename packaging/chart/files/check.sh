@@ -55,8 +55,21 @@ If $first needs other values, upgrade with updateStrategy=OnDelete and delete th
     done
 }
 
+# Lines that begin with `broker-N.` are in the files of that node's pods.
+check_node_properties() {
+    local file pod
+    for file in "$config"/pod.*.properties; do
+        if [[ ! -f $file ]]; then continue; fi
+        pod=${file#"$config"/pod.}
+        pod=${pod%.properties}
+        rm -f "$ARTEMIS_INSTANCE/etc/broker.properties"
+        POD_NAME=$pod bash "$config/start.sh" check || refuse "$pod could not start with its properties; see the error above."
+    done
+}
+
 check_nodes
 check_pairs
 if [[ -f $config/start.sh ]]; then
     bash "$config/start.sh" check || refuse "no broker could start with its values; see the error above."
+    check_node_properties
 fi
