@@ -5,7 +5,7 @@ use hind_engine::merge::MergeCounts;
 use hind_engine::storage::Level;
 use hind_ha::pair::HaEvent;
 
-use super::catalogue::pair;
+use super::catalogue::{arbiters, pair};
 use super::line::Line;
 use super::{cluster_lines, integrity_lines, network_check_lines, shared_store_lines};
 
@@ -158,8 +158,8 @@ fn activation_forced(epoch: u64) -> Line {
 
 fn voters_changed(voters: &[String]) -> Line {
     if voters.is_empty() {
-        return info(
-            "Quorum voting ended: this pair has no voters left, so its isolation-policy applies",
+        return arbiters::VOTING_ENDED.line( "Quorum voting ended: this pair has no voters left, so its isolation-policy applies. Start the missing brokers, or add \
+             a witness.",
         );
     }
     Line::server_info(format!(

@@ -24,4 +24,8 @@ subject! {
         meaning: "The label `hind/role` of a pod cannot be set, so the Service may lead clients to the wrong broker. The \
             broker retries, and logs this once a minute.",
         action: "Correct the cause that the line names, and see [Kubernetes](../getting-started/kubernetes.md).";
+    VOTING_ENDED = HIND5207, Warn,
+        meaning: "The pair no longer votes, because too few voters remain or its policy has changed. Under `safe`, it \
+            does not fail over when a host dies.",
+        action: "Start the missing brokers, or add a witness.";
 }
