@@ -153,7 +153,8 @@ impl Queues {
 fn warn_of_limits(cx: &mut Context<'_>, QueueRecord { name, filter, .. }: &QueueRecord) {
     if name.starts_with(MIRROR_PREFIX) {
         cx.warn(format!(
-            "The mirror queue {name:?} is imported as an ordinary queue: Hind does not send its messages to the mirror."
+            "The mirror queue {name:?} is imported, but not sent: the mirror deletes it and sends all queues again. Give the \
+             mirror's target an empty data directory."
         ));
     }
     if Selector::parse(filter).is_err() {

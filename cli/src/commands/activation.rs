@@ -142,7 +142,9 @@ fn list_remote(
 fn list_local(state: &NodeState) {
     let holds = match state.mark {
         Mark::Sole => "everything: no other broker can hold newer messages",
-        Mark::In => "everything, and so may its peer",
+        Mark::In => {
+            "everything up to its last contact with its peer, which may hold newer messages"
+        }
         Mark::Out => "no more than its peer, which may hold newer messages",
     };
     print_line!("node id   {}", state.node_id);

@@ -14,7 +14,7 @@ mod write;
 use crate::commands::perf_journal::{self, Measurement};
 use crate::failure::{Failure, Outcome};
 use crate::print_line;
-pub use arguments::{Arguments, LoginCheck};
+pub use arguments::Arguments;
 use hind_config::Level;
 use hind_config::broker::lone_pair;
 use hind_config::policy::HaPolicy;
@@ -37,7 +37,7 @@ pub fn create(arguments: &Arguments) -> Outcome {
         directory.display()
     );
     let plan = write_instance(arguments, directory)?;
-    notes(&plan);
+    note_default_password(&plan);
     warn_of_lone_pair(&plan);
     let bin = plan.directory.join("bin");
     print_line!(
@@ -113,14 +113,7 @@ fn refuse_unsupported(arguments: &Arguments) -> Outcome {
     Ok(())
 }
 
-/// Prints notes on options that were written but have no effect yet.
-fn notes(plan: &Plan<'_>) {
-    if plan.arguments.login.security_manager == LoginCheck::Basic {
-        eprintln!(
-            "Note: the basic security manager is written to the configuration, but this version does not support it yet; \
-             `check config` shows the details."
-        );
-    }
+fn note_default_password(plan: &Plan<'_>) {
     if plan.default_password {
         eprintln!(
             "Note: the user {} has the default password; change it with `user reset`.",
