@@ -24,6 +24,8 @@ class Arbiter(ABC):
     """`policy` goes into the replication policy of both brokers, and `connector` into their connectors."""
 
     policy = connector = ""
+    # For the URLs of Core clients.
+    core_options = ""
 
     @abstractmethod
     def start(self) -> None: ...
@@ -117,6 +119,8 @@ class Cluster(Voters):
 
     kinds = [["--clustered", *MEMBER]] * 3
     policy = connector = ""
+    # Core clients would also send to these nodes, and the ledger reads only the pair's queues.
+    core_options = "&useTopologyForLoadBalancing=false"
 
     def agree(self, a: Node, b: Node) -> None:
         """The pair knows all who vote, itself included, and is whole."""

@@ -62,6 +62,7 @@ class Programs:
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.ended_early: list[str] = []
         self.drain_seconds = DRAIN_SECONDS
+        self.core_options = ""
 
     def start(self) -> None:
         for protocol in self.protocols:
@@ -90,6 +91,8 @@ class Programs:
             return [sys.executable, "-m", "ha.load", protocol, self.records(protocol), self.rate, *self.hosts]
         provider, known = JMS_PROTOCOLS[protocol]
         url = provider.url.format(",".join(map(provider.broker.format, self.hosts[known])))
+        if provider.folder == CORE.folder:
+            url += self.core_options
         flags = ["-Xmx96m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", provider.class_path()]
         return [*JAVA, *flags, "hind.interop.Load", url, self.records(protocol), self.rate, protocol]
 

@@ -79,6 +79,8 @@ class Run:
         self.a, self.b = nodes[:2]
         self.network, self.folder, self.pace, self.arbiter = network, folder, pace, arbiter
         self.programs = Programs(network, folder, hosts or [node.host for node in nodes], protocols, pace.rate)
+        if arbiter:
+            self.programs.core_options = arbiter.core_options
         self.events: list[tuple[float, str]] = []
         self.remarks: list[str] = []
 
