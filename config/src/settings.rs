@@ -90,6 +90,9 @@ pub struct Settings {
     /// How fast users may send, and whether wrong passwords are throttled.
     #[doc(hidden)]
     pub rates: RateSettings,
+    /// `login-throttling-strict`: a login beyond a limit is refused, even with the right password.
+    #[doc(hidden)]
+    pub is_login_throttle_strict: bool,
     /// The switches of Hind's own permission checks.
     #[doc(hidden)]
     pub access: AccessRules,
@@ -233,6 +236,7 @@ pub(crate) fn read(
         address_settings: address_settings::read(core, findings),
         security: security_settings::read(core, findings),
         rates: rate_limits::read(core, findings),
+        is_login_throttle_strict: rate_limits::is_throttle_strict(core, findings),
         access: safeguards::access_rules(core, findings),
         password_recipients: PasswordRecipients::read(core, findings),
         wildcards,

@@ -270,6 +270,9 @@ fn context(
     };
     if let Some(settings) = settings {
         context.configure_rates(&settings.rates);
+        context
+            .throttle
+            .set_strict(settings.is_login_throttle_strict);
     }
     Arc::new(context)
 }

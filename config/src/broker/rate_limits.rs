@@ -25,9 +25,11 @@ pub(crate) fn read(core: &Element, findings: &mut Findings) -> RateSettings {
         ),
         roles: settings(core, "role-limit-settings", "role-limit-setting", findings),
         is_login_throttle_off: !Reader::new(Some(core), "", findings).bool(LOGIN_THROTTLING, true),
-        is_login_throttle_strict: Reader::new(Some(core), "", findings)
-            .bool(STRICT_THROTTLING, false),
     }
+}
+
+pub(crate) fn is_throttle_strict(core: &Element, findings: &mut Findings) -> bool {
+    Reader::new(Some(core), "", findings).bool(STRICT_THROTTLING, false)
 }
 
 /// Whether an effective name is that of one of these settings, which all apply without a restart.

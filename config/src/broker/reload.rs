@@ -62,6 +62,7 @@ impl Settings {
         (settings.histories.matches).clone_from(&anew.histories.matches);
         settings.security.matches.clone_from(&anew.security.matches);
         settings.rates.clone_from(&anew.rates);
+        settings.is_login_throttle_strict = anew.is_login_throttle_strict;
         if with_acceptors {
             settings.acceptors.clone_from(&anew.acceptors);
         }
@@ -139,6 +140,7 @@ mod tests {
         let limited = |further: &str| {
             settings(&format!(
                 "<login-throttling-enabled>false</login-throttling-enabled>\
+                 <login-throttling-strict>true</login-throttling-strict>\
                  <resource-limit-settings><resource-limit-setting match=\"ann\">{further}\
                  <max-messages-per-second>5</max-messages-per-second></resource-limit-setting></resource-limit-settings>\
                  <role-limit-settings><role-limit-setting match=\"devices\">\
@@ -148,7 +150,7 @@ mod tests {
         let reload = settings("").reload(&limited(""), true);
         assert_eq!(reload.waiting, [""; 0]);
         let rates = &reload.settings.rates;
-        assert!(rates.is_login_throttle_off);
+        assert!(rates.is_login_throttle_off && reload.settings.is_login_throttle_strict);
         assert_eq!(
             rates
                 .rate_of("ann", &["devices".to_owned()].into())

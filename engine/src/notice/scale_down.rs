@@ -66,16 +66,6 @@ pub enum ScaleDownEvent {
         /// Why, and what to do.
         reason: String,
     },
-    /// In place of `Done`: the hand-over is complete, and histories with unread messages stay here.
-    #[doc(hidden)]
-    HistoriesKept {
-        /// The messages that the target has confirmed.
-        moved: u64,
-        /// The number of those histories.
-        histories: usize,
-        /// The address of the first.
-        first: Arc<str>,
-    },
     /// An operator has made this broker forget a node.
     #[doc(hidden)]
     Forgotten {
@@ -85,5 +75,15 @@ pub enum ScaleDownEvent {
         moved: u64,
         /// The copies that have gone to a dead-letter address.
         dead_letters: u64,
+    },
+    /// In place of `Done`: the hand-over is complete, and histories with unread messages stay here.
+    #[doc(hidden)]
+    HistoriesKept {
+        /// The messages that the target has confirmed.
+        moved: u64,
+        /// The number of those histories.
+        histories: usize,
+        /// The address of the first.
+        first: Arc<str>,
     },
 }

@@ -33,7 +33,13 @@ pub struct Groups {
     named: OrderedMap<Arc<str>, ConsumerKey>,
     /// The owners of the hash buckets.
     buckets: OrderedMap<u32, ConsumerKey>,
-    pub(super) backlog: GroupBacklog,
+}
+
+/// The groups of a queue, and the messages that wait for their owners.
+#[derive(Debug, Default)]
+pub(super) struct GroupState {
+    owners: Groups,
+    pub backlog: GroupBacklog,
 }
 
 impl Groups {
@@ -69,17 +75,18 @@ impl Groups {
         }
     }
 
-    fn close(&mut self, group: &str, buckets: Option<u32>) {
-        if self.named.remove(group).is_none() {
-            self.buckets.remove(&bucket(group, buckets));
-        }
-        self.backlog.free_bucket(bucket(group, buckets));
-    }
-
     fn leave(&mut self, consumer: ConsumerKey) {
         self.named.retain(|_, owner| *owner != consumer);
         self.buckets.retain(|_, owner| *owner != consumer);
-        self.backlog.free_owner(consumer);
+    }
+}
+
+impl GroupState {
+    fn close(&mut self, group: &str, buckets: Option<u32>) {
+        if self.owners.named.remove(group).is_none() {
+            self.owners.buckets.remove(&bucket(group, buckets));
+        }
+        self.backlog.free_bucket(bucket(group, buckets));
     }
 }
 
@@ -112,7 +119,7 @@ fn closes(message: &Message) -> bool {
 impl Queue {
     /// The group assignments; `None` until a message has a group id.
     pub fn groups(&self) -> Option<&Groups> {
-        self.groups.as_deref()
+        Some(&self.groups.as_ref()?.owners)
     }
 
     /// The group of a message and the consumer that it is assigned to, if there is one.
@@ -120,7 +127,7 @@ impl Queue {
         &self,
         message: &'m Message,
     ) -> Option<(Cow<'m, str>, ConsumerKey)> {
-        let (groups, group) = (self.groups.as_ref()?, group_of(message)?);
+        let (groups, group) = (self.groups()?, group_of(message)?);
         let owner = groups.owner(&group, self.options.group_buckets)?;
         Some((group, owner))
     }
@@ -175,10 +182,10 @@ impl Queue {
 
             return None;
         }
-        if groups.owner(&group, buckets).is_some() {
+        if groups.owners.owner(&group, buckets).is_some() {
             return None;
         }
-        groups.assign(&group, buckets, key);
+        groups.owners.assign(&group, buckets, key);
         self.marked(&message)
     }
 
@@ -216,14 +223,15 @@ impl Queue {
     pub(crate) fn reset_groups(&mut self) {
         self.forget_group_backlog();
         if let Some(groups) = &mut self.groups {
-            **groups = Groups::default();
+            **groups = GroupState::default();
         }
     }
 
     /// Frees the groups of a consumer that has closed.
     pub(super) fn free_groups(&mut self, consumer: ConsumerKey) {
         if let Some(groups) = &mut self.groups {
-            groups.leave(consumer);
+            groups.owners.leave(consumer);
+            groups.backlog.free_owner(consumer);
         }
     }
 }

@@ -69,7 +69,7 @@ use crate::storage::record::QueueRecord;
 use browse::Browser;
 use consumer::Consumer;
 use dispatch_delay::DispatchDelay;
-use group::Groups;
+use group::GroupState;
 use last_value::LastValues;
 use message_index::MessageIndex;
 use mirrored::Mirrored;
@@ -168,7 +168,7 @@ with_released_fields! {
         dispatch_delay: DispatchDelay,
         /// The consumer that receives all messages.
         exclusive: Option<ConsumerKey>,
-        groups: Option<Box<Groups>>,
+        groups: Option<Box<GroupState>>,
         values: Option<Box<LastValues>>,
         mirrored: Option<Box<Mirrored>>,
         stream: Option<Box<stream::StreamProgress>>,

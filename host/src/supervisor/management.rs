@@ -74,6 +74,9 @@ impl Supervisor {
         if let Some(rates) = instance.and_then(|it| it.rate_limits()) {
             self.context.configure_rates(&rates);
         }
+        if let Some(is_strict) = instance.and_then(|it| it.is_login_throttle_strict()) {
+            self.context.throttle.set_strict(is_strict);
+        }
         if let Some(routers) = instance.and_then(|it| it.connection_routers()) {
             self.routers.configure(&routers);
         }

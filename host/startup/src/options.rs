@@ -196,6 +196,12 @@ pub trait InstanceFiles: Send + Sync + fmt::Debug {
     fn rate_limits(&self) -> Option<RateSettings> {
         None
     }
+
+    /// The same for `login-throttling-strict`.
+    #[doc(hidden)]
+    fn is_login_throttle_strict(&self) -> Option<bool> {
+        None
+    }
 }
 
 /// The web server as management sees it. It belongs to the process, and outlives a broker that starts again.

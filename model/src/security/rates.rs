@@ -52,8 +52,6 @@ pub struct RateSettings {
     pub roles: BTreeMap<String, RateSetting>,
     /// `login-throttling-enabled` is false.
     pub is_login_throttle_off: bool,
-    /// `login-throttling-strict`: a login beyond a limit is refused, even with the right password.
-    pub is_login_throttle_strict: bool,
 }
 
 impl RateSettings {

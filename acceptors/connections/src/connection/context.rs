@@ -81,7 +81,6 @@ impl SharedContext {
     pub fn configure_rates(&self, settings: &RateSettings) {
         self.rates.configure(settings);
         self.throttle.set_off(settings.is_login_throttle_off);
-        self.throttle.set_strict(settings.is_login_throttle_strict);
     }
 
     /// Whom the rate limits have affected.

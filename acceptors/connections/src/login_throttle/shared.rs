@@ -62,7 +62,8 @@ impl SharedThrottle {
         self.is_off.store(is_off, Ordering::Relaxed);
     }
 
-    pub(crate) fn set_strict(&self, is_strict: bool) {
+    /// Applies `login-throttling-strict`.
+    pub fn set_strict(&self, is_strict: bool) {
         self.limits.lock().is_strict = is_strict;
     }
 

@@ -67,6 +67,10 @@ impl InstanceFiles for ManagedFiles {
     fn rate_limits(&self) -> Option<RateSettings> {
         Some(self.broker.live.rate_limits())
     }
+
+    fn is_login_throttle_strict(&self) -> Option<bool> {
+        Some(self.broker.live.is_login_throttle_strict())
+    }
 }
 
 fn invalid(action: &str, errors: &[Remark]) -> String {

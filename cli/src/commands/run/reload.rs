@@ -49,6 +49,10 @@ impl LiveConfiguration {
         locked(&self.settings).rates.clone()
     }
 
+    pub fn is_login_throttle_strict(&self) -> bool {
+        locked(&self.settings).is_login_throttle_strict
+    }
+
     pub fn acceptors(&self) -> Vec<AcceptorOptions> {
         locked(&self.acceptors).clone()
     }

@@ -66,6 +66,7 @@ subject! {
     GSSAPI_UNAVAILABLE = HIND2142, Warn,
         meaning: "An acceptor lists GSSAPI, but no Kerberos service was loaded for it, so GSSAPI is not offered.",
         action: "Enable security, add the entry that the line names to `login.config`, and restart the broker.";
+    #[doc(hidden)]
     LOGIN_WITHDRAWN = HIND2108, Warn,
         meaning: "The login of an open connection is no longer valid: its token has expired, or its user was removed or has \
             another password. The connection has no permissions, and its consumers are closed.",
