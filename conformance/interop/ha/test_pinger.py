@@ -113,6 +113,9 @@ class Pair:
 @contextlib.contextmanager
 def running(lab: Lab, change: Callable[[str], str] = OFTEN, policy: str | None = None, previous: str = "") -> Iterator[Pair]:
     """`previous` names the broker that runs the program of `--previous-hind`."""
+    if previous:
+        # As in an upgraded instance. A new one withholds the password from an older peer that only a broadcast names.
+        change = changes(change, lambda xml: xml.replace("<cluster-password-sent-to>configured</cluster-password-sent-to>", ""))
     a, b = (lab.node(name, lab.previous, ["--replicated"], change, policy) if lab.previous and name == previous
             else lab.node(name, lab.hind, ["--replicated", *lab.passive_flags], change, policy) for name in "ab")
     programs = Programs(lab.network, lab.home, [a.host, b.host], lab.protocols, SHORT.rate)
