@@ -216,7 +216,7 @@ impl FilePool {
             .spawn(move || while pool.fill_one() {})
     }
 
-    /// Ends the filler.
+    /// Ends the filler. It creates and renames no file afterwards, so the next run may open the directory at once.
     pub fn close(&self) {
         self.stock.lock().closed = true;
         self.taken.notify_all();
@@ -238,14 +238,16 @@ impl FilePool {
         let filling = self.directory.join(format!("hind-pool-{number}.new"));
         let full = filling.with_extension("tmp");
         // Twice the size, so that the file is not deleted again as soon as it is ready.
-        let is_ready = self.account().can_spare(2 * self.file_size)
-            && self.zero_fill(&filling).unwrap_or(false)
-            && fs::rename(&filling, &full).is_ok();
+        let is_filled = self.account().can_spare(2 * self.file_size)
+            && self.zero_fill(&filling).unwrap_or(false);
         let mut stock = self.stock.lock();
-        if is_ready {
+        if stock.closed {
+            return false;
+        }
+        if is_filled && fs::rename(&filling, &full).is_ok() {
             stock.files.push_back(full);
             self.account().wrote(self.file_size);
-        } else if !stock.closed {
+        } else {
             // It may not exist; one that stays is deleted at the next start.
             let _ = fs::remove_file(&filling);
             self.taken.wait(&mut stock);
@@ -258,7 +260,13 @@ impl FilePool {
     fn zero_fill(&self, path: &Path) -> io::Result<bool> {
         static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
         const SYNC_EVERY: u64 = 2 << 20;
-        let mut file = File::create(path)?;
+        let mut file = {
+            let stock = self.stock.lock();
+            if stock.closed {
+                return Ok(false);
+            }
+            File::create(path)?
+        };
         let mut left = self.file_size;
         let mut unsynced = 0;
         while left > 0 {

@@ -223,6 +223,23 @@ fn the_pool_is_filled_in_the_background_and_again_when_a_file_is_taken() {
 }
 
 #[test]
+fn a_closed_pool_leaves_the_directory_to_the_next_run() {
+    for _ in 0..20 {
+        let directory = TempDir::new().expect("a directory");
+        let files = || names(directory.path(), "hind-pool-");
+        let pool = Arc::new(FilePool::open(directory.path(), 1 << 20, None, 8).expect("opens"));
+        let filler = pool.start_filling().expect("starts");
+        while files().is_empty() {
+            std::thread::yield_now();
+        }
+        pool.close();
+        let at_close = files();
+        filler.join().expect("ends");
+        assert_eq!(files(), at_close);
+    }
+}
+
+#[test]
 fn a_failed_write_names_the_file_and_nothing_is_carried_out_after_it() {
     let mut real = Real::new(options());
     real.execute(batch(1, 0, b"x", 1));
