@@ -39,10 +39,13 @@ def check_relay(shop, broker):
     """A browser and a client of the broker each get what the other sends."""
 
     def connect():
-        # The relay fails a session whose turn is the broker that is not active.
+        # The relay fails a session whose turn is the broker that is not active. Its ERROR can be lost in the close.
         client = Client(shop.port, websocket=True, wait=False)
-        wait_until(lambda: client.connection.is_connected() or not client.inbox.errors.empty(), SECONDS, "the relay's answer")
-        return client if client.inbox.errors.empty() else client.drop()
+
+        def is_refused():
+            return client.inbox.disconnected or not client.inbox.errors.empty()
+        wait_until(lambda: client.connection.is_connected() or is_refused(), SECONDS, "the relay's answer")
+        return client.drop() if is_refused() else client
 
     with wait_until(connect, SECONDS, "a session of the relay", pause=0.5) as browser, Client(broker.port("stomp")) as direct:
         for sender, receiver, topic in (browser, direct, "/topic/up"), (direct, browser, "/topic/down"):
