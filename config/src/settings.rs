@@ -179,8 +179,7 @@ pub(crate) fn read(
     let name = reader.text("name", "localhost");
     let persistence_enabled = reader.bool("persistence-enabled", true);
     let core_subscription_names = reader.bool("amqp-use-core-subscription-naming", false);
-    let older = reader.optional_text("temporary-queue-namespace");
-    let uuid_namespace = reader.optional_text("uuid-namespace").or(older);
+    let uuid_namespace = uuid_namespace(core, findings);
     let journal = journal::read(core, findings);
     let wildcards = addresses::wildcards(core, findings);
     let literal_match_markers = literal_match_markers(core, findings);
@@ -265,6 +264,12 @@ pub(crate) fn read(
         rbac,
         effective: Vec::new(),
     }
+}
+
+fn uuid_namespace(core: &Element, findings: &mut Findings) -> Option<String> {
+    let mut reader = Reader::new(Some(core), "", findings);
+    let older = reader.optional_text("temporary-queue-namespace");
+    reader.optional_text("uuid-namespace").or(older)
 }
 
 /// Artemis starts without a cluster connection or group that it cannot use. A replicated broker must not: it would serve

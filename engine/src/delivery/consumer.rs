@@ -165,6 +165,37 @@ impl Consumers {
         }
     }
 
+    /// The queue of a new consumer, and the selector that the consumer must apply. A stream's reader applies it instead.
+    fn open_source(
+        &mut self,
+        router: &mut Router<'_>,
+        from: ConnectionId,
+        open: &ConsumerOpen,
+        selector: Option<Selector>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(QueueId, Option<Selector>), Refusal> {
+        let Some((address, options)) = router.store.state().stream_in(&open.address) else {
+            return Ok((find_source(router, from, open, turn)?, selector));
+        };
+        let roles = role_filter(router.store, router.clients, from, open, None);
+        let request = StreamRequest {
+            open,
+            address,
+            options,
+            selector,
+            roles,
+        };
+        let queue = self.streams.open(
+            router.store,
+            router.clients,
+            router.pages,
+            from,
+            request,
+            turn,
+        )?;
+        Ok((queue, None))
+    }
+
     pub(crate) fn try_open_consumer(
         &mut self,
         router: &mut Router<'_>,
@@ -188,30 +219,8 @@ impl Consumers {
         let stopped = session.is_some_and(|session| session.stopped);
         let selector = Selector::parse(&open.selector)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let is_stream = router.store.state().stream_in(&open.address);
-        let (queue_id, selector) = match is_stream {
-            Some((address, options)) => {
-                let roles = role_filter(router.store, router.clients, from, open, None);
-                let request = StreamRequest {
-                    open,
-                    address,
-                    options,
-                    selector,
-                    roles,
-                };
-                let queue = self.streams.open(
-                    router.store,
-                    router.clients,
-                    router.pages,
-                    from,
-                    request,
-                    turn,
-                )?;
-                (queue, None)
-            }
-            None => (find_source(router, from, open, turn)?, selector),
-        };
-        let is_stream = is_stream.is_some();
+        let is_stream = router.store.state().stream_in(&open.address).is_some();
+        let (queue_id, selector) = self.open_source(router, from, open, selector, turn)?;
         let has_client_session = router.clients.client_session_of(from);
         let queue = router.store.queue(queue_id);
         let own_subscription = queue
