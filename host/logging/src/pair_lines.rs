@@ -158,7 +158,8 @@ fn activation_forced(epoch: u64) -> Line {
 
 fn voters_changed(voters: &[String]) -> Line {
     if voters.is_empty() {
-        return arbiters::VOTING_ENDED.line( "Quorum voting ended: this pair has no voters left, so its isolation-policy applies. Start the missing brokers, or add \
+        return arbiters::VOTING_ENDED.line(
+            "Quorum voting ended: this pair has no voters left, so its isolation-policy applies. Start the missing brokers, or add \
              a witness.",
         );
     }
