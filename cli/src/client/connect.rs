@@ -169,7 +169,7 @@ impl Broker {
     /// # Errors
     /// The broker is unreachable or refuses the connection.
     pub fn open(&mut self, mode: Mode) -> Result<Session, Failure> {
-        let mut session = self.log_in(|it| Session::open(&it.url, &it.login, mode))?;
+        let mut session = self.log_in(|it| it.open_session(mode))?;
         if let Some(client_id) = &self.client_id {
             session.retry(|session| session.identify(client_id, true))?;
         }
@@ -179,6 +179,12 @@ impl Broker {
     /// As [`Broker::open`], over AMQP.
     pub fn open_amqp(&mut self) -> Result<amqp::Connection, Failure> {
         self.log_in(|it| amqp::Connection::open(&it.url, &it.login, it.client_id.as_deref()))
+    }
+
+    fn open_session(&self, mode: Mode) -> Result<Session, Error> {
+        let mut url = self.url.clone();
+        url.client_id = self.client_id.clone().or(url.client_id);
+        Session::open(&url, &self.login, mode)
     }
 
     fn log_in<T>(&mut self, open: impl Fn(&Self) -> Result<T, Error>) -> Result<T, Failure> {
@@ -217,7 +223,7 @@ impl Broker {
     /// # Errors
     /// As [`Broker::open`].
     pub fn open_another(&self, mode: Mode) -> Result<Session, Error> {
-        let mut session = Session::open(&self.url, &self.login, mode)?;
+        let mut session = self.open_session(mode)?;
         if let Some(client_id) = &self.client_id {
             session.retry(|session| session.identify(client_id, false))?;
         }

@@ -268,6 +268,7 @@ fn session_options(url: &BrokerUrl, login: &Login, mode: Mode) -> SessionOptions
             user: login.user.clone().or_else(|| url.user.clone()),
             password: login.password.clone().or_else(|| url.password.clone()),
         },
+        client_id: url.client_id.clone(),
         is_transacted: mode == Mode::Transacted,
         large_message_size_min: url.large_from as u64,
         ..SessionOptions::default()

@@ -66,6 +66,8 @@ pub struct BrokerUrl {
     /// Used where the command line names none.
     pub user: Option<String>,
     pub password: Option<String>,
+    /// Sent in the request for a session, where a connection router reads it.
+    pub client_id: Option<String>,
 }
 
 impl Default for BrokerUrl {
@@ -90,6 +92,7 @@ impl Default for BrokerUrl {
             asks_for_http: false,
             user: None,
             password: None,
+            client_id: None,
         }
     }
 }
@@ -182,6 +185,7 @@ impl BrokerUrl {
             "httpEnabled" => self.asks_for_http = value.eq_ignore_ascii_case("true"),
             "user" => self.user = Some(value.to_owned()),
             "password" => self.password = Some(value.to_owned()),
+            "clientID" => self.client_id = Some(value.to_owned()),
             _ => {}
         }
         Some(())

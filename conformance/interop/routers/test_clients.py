@@ -2,6 +2,7 @@
 """Real clients of the four protocols are redirected, accepted and refused, by each type of key."""
 
 import ssl
+import subprocess
 from types import SimpleNamespace
 
 import pytest
@@ -13,6 +14,7 @@ from routers.routing import (
     SERVER_UNAVAILABLE,
     USE_ANOTHER_SERVER,
     acceptors,
+    ask,
     await_target,
     connack,
     connectors,
@@ -22,8 +24,8 @@ from routers.routing import (
     routers,
     static,
 )
-from support.broker import changes, free_offset
-from support.jolokia import Managed
+from support.broker import PASSWORD, USER, changes, free_offset
+from support.jolokia import Managed, queue, read
 from support.paths import REPOSITORY
 from support.stomp_py import Client
 
@@ -66,6 +68,17 @@ def site(share_broker):
 def test_a_jms_client_is_redirected_unless_its_key_is_local(site, jms, protocol):
     assert jms.served_by(protocol, site.redirect, f"FOO-{protocol}", site.both) == [site.target]
     assert jms.served_by(protocol, site.redirect, f"OWN-{protocol}", site.both) == [site.front]
+
+
+@pytest.mark.parametrize(("name", "in_url", "options", "broker"), [
+    ("by-option", "", ["--clientID", "OWN-option"], "front"),
+    ("by-url", "&clientID=OWN-url", [], "front"),
+    ("by-both", "&clientID=OWN-both", ["--clientID", "FOO-both"], "target")])
+def test_a_command_is_routed_by_its_client_id(site, program, name, in_url, options, broker):
+    url = f"tcp://127.0.0.1:{site.redirect}?reconnectAttempts=3{in_url}"
+    subprocess.run([program, "producer", "--url", url, "--user", USER, "--password", PASSWORD, "--destination", f"queue://{name}",
+                    "--message-count", "1", *options], check=True, timeout=120)
+    assert [it for it in site.both if ask(it, read(queue(name), "MessageCount")).get("value") == 1] == [getattr(site, broker)]
 
 
 @pytest.mark.parametrize(("protocol", "text"), [("core", "AMQ229240"), ("amqp", "partition rejected this connection"),
