@@ -38,7 +38,8 @@ AMQP = Provider("qpid-javax", "ha-qpid", "amqp://{}:5672?amqp.idleTimeout=8000&t
 OPENWIRE = Provider("openwire-5.19", "ha-openwire", "tcp://{}:61616",
                     "failover:({})?maxReconnectDelay=1000&nested.connectionTimeout=3000&nested.wireFormat.maxInactivityDuration=8000")
 # Behind a load balancer they ignore the addresses that the brokers announce.
-BALANCED = {"core-balanced": CORE._replace(url="{}?reconnectAttempts=-1&useTopologyForLoadBalancing=false"),
+BALANCED = {"core-balanced": CORE._replace(
+                url="{}?initialConnectAttempts=-1&reconnectAttempts=-1&useTopologyForLoadBalancing=false"),
             "amqp-jms-balanced": AMQP._replace(url=f"{AMQP.url}&failover.amqpOpenServerListAction=IGNORE")}
 JMS_PROVIDERS = {"core": CORE, "core57": CORE_2_57, "amqp-jms": AMQP, "openwire": OPENWIRE, **BALANCED}
 # By how many of the brokers their URL names, too; the one that they find tells them of the other.
