@@ -12,6 +12,7 @@ mod first_bytes;
 mod http;
 mod log_lines;
 pub mod options;
+mod peer_probe;
 mod proxy;
 pub mod registry;
 mod relay;
@@ -326,7 +327,7 @@ impl Acceptor {
                     }
                     // This broker may have taken over while it looked for the active one.
                     if *self.context.serves.borrow() {
-                        return Some(self.connection(wire, new, read, origin, handshake));
+                        return Some(self.connection(wire, new, read, origin, self.handshake()));
                     }
                 }
                 let topology = self.shown_topology(protocol, peer.ip(), topology);

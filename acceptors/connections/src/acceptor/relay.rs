@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
-use hind_core::codec::{Dialect, Frame};
 use hind_core::relay::{ActiveBroker, FirstRequest, FrameBoundary, RelayHandshake};
 use hind_logging::line::Line;
 use hind_model::time::Instant;
@@ -21,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Acceptor;
 use super::descriptors::ClientPermit;
+use super::peer_probe::LastProbe;
 use crate::acceptor::options::{AcceptorOptions, WhilePassive};
 use crate::connection::Protocol;
 use crate::socket::Socket;
@@ -30,9 +30,7 @@ const RELAYS_MAX: usize = 4096;
 /// How long a client may take to send its first request.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the active broker may take to accept a connection, or to answer a probe.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long the result of a probe is reused.
-const PROBE_VALIDITY: Duration = Duration::from_millis(500);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the active broker may be silent before it is probed, and how long it then has to answer. Together they are the
 /// time after which the replication link counts as lost.
 const SILENCE: Duration = Duration::from_secs(1);
@@ -42,8 +40,6 @@ const TAKEOVER_WAIT: Duration = Duration::from_millis(1_500);
 const REDIRECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The size of each of a relay's two buffers, in bytes.
 const BUFFER: usize = 8 << 10;
-/// The longest answer to a probe, in bytes.
-const ANSWER_MAX: usize = 64 << 10;
 
 /// The relay state of one acceptor.
 #[derive(Debug)]
@@ -51,8 +47,7 @@ pub(super) struct Relays {
     /// The ports of the broker's acceptors that speak Core, in the order of the configuration.
     core_ports: Arc<[u16]>,
     permits: Semaphore,
-    /// The last probe and when it ended. Locked during a probe, so that concurrent clients share it.
-    probed: tokio::sync::Mutex<Option<(Instant, Option<ActiveBroker>)>>,
+    pub last_probe: LastProbe,
     redirected: Mutex<RedirectedHosts>,
 }
 
@@ -61,7 +56,7 @@ impl Relays {
         Self {
             core_ports,
             permits: Semaphore::new(RELAYS_MAX),
-            probed: tokio::sync::Mutex::default(),
+            last_probe: LastProbe::default(),
             redirected: Mutex::default(),
         }
     }
@@ -80,7 +75,7 @@ impl Relays {
 
     /// How far `port` is above the port of the acceptor behind the broker's own connector. If no acceptor has the
     /// connector's port, it is taken to be mapped to the first one.
-    fn port_offset(&self, port: u16, own_connector: Option<&str>) -> i32 {
+    pub fn port_offset(&self, port: u16, own_connector: Option<&str>) -> i32 {
         let announced = own_connector.and_then(host_and_port).map(|(_, port)| port);
         let listening = announced.filter(|port| self.core_ports.contains(port));
         let base = listening.or(self.core_ports.first().copied());
@@ -146,10 +141,13 @@ impl Acceptor {
                 let follows = timeout(FIRST_REQUEST_TIMEOUT, follows_redirects(client, read)).await;
                 needs_relay |= follows.ok()? == Some(false);
             }
-            match needs_relay {
-                true => self.upstream(topology).await,
-                false => None,
+            if needs_relay && let Some(upstream) = self.upstream(topology).await {
+                return Some(upstream);
             }
+            if request == FirstRequest::FailoverCheck && topology.active.is_some() {
+                self.hold_while_peer_refuses(topology).await;
+            }
+            None
         };
         let Some(Some(mut upstream)) = closing.run_until_cancelled(connecting).await else {
             return false;
@@ -230,7 +228,7 @@ impl Acceptor {
     }
 
     /// Connects with TLS exactly if this acceptor has it.
-    async fn connect(&self, address: &str) -> io::Result<Socket> {
+    pub(super) async fn connect(&self, address: &str) -> io::Result<Socket> {
         let dialer = self.context.peers.dialer();
         if self.options.tls.is_none() {
             let socket = dialer.resolver().connect(address).await?;
@@ -241,46 +239,6 @@ impl Acceptor {
             socket @ Socket::Tls(_) => Ok(socket),
             _ => Err(io::ErrorKind::Unsupported.into()),
         }
-    }
-
-    /// The counterpart of this acceptor at the peer, if the peer is active.
-    async fn active_broker(&self, topology: &Topology) -> Option<ActiveBroker> {
-        let clock = &self.context.clock;
-        let mut probed = self.relays.probed.lock().await;
-        if let Some((at, found)) = &*probed
-            && clock.monotonic().since(*at) < PROBE_VALIDITY
-        {
-            return found.clone();
-        }
-        let found = timeout(CONNECT_TIMEOUT, self.locate(topology)).await;
-        let found = found.ok().flatten();
-        *probed = Some((clock.monotonic(), found.clone()));
-        found
-    }
-
-    async fn locate(&self, topology: &Topology) -> Option<ActiveBroker> {
-        let address = topology.failover_candidate()?;
-        let socket = self.context.peers.dialer().connect(address).await.ok()?;
-        let active = probe(socket, Dialect::Artemis, &topology.node_id).await?;
-        let mut active = active.or_reach(self.context.peers.dialer().reach());
-        if topology.active.is_some() || active.backup.is_none() {
-            // The peer may have another backup than this broker. With security it names none.
-            active.backup.clone_from(&self.context.turn.pair_address);
-        }
-        let own = active.backup.as_deref();
-        let offset = self.relays.port_offset(self.options.port, own);
-        if offset == 0 {
-            return Some(active);
-        }
-        // The port is inferred, so it gets no client's credentials before it has answered for the same node.
-        let active = active.with_port_offset(offset)?;
-        let dialect = match self.protocols.contains(&Protocol::Core) {
-            true => Dialect::Artemis,
-            false => Dialect::HornetQ,
-        };
-        let socket = self.connect(&active.address).await.ok()?;
-        probe(socket, dialect, &topology.node_id).await?;
-        Some(active)
     }
 
     /// Ends when the peer answers neither heartbeats nor a probe, and this broker does not take over. A client would notice a
@@ -399,20 +357,6 @@ async fn follows_redirects(client: &mut Socket, read: &mut BytesMut) -> Option<b
     }
 }
 
-/// The broker behind `socket`, if it is the active one of this node.
-async fn probe(mut socket: Socket, dialect: Dialect, node_id: &str) -> Option<ActiveBroker> {
-    send(&mut socket, &mut ActiveBroker::probe(dialect))
-        .await
-        .ok()?;
-    let mut read = BytesMut::new();
-    loop {
-        if let Some(frame) = Frame::take(&mut read, ANSWER_MAX).ok()? {
-            return ActiveBroker::from_answer(&frame).filter(|it| *it.node_id == *node_id);
-        }
-        socket.read_buf(&mut read).await.ok().filter(|it| *it > 0)?;
-    }
-}
-
 /// Copies both directions until one side closes. `downward` is set once the handshake is over.
 async fn forward(
     handshake: &mut RelayHandshake,
@@ -462,7 +406,7 @@ async fn forward(
 }
 
 /// Writes all of `bytes` and frees their memory.
-async fn send(socket: &mut Socket, bytes: &mut BytesMut) -> io::Result<()> {
+pub(super) async fn send(socket: &mut Socket, bytes: &mut BytesMut) -> io::Result<()> {
     socket.write_all(&std::mem::take(bytes)).await?;
     socket.flush().await
 }

@@ -20,6 +20,9 @@ use crate::connection::{LoginSource, Protocol, close_gracefully};
 use crate::socket::Socket;
 use crate::socket::outbox::Outbox;
 
+/// The interval at which the state of the peer is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// The broker that serves a client.
 pub(super) enum ServedBy {
     ThisBroker,
@@ -31,8 +34,6 @@ impl Acceptor {
     /// Finds out which broker serves a new client. While that is unknown the client is held briefly: redirected to a broker
     /// that has just died, it would wait longer.
     pub(super) async fn served(&self, is_core: bool, closing: &CancellationToken) -> ServedBy {
-        /// The interval at which the state of the peer is polled.
-        const POLL_INTERVAL: Duration = Duration::from_millis(50);
         let mut serves = self.context.serves.subscribe();
         let arrived = self.context.clock.monotonic();
         while !*serves.borrow_and_update() {
@@ -55,6 +56,24 @@ impl Acceptor {
             }
         }
         ServedBy::ThisBroker
+    }
+
+    /// Holds a Core client that would be redirected, until the peer accepts clients or this broker serves. A peer that stops
+    /// closes its acceptors before its replication link.
+    ///
+    /// Between a redirect and its next attempt, Artemis's client still applies topology updates as if it were connected to
+    /// this broker. If another connection of its factory learns of a takeover then, the client keeps only the peer's address.
+    pub(super) async fn hold_while_peer_refuses(&self, topology: &Topology) {
+        let mut serves = self.context.serves.subscribe();
+        let probing = async {
+            while !self.peer_accepts_clients(topology).await {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            _ = serves.wait_for(|serves| *serves) => {}
+            _ = timeout(self.hold_time(true), probing) => {}
+        }
     }
 
     /// How long a client is held while no broker is known to serve.
