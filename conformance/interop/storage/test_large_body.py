@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support import raw_amqp
-from support.broker import wait_until
+from support.broker import acceptor_parameters, wait_until
 from support.raw_stomp import RawStomp, encode
 
 pytestmark = [pytest.mark.exclusive, pytest.mark.hind_only]
@@ -109,7 +109,8 @@ def files(broker):
 
 @pytest.fixture(scope="module")
 def broker(share_broker):
-    return share_broker()
+    # A client without heart-beats sends nothing while it reads and hashes a body, which can take longer than the default TTL.
+    return share_broker(configure=acceptor_parameters("stomp", connectionTtl=-1))
 
 
 @pytest.fixture
