@@ -88,6 +88,7 @@ struct Acceptor {
     stopped: AtomicBool,
     /// The tokens that new connections watch.
     closing: Mutex<Closing>,
+    peer_probe: peer_probe::PeerProbe,
     relays: relay::Relays,
     attempts: Option<attempts::Attempts>,
 }

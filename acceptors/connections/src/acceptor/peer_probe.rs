@@ -1,32 +1,67 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A passive broker's probe of whether its peer accepts Core clients as the active broker.
 
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use hind_core::codec::{Dialect, Frame};
 use hind_core::relay::ActiveBroker;
 use hind_model::time::Instant;
-use hind_model::topology::Topology;
-use tokio::io::AsyncReadExt;
+use hind_model::topology::{Topology, host_and_port};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 use super::Acceptor;
-use super::relay::{CONNECT_TIMEOUT, send};
+use super::options::AcceptorOptions;
 use crate::connection::Protocol;
 use crate::socket::Socket;
 
+/// How long the active broker may take to accept a connection, or to answer a probe.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a relay reuses the result of a probe.
 const PROBE_VALIDITY: Duration = Duration::from_millis(500);
 /// The longest answer to a probe, in bytes.
 const ANSWER_MAX: usize = 64 << 10;
 
-/// The last probe of one acceptor, and when it ended. Locked during a probe, so that concurrent clients share it.
-pub(super) type LastProbe = tokio::sync::Mutex<Option<(Instant, Probed)>>;
+/// The probe state of one acceptor.
+#[derive(Debug)]
+pub(super) struct PeerProbe {
+    /// The ports of the broker's acceptors that speak Core, in the order of the configuration.
+    core_ports: Arc<[u16]>,
+    /// The last probe, and when it ended. Locked during a probe, so that concurrent clients share it.
+    last: tokio::sync::Mutex<Option<(Instant, Probed)>>,
+}
+
+impl PeerProbe {
+    pub fn new(core_ports: Arc<[u16]>) -> Self {
+        Self {
+            core_ports,
+            last: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// The argument of [`PeerProbe::new`] for a broker with these acceptors.
+    pub fn core_ports<'a>(all: impl Iterator<Item = &'a AcceptorOptions>) -> Arc<[u16]> {
+        let speaks_core =
+            |it: &&AcceptorOptions| it.protocols.iter().any(|it| it.protocol == Protocol::Core);
+        all.filter(speaks_core).map(|it| it.port).collect()
+    }
+
+    /// How far `port` is above the port of the acceptor behind the broker's own connector. If no acceptor has the
+    /// connector's port, it is taken to be mapped to the first one.
+    fn port_offset(&self, port: u16, own_connector: Option<&str>) -> i32 {
+        let announced = own_connector.and_then(host_and_port).map(|(_, port)| port);
+        let listening = announced.filter(|port| self.core_ports.contains(port));
+        let base = listening.or(self.core_ports.first().copied());
+        i32::from(port) - i32::from(base.unwrap_or(port))
+    }
+}
 
 /// The result of a probe.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Probed {
+struct Probed {
     /// The peer's connector has answered as the active broker.
     is_active: bool,
     /// The peer's acceptor that corresponds to this one.
@@ -44,11 +79,25 @@ impl Acceptor {
         self.probe_peer(topology, Duration::ZERO).await.is_active
     }
 
+    /// Connects with TLS exactly if this acceptor has it.
+    pub(super) async fn connect(&self, address: &str) -> io::Result<Socket> {
+        let dialer = self.context.peers.dialer();
+        if self.options.tls.is_none() {
+            let socket = dialer.resolver().connect(address).await?;
+            socket.set_nodelay(true)?;
+            return Ok(Socket::Plain(socket));
+        }
+        match dialer.connect(address).await? {
+            socket @ Socket::Tls(_) => Ok(socket),
+            _ => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+
     /// Probes, unless a probe has ended later than `age_max` before this call.
     async fn probe_peer(&self, topology: &Topology, age_max: Duration) -> Probed {
         let clock = &self.context.clock;
         let asked = clock.monotonic();
-        let mut last = self.relays.last_probe.lock().await;
+        let mut last = self.peer_probe.last.lock().await;
         if let Some((ended, probed)) = &*last
             && ended.after(age_max) > asked
         {
@@ -78,7 +127,7 @@ impl Acceptor {
             active.backup.clone_from(&self.context.turn.pair_address);
         }
         let own = active.backup.as_deref();
-        let offset = self.relays.port_offset(self.options.port, own);
+        let offset = self.peer_probe.port_offset(self.options.port, own);
         if offset == 0 {
             return Some(active);
         }
@@ -105,5 +154,30 @@ async fn probe(mut socket: Socket, dialect: Dialect, node_id: &str) -> Option<Ac
             return ActiveBroker::from_answer(&frame).filter(|it| *it.node_id == *node_id);
         }
         socket.read_buf(&mut read).await.ok().filter(|it| *it > 0)?;
+    }
+}
+
+/// Writes all of `bytes` and frees their memory.
+pub(super) async fn send(socket: &mut Socket, bytes: &mut BytesMut) -> io::Result<()> {
+    socket.write_all(&std::mem::take(bytes)).await?;
+    socket.flush().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_counterpart_of_an_acceptor_is_as_far_from_the_connector_on_both_brokers() {
+        let probe = PeerProbe::new([61617, 61616].into());
+        for (port, connector, offset) in [
+            (61616, Some("b:61616"), 0),
+            (61617, Some("b:61616"), 1),
+            (5445, Some("b:61616"), 5445 - 61616),
+            (61617, Some("mapped:30000"), 0),
+            (61617, None, 0),
+        ] {
+            assert_eq!(probe.port_offset(port, connector), offset, "{port}");
+        }
     }
 }

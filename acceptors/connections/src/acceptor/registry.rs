@@ -20,6 +20,7 @@ use tokio_util::task::TaskTracker;
 
 use super::Acceptor;
 use super::binding::{Bound, bind};
+use super::peer_probe::PeerProbe;
 use super::relay::Relays;
 use crate::acceptor::options::AcceptorOptions;
 use crate::connection::SharedContext;
@@ -93,7 +94,7 @@ impl Acceptors {
         context: &Arc<SharedContext>,
         connections: &TaskTracker,
     ) -> Self {
-        let ports = Relays::core_ports(options.iter());
+        let ports = PeerProbe::core_ports(options.iter());
         let acceptor = |options| Acceptor::closed(options, &ports, context, connections);
         Self {
             all: options.into_iter().map(acceptor).collect(),
@@ -115,7 +116,7 @@ impl Acceptors {
         connections: &TaskTracker,
     ) -> Result<Vec<Line>, Line> {
         let (name, lock) = (options.name.clone(), options.lock.clone());
-        let ports = Relays::core_ports(self.all.iter().map(|it| &it.options).chain([&options]));
+        let ports = PeerProbe::core_ports(self.all.iter().map(|it| &it.options).chain([&options]));
         let acceptor = Acceptor::closed(options, &ports, context, connections);
         acceptor.stopped.store(lock.is_some(), Ordering::Relaxed);
         self.all.push(acceptor);
@@ -336,7 +337,8 @@ impl Acceptor {
             connected: AtomicUsize::new(0),
             stopped: AtomicBool::new(false),
             closing: Mutex::default(),
-            relays: Relays::new(Arc::clone(core_ports)),
+            peer_probe: PeerProbe::new(Arc::clone(core_ports)),
+            relays: Relays::new(),
         })
     }
 

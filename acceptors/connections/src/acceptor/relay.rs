@@ -4,14 +4,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
 use hind_core::relay::{ActiveBroker, FirstRequest, FrameBoundary, RelayHandshake};
 use hind_logging::line::Line;
 use hind_model::time::Instant;
-use hind_model::topology::{Topology, host_and_port};
+use hind_model::topology::Topology;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -20,8 +19,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::Acceptor;
 use super::descriptors::ClientPermit;
-use super::peer_probe::LastProbe;
-use crate::acceptor::options::{AcceptorOptions, WhilePassive};
+use super::peer_probe::{CONNECT_TIMEOUT, send};
+use crate::acceptor::options::WhilePassive;
 use crate::connection::Protocol;
 use crate::socket::Socket;
 
@@ -29,8 +28,6 @@ use crate::socket::Socket;
 const RELAYS_MAX: usize = 4096;
 /// How long a client may take to send its first request.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the active broker may take to accept a connection, or to answer a probe.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the active broker may be silent before it is probed, and how long it then has to answer. Together they are the
 /// time after which the replication link counts as lost.
 const SILENCE: Duration = Duration::from_secs(1);
@@ -44,19 +41,14 @@ const BUFFER: usize = 8 << 10;
 /// The relay state of one acceptor.
 #[derive(Debug)]
 pub(super) struct Relays {
-    /// The ports of the broker's acceptors that speak Core, in the order of the configuration.
-    core_ports: Arc<[u16]>,
     permits: Semaphore,
-    pub last_probe: LastProbe,
     redirected: Mutex<RedirectedHosts>,
 }
 
 impl Relays {
-    pub fn new(core_ports: Arc<[u16]>) -> Self {
+    pub fn new() -> Self {
         Self {
-            core_ports,
             permits: Semaphore::new(RELAYS_MAX),
-            last_probe: LastProbe::default(),
             redirected: Mutex::default(),
         }
     }
@@ -64,22 +56,6 @@ impl Relays {
     /// Records that a client of `host` is sent away. `true`: this host keeps coming back.
     pub fn keeps_coming_back(&self, host: IpAddr, now: Instant) -> bool {
         self.redirected.lock().visit(host, now)
-    }
-
-    /// The argument of [`Relays::new`] for a broker with these acceptors.
-    pub fn core_ports<'a>(all: impl Iterator<Item = &'a AcceptorOptions>) -> Arc<[u16]> {
-        let speaks_core =
-            |it: &&AcceptorOptions| it.protocols.iter().any(|it| it.protocol == Protocol::Core);
-        all.filter(speaks_core).map(|it| it.port).collect()
-    }
-
-    /// How far `port` is above the port of the acceptor behind the broker's own connector. If no acceptor has the
-    /// connector's port, it is taken to be mapped to the first one.
-    pub fn port_offset(&self, port: u16, own_connector: Option<&str>) -> i32 {
-        let announced = own_connector.and_then(host_and_port).map(|(_, port)| port);
-        let listening = announced.filter(|port| self.core_ports.contains(port));
-        let base = listening.or(self.core_ports.first().copied());
-        i32::from(port) - i32::from(base.unwrap_or(port))
     }
 }
 
@@ -225,20 +201,6 @@ impl Acceptor {
             active,
             _permits: permits,
         })
-    }
-
-    /// Connects with TLS exactly if this acceptor has it.
-    pub(super) async fn connect(&self, address: &str) -> io::Result<Socket> {
-        let dialer = self.context.peers.dialer();
-        if self.options.tls.is_none() {
-            let socket = dialer.resolver().connect(address).await?;
-            socket.set_nodelay(true)?;
-            return Ok(Socket::Plain(socket));
-        }
-        match dialer.connect(address).await? {
-            socket @ Socket::Tls(_) => Ok(socket),
-            _ => Err(io::ErrorKind::Unsupported.into()),
-        }
     }
 
     /// Ends when the peer answers neither heartbeats nor a probe, and this broker does not take over. A client would notice a
@@ -405,29 +367,9 @@ async fn forward(
     }
 }
 
-/// Writes all of `bytes` and frees their memory.
-pub(super) async fn send(socket: &mut Socket, bytes: &mut BytesMut) -> io::Result<()> {
-    socket.write_all(&std::mem::take(bytes)).await?;
-    socket.flush().await
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_counterpart_of_an_acceptor_is_as_far_from_the_connector_on_both_brokers() {
-        let relays = Relays::new([61617, 61616].into());
-        for (port, connector, offset) in [
-            (61616, Some("b:61616"), 0),
-            (61617, Some("b:61616"), 1),
-            (5445, Some("b:61616"), 5445 - 61616),
-            (61617, Some("mapped:30000"), 0),
-            (61617, None, 0),
-        ] {
-            assert_eq!(relays.port_offset(port, connector), offset, "{port}");
-        }
-    }
 
     #[test]
     fn a_host_counts_as_stuck_only_while_it_keeps_coming_back() {
