@@ -54,7 +54,7 @@ def container(image: Path, network: Network, tmp_path: Path) -> Container:
     return Container(image, tmp_path / "a", network.namespace("a"))
 
 
-def test_the_dockerfile_has_the_settings_of_the_archive(image: Path, archive: Path, ready_made: Path | None) -> None:
+def test_the_dockerfile_has_the_settings_of_the_archive(image: Path) -> None:
     config = json.loads((image / "config.json").read_text())["config"]
     lines = [line.split(" ", 1) for line in (SOURCES / "Dockerfile").read_text().split("FROM scratch\n")[1].splitlines()]
     last, check = dict(lines), config["Healthcheck"]
@@ -64,7 +64,11 @@ def test_the_dockerfile_has_the_settings_of_the_archive(image: Path, archive: Pa
     assert [json.loads(last[word]) for word in ["ENTRYPOINT", "CMD", "VOLUME"]] == [config["Entrypoint"], config["Cmd"], [*config["Volumes"]]]
     times = "--interval={}s --timeout={}s --start-period={}s".format(*(check[name] // 10**9 for name in ["Interval", "Timeout", "StartPeriod"]))
     assert last["HEALTHCHECK"] == f"{times} --retries={check['Retries']} CMD {json.dumps(check['Test'][1:])}"
-    assert not ready_made or archive.stat().st_size <= 20 * 2**20
+
+
+@pytest.mark.given("--packages")
+def test_the_image_of_a_release_is_at_most_20_mib(archive: Path) -> None:
+    assert archive.stat().st_size <= 20 * 2**20
 
 
 @pytest.mark.parametrize("user", ["1001:1001", "1000770000:0"])
