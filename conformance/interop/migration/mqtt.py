@@ -35,7 +35,10 @@ def resume(clients: Clients, prefix: str, name: str) -> tuple[RawMqtt, bool]:
     """Connects to a persistent session, and says whether the broker had it."""
     level = SESSIONS[name][0] if name in SESSIONS else 4
     client = clients.mqtt(min(level, max(levels(clients))))
-    return client, client.connect(f"{prefix}-{name}", clean=False, keepalive=KEEPALIVE_SECONDS, p17=NEVER_EXPIRES).present
+    # Artemis's CONNACK waits for its journal and its deliveries do not, so it can violate [MQTT-3.2.0-1]. Hind must not.
+    connack = client.connect(f"{prefix}-{name}", clean=False, keepalive=KEEPALIVE_SECONDS, p17=NEVER_EXPIRES,
+                             may_be_overtaken=clients.broker.running == "artemis")
+    return client, connack.present
 
 
 class Sessions:

@@ -135,15 +135,18 @@ class RawMqtt:
         self.socket.sendall(data)
 
     def connect(self, client: str, clean: bool = True, keepalive: int = 60, will: tuple[str, str | bytes] | None = None,
-                **values: Any) -> Packet:
-        """CONNECT with these properties (`p17=60`: identifier 17); `will` is (topic, payload). The answer is the CONNACK."""
+                may_be_overtaken: bool = False, **values: Any) -> Packet:
+        """CONNECT with these properties (`p17=60`: identifier 17); `will` is (topic, payload). The answer is the CONNACK.
+
+        With `may_be_overtaken`, other packets may arrive before the CONNACK. They are read after it.
+        """
         flags = 0xC0 | (2 if clean else 0) | (4 if will else 0)
         body = text("MQIsdp" if self.version == 3 else "MQTT") + bytes([self.version, flags]) + struct.pack(">H", keepalive)
         body += self.properties(numbered(values)) + text(client)
         if will:
             body += self.properties({}) + text(will[0]) + text(will[1])
         self.send(packet(CONNECT, body + text("a") + text("a")))
-        return self.expect(CONNACK)
+        return self.pick(CONNACK) if may_be_overtaken else self.expect(CONNACK)
 
     def properties(self, values: Mapping[int, Any]) -> bytes:
         return written(values) if self.version == 5 else b""
@@ -193,6 +196,15 @@ class RawMqtt:
         came = self.packet(seconds)
         assert came is not None, f"wanted a packet {kind}, the broker closed the connection"
         assert came.kind == kind, f"wanted a packet {kind}, got {came}"
+        return came
+
+    def pick(self, kind: int) -> Packet:
+        """The first packet of this kind. Those before it stay unread."""
+        earlier = b""
+        while (came := self.packet()) is not None and came.kind != kind:
+            earlier += packet(came.kind, came.body, came.flags)
+        assert came is not None, f"wanted a packet {kind}, the broker closed the connection"
+        self.buffer = earlier + self.buffer
         return came
 
     def assert_silent(self, seconds: float = 0.3) -> None:
