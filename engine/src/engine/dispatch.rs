@@ -13,7 +13,7 @@ use crate::audit_log::messages::audit_delivered;
 use crate::delivery::redelivery::expire_message;
 use crate::fate::Fate;
 use crate::keys::ConsumerKey;
-use crate::queue::Queue;
+use crate::paging::depage_limit::depage_window;
 use crate::queue::dispatch::{Guarded, RoundLimits, all_deliveries};
 use crate::queue_operation::packet_id::deliver_packets;
 use crate::queue_operation::remove::remove_messages;
@@ -96,12 +96,15 @@ impl Engine {
 
 /// Delivers one portion of a queue's ready messages to consumers with credit.
 fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
+    let Some(queue) = router.store.queue(id) else {
+        return;
+    };
+    let has_redistributor = queue.has_redistributor();
+    let has_read_ahead = !queue.cursor().ahead.is_empty();
     let limits = RoundLimits {
         unsettled: router.store.settings().limits.unsettled,
         deliveries: router.store.portion(),
-    };
-    let Some(has_redistributor) = router.store.queue(id).map(Queue::has_redistributor) else {
-        return;
+        read_ahead: has_read_ahead.then(|| depage_window(router.store, id)),
     };
     let before = turn.events.len();
     let Some(dispatched) = router.store.dispatch(id, limits, turn) else {

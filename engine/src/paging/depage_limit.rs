@@ -19,7 +19,7 @@ const SHARE_UNDER_PRESSURE: u64 = 8;
 /// The interval between warnings for one queue, as in Artemis.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
-pub(super) fn depage_window(store: &Store, id: QueueId) -> Window {
+pub(crate) fn depage_window(store: &Store, id: QueueId) -> Window {
     let queue = store.queue(id);
     let address = queue.and_then(|queue| store.address(queue.address_id()));
     let Some(settings) = address.map(|address| &address.settings) else {

@@ -6,7 +6,7 @@ pub(crate) mod admission;
 pub(crate) mod chunk;
 pub(crate) mod damage;
 pub(crate) mod depage;
-mod depage_limit;
+pub(crate) mod depage_limit;
 pub(crate) mod history;
 pub(crate) mod intake;
 pub(crate) mod non_destructive;

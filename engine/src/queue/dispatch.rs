@@ -6,6 +6,7 @@ use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
 
 use super::Queue;
 use super::consumer::Consumer;
+use super::depage_limit::Window;
 use super::roster::Rank;
 use super::standby::Standby;
 use crate::client_session::ClientSessions;
@@ -66,6 +67,8 @@ pub(crate) struct RoundLimits {
     pub unsettled: usize,
     /// The deliveries of the round.
     pub deliveries: usize,
+    /// The depage window, if the queue has read messages ahead.
+    pub read_ahead: Option<Window>,
 }
 
 impl Queue {
@@ -118,7 +121,7 @@ impl Queue {
                 dispatched.unfinished = true;
                 return;
             }
-            let next = self.next_pair(limits.unsettled, &mut budget);
+            let next = self.next_pair(&limits, &mut budget);
             dispatched.examined = SCAN_BUDGET - budget;
             let Some((key, id)) = next else {
                 dispatched.unfinished = budget == 0;
@@ -143,22 +146,22 @@ impl Queue {
     /// The next consumer that can take a message, with that message. `None` also if the budget runs out.
     pub(super) fn next_pair(
         &mut self,
-        unsettled_max: usize,
+        limits: &RoundLimits,
         budget: &mut usize,
     ) -> Option<(ConsumerKey, MessageId)> {
         if self.groups.is_some() && !self.offer_freed(budget) {
             return None;
         }
         if let Some(key) = self.exclusive {
-            return self.next_of_exclusive(key, unsettled_max, budget);
+            return self.next_of_exclusive(key, limits.unsettled, budget);
         }
         if let Some(key) = self.available.only().filter(|_| self.scanners.is_none()) {
             // The common case: a single consumer needs no round robin.
-            return Some((key, self.ask(key, unsettled_max, budget)?));
+            return Some((key, self.ask(key, limits, budget)?));
         }
         let mut asked = None;
         while let Some(next) = self.next_to_ask(asked) {
-            if let Some(id) = self.ask(next.key, unsettled_max, budget) {
+            if let Some(id) = self.ask(next.key, limits, budget) {
                 self.round_robin.finish();
                 return Some((next.key, id));
             }
@@ -186,17 +189,17 @@ impl Queue {
             .min()
     }
 
-    /// The consumer's next message, unless it has reached the limit of unsettled deliveries. If it has none, it is not asked again
-    /// until one arrives for it.
+    /// The consumer's next message, unless it has reached the limit of unsettled deliveries or its share of the messages that are
+    /// read ahead. If it has none, it is not asked again until one arrives for it.
     #[inline]
     fn ask(
         &mut self,
         key: ConsumerKey,
-        unsettled_max: usize,
+        limits: &RoundLimits,
         budget: &mut usize,
     ) -> Option<MessageId> {
         *budget = budget.checked_sub(1)?;
-        if self.consumers[&key].unsettled.len() >= unsettled_max {
+        if self.consumers[&key].unsettled.len() >= limits.unsettled {
             return None;
         }
         let next = self.next_for(key, budget);
@@ -206,7 +209,11 @@ impl Queue {
                 None => self.consumer_changed(key),
             }
         }
-        next
+        match limits.read_ahead {
+            // The consumer waits at this message, because skipping it would change the order.
+            Some(window) => next.filter(|id| self.share_allows(key, *id, window)),
+            None => next,
+        }
     }
 
     /// The next message of a consumer. `None` also if the budget runs out.

@@ -117,7 +117,7 @@ impl Queue {
         }
     }
 
-    /// Checks that no consumer can take a ready message; for a queue whose dispatch has ended.
+    /// Checks that no consumer can take a message; for a queue whose dispatch has ended.
     pub(crate) fn check_dispatched(&self, unsettled_max: usize) {
         if self.is_suspended() || self.options.non_destructive {
             return;
@@ -126,7 +126,15 @@ impl Queue {
             let is_willing = consumer.can_receive()
                 && self.is_served(key)
                 && consumer.unsettled.len() < unsettled_max;
-            let left = is_willing.then(|| self.first_for(*key, consumer)).flatten();
+            if !is_willing {
+                continue;
+            }
+            let offered = self.first_offered_ahead(*key);
+            if offered.is_some() && self.cursor.ahead.held_by(*key).messages > 0 {
+                // Its share may be full.
+                continue;
+            }
+            let left = offered.or_else(|| self.first_for(*key, consumer));
             assert_eq!(
                 left,
                 None,
@@ -134,6 +142,14 @@ impl Queue {
                 self.name()
             );
         }
+    }
+
+    fn first_offered_ahead(&self, key: ConsumerKey) -> Option<MessageId> {
+        let offered = &self.scanners.as_ref()?.scan(key)?.returned;
+        let mut entries = offered.iter().filter_map(|(_, id)| self.entries.get(*id));
+        let is_for_it =
+            |it: &&Entry| it.place == Place::Ahead && self.other_owner(key, it).is_none();
+        entries.find(is_for_it).map(|it| it.message.id)
     }
 
     fn first_for(&self, key: ConsumerKey, consumer: &Consumer) -> Option<MessageId> {

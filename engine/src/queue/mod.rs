@@ -412,6 +412,7 @@ impl Queue {
             && self.cursor.ahead.contains(place)
         {
             entry.place = Place::Ahead;
+            self.cursor.ahead.release(place);
             self.offer_ahead(id, place);
             return None;
         }

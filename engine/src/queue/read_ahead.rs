@@ -20,7 +20,15 @@ use crate::storage::record::PagePlace;
 pub struct ReadAhead {
     found: OrderedMap<(PageId, u32), Found>,
     memory: Ledger,
-    by_finder: OrderedMap<Option<ConsumerKey>, Ledger>,
+    by_finder: OrderedMap<Option<ConsumerKey>, Charge>,
+}
+
+/// The messages charged to one consumer.
+#[derive(Clone, Copy, Debug, Default)]
+struct Charge {
+    all: Ledger,
+    /// Those of them that it has received.
+    delivered: Ledger,
 }
 
 /// One message that was read ahead.
@@ -30,6 +38,8 @@ struct Found {
     size: u64,
     /// The consumer that last received it, or else the one it was found for; `None`: that consumer has closed.
     finder: Option<ConsumerKey>,
+    /// Whether that consumer has received it, and it has not become deliverable again.
+    is_delivered: bool,
 }
 
 impl ReadAhead {
@@ -40,7 +50,22 @@ impl ReadAhead {
 
     /// The messages charged to a consumer, or (`None`) to closed consumers.
     pub(crate) fn found_for(&self, finder: Option<ConsumerKey>) -> Ledger {
+        self.charge_of(finder).all
+    }
+
+    /// The messages that a consumer has received and not acknowledged.
+    pub(super) fn held_by(&self, consumer: ConsumerKey) -> Ledger {
+        self.charge_of(Some(consumer)).delivered
+    }
+
+    fn charge_of(&self, finder: Option<ConsumerKey>) -> Charge {
         self.by_finder.get(&finder).copied().unwrap_or_default()
+    }
+
+    /// Whether the message at this place was read ahead, and is not charged to this consumer.
+    pub(super) fn is_charged_to_other(&self, place: PagePlace, consumer: ConsumerKey) -> bool {
+        let found = self.found.get(&(place.page, place.index));
+        found.is_some_and(|it| it.finder != Some(consumer))
     }
 
     /// Whether no message was read ahead.
@@ -63,6 +88,7 @@ impl ReadAhead {
             message: message.id,
             size: message.size(),
             finder: Some(finder),
+            is_delivered: false,
         };
         self.count(found);
         self.found.insert((place.page, place.index), found);
@@ -77,7 +103,14 @@ impl ReadAhead {
 
     /// Charges a message to the consumer that receives it, if it was read ahead.
     pub(super) fn delivered_to(&mut self, place: PagePlace, consumer: ConsumerKey) {
-        self.charge_to(&(place.page, place.index), Some(consumer));
+        self.update((place.page, place.index), |found| {
+            (found.finder, found.is_delivered) = (Some(consumer), true);
+        });
+    }
+
+    /// Notes that a message is deliverable again. It stays charged to the same consumer.
+    pub(super) fn release(&mut self, place: PagePlace) {
+        self.update((place.page, place.index), |it| it.is_delivered = false);
     }
 
     /// Charges the messages of a closing consumer to the closed consumers.
@@ -86,14 +119,16 @@ impl ReadAhead {
             let found = self.found.iter();
             let own = found.filter(|(_, found)| found.finder == Some(consumer));
             let own: Vec<(PageId, u32)> = own.map(|(place, _)| *place).collect();
-            own.iter().for_each(|place| self.charge_to(place, None));
+            for place in own {
+                self.update(place, |it| it.finder = None);
+            }
         }
     }
 
-    fn charge_to(&mut self, place: &(PageId, u32), finder: Option<ConsumerKey>) {
-        if let Some(found) = self.found.get_mut(place) {
+    fn update(&mut self, place: (PageId, u32), change: impl FnOnce(&mut Found)) {
+        if let Some(found) = self.found.get_mut(&place) {
             let before = *found;
-            found.finder = finder;
+            change(found);
             let now = *found;
             self.discount(before);
             self.count(now);
@@ -103,14 +138,20 @@ impl ReadAhead {
     fn count(&mut self, found: Found) {
         self.memory.add(found.size);
         let of = self.by_finder.entry(found.finder).or_default();
-        of.add(found.size);
+        of.all.add(found.size);
+        if found.is_delivered {
+            of.delivered.add(found.size);
+        }
     }
 
     fn discount(&mut self, found: Found) {
         self.memory.subtract(found.size);
         if let Some(of) = self.by_finder.get_mut(&found.finder) {
-            of.subtract(found.size);
-            if of.messages == 0 {
+            of.all.subtract(found.size);
+            if found.is_delivered {
+                of.delivered.subtract(found.size);
+            }
+            if of.all.messages == 0 {
                 self.by_finder.remove(&found.finder);
             }
         }
@@ -207,7 +248,7 @@ impl Queue {
             let gone = finder
                 .is_some_and(|key| !self.scanners.as_ref().is_some_and(|it| it.contains(key)));
             assert!(!gone, "{}: {finder:?} has left", self.name());
-            of.messages
+            of.all.messages
         });
         assert_eq!(found.sum::<u64>(), sum.messages, "{}", self.name());
     }

@@ -100,8 +100,7 @@ pub(crate) fn remove_message(
         unit.push(Record::PacketCompleted { session, packet });
     }
     if let Some(place) = paged {
-        // This frees capacity for depaging.
-        store.mark_to_depage(queue_id);
+        store.mark_window_freed(queue_id);
         erase_paged(store, queue_id, place, message, unit, turn);
     } else if logs {
         unit.push(Record::Acknowledge {
@@ -128,9 +127,9 @@ pub(crate) fn remove_paged(
     if let Some((identity, is_durable)) = identity {
         mirror_departure(store, queued, identity, is_durable, fate, unit, turn);
     }
+    // Also for a message that is not in memory, because the address stops paging with its last one.
+    store.mark_window_freed(queued.queue);
     erase_paged(store, queued.queue, place, queued.message, unit, turn);
-    // The address stops paging with its last message.
-    store.mark_to_depage(queued.queue);
 }
 
 /// Acknowledges a message of a stored MQTT session. The record of its packet removes it from the queue's memory.

@@ -131,6 +131,15 @@ impl Store {
         self.pending.to_depage.insert(queue);
     }
 
+    /// Marks a queue that loses a depaged message. That frees capacity for depaging, and for a consumer whose share of the
+    /// read-ahead messages is full.
+    pub(crate) fn mark_window_freed(&mut self, id: QueueId) {
+        self.mark_to_depage(id);
+        if (self.queue(id)).is_some_and(|it| !it.cursor().ahead.is_empty()) {
+            self.mark_dirty(id);
+        }
+    }
+
     #[inline]
     pub(crate) fn to_depage(&self) -> &Marked {
         &self.pending.to_depage

@@ -207,7 +207,7 @@ fn prepare_acknowledgement(
 
 /// Reserves a message for the branch again after it has moved from its page to the journal.
 fn reserve_unpaged(store: &mut Store, id: QueueId, message: MessageId, origin: ConnectionId) {
-    store.mark_to_depage(id);
+    store.mark_window_freed(id);
     let Some(queue) = store.queue_mut(id) else {
         return;
     };

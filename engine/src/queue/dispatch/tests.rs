@@ -15,6 +15,12 @@ use super::*;
 use crate::queue::Entry;
 use crate::queue::consumer::Consumer;
 
+const UNLIMITED: RoundLimits = RoundLimits {
+    unsettled: usize::MAX,
+    deliveries: usize::MAX,
+    read_ahead: None,
+};
+
 struct Run {
     random: Random,
     queue: Queue,
@@ -148,7 +154,7 @@ impl Run {
             let expected = self.expected();
             let found = (0..100_000).find_map(|_| {
                 let mut budget = [3, 20, SCAN_BUDGET][self.below(3) as usize];
-                let pair = self.queue.next_pair(usize::MAX, &mut budget);
+                let pair = self.queue.next_pair(&UNLIMITED, &mut budget);
                 (pair.is_some() || budget > 0).then_some(pair)
             });
             assert_eq!(found, Some(expected), "seed {seed}");

@@ -53,6 +53,7 @@ pub(crate) mod paging;
 mod pair_files;
 mod pairs;
 mod purging;
+mod read_ahead;
 mod reload;
 mod required_roles;
 mod resource_limits;
