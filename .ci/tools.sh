@@ -50,7 +50,7 @@ install_packages() {
     install_debian etcd:etcd-server slapd:slapd haproxy:haproxy ip:iproute2 mkfs.ext4:e2fsprogs shellcheck:shellcheck \
         mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go chromium:chromium prometheus:prometheus \
         umoci:umoci skopeo:skopeo jq:jq mmdebstrap:mmdebstrap lintian:lintian dpkg-shlibdeps:dpkg-dev xz:xz-utils curl:curl \
-        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user
+        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user libdeflate-gzip:libdeflate-tools
 }
 
 make_venv() {

@@ -27,7 +27,7 @@ RECEIVE = ["consumer", "--message-count=1", "--verbose", "--break-on-null", "--r
 
 @pytest.fixture(scope="module")
 def archive(packages: Callable[[str], Path]) -> Path:
-    needs("umoci", "skopeo", "jq")
+    needs("umoci", "skopeo", "jq", "libdeflate-gzip")
     (found,) = packages("image").glob("hind-*-image-*.tar")
     return found
 
