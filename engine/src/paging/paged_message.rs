@@ -67,7 +67,7 @@ pub(crate) fn deliver_from_page(
             position_of(store.state(), place),
             turn.now.wall,
         );
-        store.mark_window_freed(queue);
+        store.mark_to_depage(queue);
     }
     true
 }

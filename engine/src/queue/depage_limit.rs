@@ -21,7 +21,8 @@ pub(crate) struct Window {
 
 impl Queue {
     /// Whether more may be read ahead for a consumer with a filter. Each gets an equal share of the window, less what
-    /// closed consumers have left, and at least one message. So a consumer that does not acknowledge blocks no other.
+    /// closed consumers have left, and at least one message. So a consumer that does not acknowledge blocks no other,
+    /// unless messages of its groups fill their shares.
     pub(super) fn may_search(&self, key: ConsumerKey, window: Window) -> bool {
         let ahead = &self.cursor.ahead;
         let (own, left) = (ahead.found_for(Some(key)), ahead.found_for(None));
