@@ -6,6 +6,10 @@ use crate::instance;
 use crate::print_line;
 use hind_acceptors::startup::assembly::COMPATIBLE_WITH;
 use hind_engine::storage::Level;
+use std::sync::OnceLock;
+
+/// The commit of the sources, which the program passes in. It is empty if the build did not find one.
+pub static COMMIT: OnceLock<&str> = OnceLock::new();
 
 pub fn version() -> Outcome {
     let instance = instance::from_environment();
@@ -22,7 +26,7 @@ pub fn version() -> Outcome {
 /// The line of `--version`. Scripts cut words out of it, so it stays one line and grows only at its end.
 pub fn build() -> String {
     let line = format!("{} format level {}", name(), Level::HIGHEST);
-    match env!("HIND_BUILT_FROM") {
+    match COMMIT.get().copied().unwrap_or_default() {
         "" => line,
         commit => format!("{line} commit {commit:.12}"),
     }

@@ -12,7 +12,7 @@ const CLUSTER_USER: &str = "--cluster-user cu --cluster-password cp";
 macro_rules! recorded {
     ($name:literal) => {
         include_str!(concat!(
-            "../../../../config/tests/data/created/",
+            "../../../../../config/tests/data/created/",
             $name,
             ".xml"
         ))

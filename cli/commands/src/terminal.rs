@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Prints a line on standard output, formatted as by `format!`. Unless the format itself has a line break, the output is
 /// one line whatever the arguments hold.
-#[macro_export]
 macro_rules! print_line {
     ($format:literal $($arguments:tt)*) => {
         match $format.contains('\n') {
@@ -18,6 +17,7 @@ macro_rules! print_line {
         }
     };
 }
+pub(crate) use print_line;
 
 /// Prints one line on standard output. A reader that closed early, as `head` does, is not a failure.
 pub fn line(text: fmt::Arguments<'_>) {
