@@ -67,8 +67,10 @@ def is_selected(item, config):
 
 def lacks_level(item):
     mark, previous = item.get_closest_marker("previous_level"), item.config.getoption("--previous-hind")
-    if mark and previous and format_level(previous) != mark.args[0]:
-        return f"--previous-hind of format level {mark.args[0]}"
+    if mark and previous:
+        level, or_later = mark.args[0], mark.kwargs.get("or_later", False)
+        if format_level(previous) < level or (format_level(previous) > level and not or_later):
+            return f"--previous-hind of format level {level}" + " or later" * or_later
     return None
 
 

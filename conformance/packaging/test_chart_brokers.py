@@ -29,7 +29,8 @@ CHANGED = {"broker": {"properties": "globalMaxSize=100M"}}
 BROKEN = {"broker": {"xml": "<id-cache-size>many</id-cache-size"}}
 ONE_WORKER = {"nodeSelector": {"kubernetes.io/hostname": WORKERS[0]}}
 RELEASED_CHART, UNRELEASED_CHART = EARLIER_CHARTS / "f18f6152.tgz", EARLIER_CHARTS / "cde6c9d9.tgz"
-LATEST_CHART = EARLIER_CHARTS / "ca94e426.tgz"
+# These have a StatefulSet for each pair.
+LATER_CHARTS = [EARLIER_CHARTS / "ca94e426.tgz", EARLIER_CHARTS / "af398302.tgz"]
 
 
 @pytest.fixture(scope="module")
@@ -342,10 +343,10 @@ def test_a_reinstalled_pair_waits_for_the_pod_with_the_messages(site: Site, volu
 
 
 def earlier_releases() -> Iterator[Any]:
-    for chart in [RELEASED_CHART, UNRELEASED_CHART, LATEST_CHART]:
+    for chart in [RELEASED_CHART, UNRELEASED_CHART, *LATER_CHARTS]:
         for nodes in [1, 3]:
             for replicated in [False, True]:
-                is_quick = (chart, nodes, replicated) in [(RELEASED_CHART, 3, True), (UNRELEASED_CHART, 1, False), (LATEST_CHART, 1, True)]
+                is_quick = (chart, nodes, replicated) in [(RELEASED_CHART, 3, True), (UNRELEASED_CHART, 1, False), (LATER_CHARTS[-1], 1, True)]
                 marks = [] if is_quick else [pytest.mark.long]
                 yield pytest.param(chart, nodes, replicated, marks=marks, id=f"{chart.stem}-{nodes}-{replicated}")
 
@@ -359,7 +360,7 @@ def test_an_earlier_chart_upgrades_in_place(site: Site, chart: Path, nodes: int,
         site.client(pod, "producer", AWKWARD)
     claims, before = site.claims(), list(site.kubelet.pods.values())
     notes = site.deploy(values)
-    assert ("The pairs share one StatefulSet" in notes) == (replicated and nodes > 1 and chart != LATEST_CHART)
+    assert ("The pairs share one StatefulSet" in notes) == (replicated and nodes > 1 and chart not in LATER_CHARTS)
     assert site.claims() == claims
     assert all(pod.stopping for pod in before)
     for pod in site.active_pods(nodes):

@@ -119,6 +119,7 @@ def test_hinds_that_may_send_it_to_nobody_form_a_cluster(start_broker):
     assert not [it for it in nodes if WITHHELD in it.log_text()]
 
 
+@pytest.mark.given("--previous-hind")
 @pytest.mark.previous_level(3)
 def test_an_upgraded_node_goes_on_with_a_discovered_node_of_0_3_and_warns(request, hind):
     previous = request.config.getoption("--previous-hind")

@@ -10,7 +10,7 @@ from upgrade.clients import SECONDS, Stomp
 from upgrade.load import CONFIGURE, PADDING
 from upgrade.steps import replace, start_load
 
-pytestmark = [pytest.mark.given("--previous-hind"), pytest.mark.previous_level(3)]
+pytestmark = [pytest.mark.given("--previous-hind"), pytest.mark.previous_level(3, or_later=True)]
 
 # The load's queues that are mirrored. Only `consumed` has a consumer.
 MIRRORED = list(PADDING)

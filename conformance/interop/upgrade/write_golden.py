@@ -660,6 +660,7 @@ def main() -> None:
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
     parser.add_argument("--level", required=True, type=int, help="the format level that this program writes")
     parser.add_argument("--into", type=Path, help="a new folder (default: conformance/golden/level-LEVEL)")
+    parser.add_argument("--only", nargs="+", metavar="FOLDER", help="writes these folders in place of those of the level")
     options = parser.parse_args()
     folder = options.into or GOLDEN / f"level-{options.level}"
     writers: dict[str, Callable[[], None]] = {
@@ -672,10 +673,14 @@ def main() -> None:
         writers["mirror"] = lambda: write_mirror(options.hind, folder)
         writers["stamps"] = lambda: write_stamps(options.hind, folder)
         writers["history"] = lambda: write_history(options.hind, folder)
+    names = list(writers)
     if options.level == 4:
-        writers = {"quiet": lambda: write_quiet(options.hind, folder), "source": lambda: write_source_and_standby(options.hind, folder),
-                   "owner": lambda: write_owner(options.hind, folder), "drained": lambda: write_drained(options.hind, folder)}
-    missing = [write for name, write in writers.items() if not (folder / name).exists()]
+        added = {"quiet": lambda: write_quiet(options.hind, folder), "source": lambda: write_source_and_standby(options.hind, folder),
+                 "owner": lambda: write_owner(options.hind, folder), "drained": lambda: write_drained(options.hind, folder)}
+        writers, names = writers | added, list(added)
+    if not set(options.only or []) <= set(writers):
+        parser.error(f"--only takes some of: {' '.join(writers)}")
+    missing = [writers[name] for name in options.only or names if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")
     limit_time(300)

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::data_tools::data;
 use super::stomp::Stomp;
-use super::{check, files, golden, instance, list, read, text};
+use super::{check, files, golden, instance, level_4, list, read, text};
 use crate::program::Place;
 use crate::run::Running;
 
@@ -150,18 +150,22 @@ fn recovery_counts_what_a_damaged_file_has_lost_and_readers_get_the_rest() {
 
 #[test]
 fn a_history_that_compaction_has_rewritten_has_its_messages_and_no_file() {
-    let place = instance(&golden().join("level-4/quiet"), "", 0);
-    keep_histories(&place);
-    let broker = Running::start(&place, &[]);
-    check(&golden().join("level-4/quiet.json"), &place, broker.port);
-    let has_file = |name: &str| name.starts_with("hind-history-");
-    assert_eq!(super::files_named(&place.path("i/data"), &has_file), []);
+    for level in level_4() {
+        let place = instance(&level.join("quiet"), "", 0);
+        keep_histories(&place);
+        let broker = Running::start(&place, &[]);
+        check(&level.join("quiet.json"), &place, broker.port);
+        let has_file = |name: &str| name.starts_with("hind-history-");
+        assert_eq!(super::files_named(&place.path("i/data"), &has_file), []);
+    }
 }
 
 #[test]
 fn a_stored_offset_keeps_its_start_time() {
-    let place = instance(&golden().join("level-4/owner"), "", 0);
-    keep_histories(&place);
-    let broker = Running::start(&place, &[]);
-    check(&golden().join("level-4/owner.json"), &place, broker.port);
+    for level in level_4() {
+        let place = instance(&level.join("owner"), "", 0);
+        keep_histories(&place);
+        let broker = Running::start(&place, &[]);
+        check(&level.join("owner.json"), &place, broker.port);
+    }
 }

@@ -41,6 +41,11 @@ fn levels() -> Vec<PathBuf> {
     folders
 }
 
+/// The folders with the brokers of level 4: from its first builds, and from the release.
+fn level_4() -> [PathBuf; 2] {
+    ["level-4", "release-0.4.0"].map(|name| golden().join(name))
+}
+
 fn read(file: &Path) -> String {
     fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
@@ -177,7 +182,7 @@ fn check(file: &Path, place: &Place, port: u16) {
 
 #[test]
 fn a_killed_broker_of_every_level_has_all_its_messages_and_state() {
-    for level in levels() {
+    for level in levels().into_iter().chain([golden().join("release-0.4.0")]) {
         let place = instance(&level.join("single"), "", 0);
         let broker = Running::start(&place, &[]);
         check(&level.join("single.json"), &place, broker.port);
@@ -186,16 +191,18 @@ fn a_killed_broker_of_every_level_has_all_its_messages_and_state() {
 
 #[test]
 fn a_mirror_of_level_4_applies_the_events_that_were_waiting() {
-    let (level, [source_port, target_port]) = (golden().join("level-4"), free_ports());
-    let target = instance(&level.join("standby"), "", target_port);
-    let _target = Running::start(&target, &[]);
-    check(&level.join("standby.json"), &target, target_port);
-    let mirror =
-        read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &target_port.to_string());
-    let source = instance(&level.join("source"), &mirror, source_port);
-    let _source = Running::start(&source, &[]);
-    check(&level.join("source.json"), &source, source_port);
-    check(&level.join("caught-up.json"), &target, target_port);
+    for level in level_4() {
+        let [source_port, target_port] = free_ports();
+        let target = instance(&level.join("standby"), "", target_port);
+        let _target = Running::start(&target, &[]);
+        check(&level.join("standby.json"), &target, target_port);
+        let mirror =
+            read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &target_port.to_string());
+        let source = instance(&level.join("source"), &mirror, source_port);
+        let _source = Running::start(&source, &[]);
+        check(&level.join("source.json"), &source, source_port);
+        check(&level.join("caught-up.json"), &target, target_port);
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use hind_engine::storage::record::{Heuristic, Record, Table};
 use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Content, Level, Replay};
+use hind_engine::storage::{Content, Replay};
 use hind_ha::Settings;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 
@@ -17,17 +17,17 @@ use crate::scenarios::broker::*;
 const IN_A_BRANCH: u64 = 33;
 const IN_THE_COMMIT: u64 = 48;
 
-/// The levels that store these things each in its own way.
-fn levels() -> impl Iterator<Item = u32> {
-    2..=Level::THIRD.0
+/// The folders of the levels that store these things each in its own way.
+fn levels() -> [&'static str; 2] {
+    ["level-2", "level-3"]
 }
 
-fn journal(level: u32, node: &str) -> PathBuf {
-    let folder = format!("../conformance/golden/level-{level}/{node}/journal");
+fn journal(level: &str, node: &str) -> PathBuf {
+    let folder = format!("../conformance/golden/{level}/{node}/journal");
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(folder)
 }
 
-fn segments(level: u32, node: &str) -> BTreeMap<Segment, Vec<u8>> {
+fn segments(level: &str, node: &str) -> BTreeMap<Segment, Vec<u8>> {
     let read = |segment: Segment| {
         let bytes = fs::read(journal(level, node).join(segment.file_name()));
         Some((segment, bytes.ok()?))
@@ -35,7 +35,7 @@ fn segments(level: u32, node: &str) -> BTreeMap<Segment, Vec<u8>> {
     (1..).map(Segment).map_while(read).collect()
 }
 
-fn records(level: u32, node: &str) -> Vec<Record> {
+fn records(level: &str, node: &str) -> Vec<Record> {
     let (files, mut records) = (segments(level, node), Vec::new());
     let mut replay = Replay::new(files.keys().copied().collect());
     for (segment, bytes) in files {
@@ -150,13 +150,15 @@ fn large_transactions_have_their_outcomes() {
 
 #[test]
 fn a_drained_queue_is_read_before_its_removal() {
-    let records = records(4, "drained");
-    let mut rest = records
-        .iter()
-        .skip_while(|it| !matches!(it, Record::Drained(_)));
-    let Some(Record::Drained(drained)) = rest.next() else {
-        panic!("no drained queue")
-    };
-    assert_eq!((&*drained.name, &*drained.address), ("group.news", "news"));
-    assert!(rest.any(|it| *it == Record::QueueRemoved(drained.queue)));
+    for level in ["level-4", "release-0.4.0"] {
+        let records = records(level, "drained");
+        let mut rest = records
+            .iter()
+            .skip_while(|it| !matches!(it, Record::Drained(_)));
+        let Some(Record::Drained(drained)) = rest.next() else {
+            panic!("no drained queue")
+        };
+        assert_eq!((&*drained.name, &*drained.address), ("group.news", "news"));
+        assert!(rest.any(|it| *it == Record::QueueRemoved(drained.queue)));
+    }
 }
