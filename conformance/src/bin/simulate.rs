@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Runs simulations: one seed with its trace, a range of seeds, or as many as fit into some hours.
+//! Runs simulations: one seed with its trace, or a range of seeds. `.ci/search` runs fresh seeds for a given time.
 
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::seeds::{self, Seeds};
 use hind_conformance::simulator::swarm::Features;
 use hind_conformance::simulator::world::{self, Options};
 
-const USAGE: &str = "usage: simulate --seed N [--features A,B] | --survey A..B | --seeds A..B | --count N | --hours H | --planted BUG A..B";
+const USAGE: &str = "usage: simulate --seed N [--features A,B] | --survey A..B | --seeds A..B | --count N | --planted BUG A..B";
 
 /// The parsed command line.
 #[derive(Clone, Copy, Debug)]
@@ -18,8 +18,8 @@ enum Task {
     One(u64, Option<Features>),
     /// One line for each seed that fails, without shrinking.
     Survey(u64, u64),
-    /// Seeds from the first up to but not including the second, no new ones after the time.
-    Many(u64, u64, Option<Duration>),
+    /// Seeds from the first up to but not including the second.
+    Many(u64, u64),
     /// Like `Many`, with a planted bug that the checks must find.
     Planted(Planted, u64, u64),
 }
@@ -31,8 +31,8 @@ fn main() -> ExitCode {
     match parse(&arguments) {
         Some(Task::One(seed, features)) => one(seed, features),
         Some(Task::Survey(first, end)) => survey(first, end),
-        Some(Task::Many(first, end, time)) => many(first, end, time, None),
-        Some(Task::Planted(planted, first, end)) => many(first, end, None, Some(planted)),
+        Some(Task::Many(first, end)) => many(first, end, None),
+        Some(Task::Planted(planted, first, end)) => many(first, end, Some(planted)),
         None => {
             println!("{USAGE}");
             ExitCode::FAILURE
@@ -48,22 +48,14 @@ fn parse(arguments: &[&str]) -> Option<Task> {
             Some(Task::One(seed.parse().ok()?, Some(features)))
         }
         ["--survey", range] => parse_range(range).map(|(first, end)| Task::Survey(first, end)),
-        ["--seeds", range] => {
-            let (first, end) = parse_range(range)?;
-            Some(Task::Many(first, end, None))
-        }
+        ["--seeds", range] => parse_range(range).map(|(first, end)| Task::Many(first, end)),
         ["--planted", name, range] => {
             let (first, end) = parse_range(range)?;
             let mut all = Planted::ALL.into_iter();
             let planted = all.find(|planted| format!("{planted:?}") == *name)?;
             Some(Task::Planted(planted, first, end))
         }
-        ["--count", count] => Some(Task::Many(0, count.parse().ok()?, None)),
-        ["--hours", hours] => {
-            let hours: f64 = hours.parse().ok()?;
-            let time = Duration::try_from_secs_f64(hours * 3600.0).ok()?;
-            Some(Task::Many(fresh_seed(), u64::MAX, Some(time)))
-        }
+        ["--count", count] => Some(Task::Many(0, count.parse().ok()?)),
         _ => None,
     }
 }
@@ -71,12 +63,6 @@ fn parse(arguments: &[&str]) -> Option<Task> {
 fn parse_range(range: &str) -> Option<(u64, u64)> {
     let (first, end) = range.split_once("..")?;
     Some((first.parse().ok()?, end.parse().ok()?))
-}
-
-/// A seed from the wall clock, so that each long run covers new seeds.
-fn fresh_seed() -> u64 {
-    let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    since.map_or(0, |since| since.as_secs() * 1_000_000)
 }
 
 #[allow(clippy::print_stdout)]
@@ -125,12 +111,11 @@ fn one(seed: u64, features: Option<Features>) -> ExitCode {
 }
 
 #[allow(clippy::print_stdout)]
-fn many(first: u64, end: u64, time: Option<Duration>, planted: Option<Planted>) -> ExitCode {
+fn many(first: u64, end: u64, planted: Option<Planted>) -> ExitCode {
     let began = Instant::now();
     let outcome = seeds::run(Seeds {
         first,
         end,
-        time,
         planted,
     });
     print!("{}", outcome.counters);

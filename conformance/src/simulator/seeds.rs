@@ -5,7 +5,6 @@
 use std::panic;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
 
 use super::counters::Counters;
 use super::planted::Planted;
@@ -23,29 +22,24 @@ pub struct Outcome {
     pub failure: Option<(u64, String)>,
 }
 
-/// A range of seeds to run, with a time limit and a planted bug.
+/// A range of seeds to run, with a planted bug.
 #[derive(Clone, Copy, Debug)]
 pub struct Seeds {
     /// The first.
     pub first: u64,
     /// The one after the last.
     pub end: u64,
-    /// No new ones after this time.
-    pub time: Option<Duration>,
     /// Run them with this bug.
     pub planted: Option<Planted>,
 }
 
-/// Runs seeds until all have passed, one has failed, or the time is over.
+/// Runs seeds until all have passed or one has failed.
 pub fn run(seeds: Seeds) -> Outcome {
-    let began = Instant::now();
     let next = AtomicU64::new(seeds.first);
     let failed = AtomicBool::new(false);
     let outcome = Mutex::new(Outcome::default());
-    let over =
-        || failed.load(Ordering::Relaxed) || seeds.time.is_some_and(|time| began.elapsed() > time);
     let work = || {
-        while !over() {
+        while !failed.load(Ordering::Relaxed) {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= seeds.end {
                 break;

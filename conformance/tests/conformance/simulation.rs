@@ -305,7 +305,6 @@ fn pass(first: u64, count: u64) -> Counters {
     let outcome = seeds::run(Seeds {
         first,
         end: first + count,
-        time: None,
         planted: None,
     });
     if let Some((_, text)) = outcome.failure {
