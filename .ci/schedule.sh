@@ -17,9 +17,9 @@ read_times() {
     done < <(grep -v '^#' .ci/times.txt)
 }
 
-# plan NAME COMMAND…: adds a step for `run_planned`.
+# plan NAME COMMAND…: adds a step for `run_planned`, with the present deadline.
 plan() {
-    if is_selected "$1"; then planned[$1]=${*@Q}; fi
+    if is_selected "$1"; then planned[$1]="deadline=${deadline:?} required ${*@Q}"; fi
 }
 
 # Prints the planned steps. One that has not been measured comes first, since it may be long.
@@ -44,19 +44,8 @@ run_planned() {
         load=${measured_load[$name]:-$load_unknown}
         load=$((load < load_min ? load_min : load > capacity ? capacity : load))
         while (($(running_load) + load > capacity)); do wait -n || true; done
-        eval "required ${planned[$name]}" &
+        eval "${planned[$name]}" &
         job_load[$!]=$load
     done
     wait
-}
-
-# Writes the file that times.txt is a copy of.
-write_times() {
-    local name seconds cpu result
-    {
-        grep '^#' .ci/times.txt
-        while read -r result seconds cpu name; do
-            if [[ $result == passed && -v planned[$name] ]]; then echo "$seconds $cpu $name"; fi
-        done <"${results:?}" | sort -k3
-    } >"${logs:?}/times.txt"
 }

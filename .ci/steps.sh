@@ -14,6 +14,13 @@ trap 'rm -rf "$scratch"' EXIT
 # One line for each finished step: result, seconds, CPU seconds, name.
 results="$scratch/results"
 : >"$results"
+# The gate's choice of subjects, as `subjects.py choose` prints it.
+choice="$scratch/choice"
+idle="$PWD/.ci/idle"
+# The value of SECONDS at which a step is stopped; 0 for none.
+deadline=0
+# A line about a failed test, scenario or seed.
+failed_test='^(FAILED|ERROR) |^java[.]lang[.]AssertionError|^seed [0-9]+ failed| (---|[.][.][.]) FAILED$'
 
 # failure_excerpt NAME LOG: the output of a failed step without the lines about what went well, for the end of the run.
 failure_excerpt() {
@@ -25,14 +32,21 @@ failure_excerpt() {
 # failure_line NAME LOG: the step, the last line of its output, and the lines that name its failed tests, scenarios or seeds.
 failure_line() {
     printf 'failed step "%s": %s\n' "$1" "$(grep . "$2" | tail -n 1 | cut -c 1-240)"
-    awk '/^(FAILED|ERROR) |^java\.lang\.AssertionError|^seed [0-9]+ failed/ && ++shown <= 6 { print "    " substr($0, 1, 240) }' "$2"
+    awk -v failed="$failed_test" '$0 ~ failed && ++shown <= 6 { print "    " substr($0, 1, 240) }' "$2"
 }
+
+is_past_deadline() { ((deadline && SECONDS >= deadline)); }
 
 # required NAME COMMAND…: runs one step and prints its output in one piece. The other steps go on after a failure.
 # A step that cannot run prints a line that starts with "skipped: "; under CI=true that fails it.
+# A step that is stopped at its `deadline` is unfinished, unless one of its tests or seeds has failed already.
 required() {
     local name=$1 log status result=passed seconds user system TIMEFORMAT='%0R %0U %0S'
     shift
+    if is_past_deadline; then
+        echo "unfinished 0 0 $name" >>"$results"
+        return
+    fi
     log="$(mktemp "$scratch/step.XXXXXX")"
     # Not `|| status=$?`: that would switch `set -e` off inside the step.
     set +e
@@ -42,7 +56,9 @@ required() {
     # Maven prints colour codes, and no line end after them, even in batch mode.
     sed -i -e 's/\x1b\[[0-9;]*m//g' -e "\$a\\" "$log"
     read -r seconds user system < <(tail -n 1 "$log.time")
-    if ((status != 0)); then
+    if ((status == 124 || status == 137)) && is_past_deadline && ! grep -qE "$failed_test" "$log"; then
+        result=unfinished
+    elif ((status != 0)); then
         result=FAILED
     elif grep -q '^skipped: ' "$log"; then
         if [[ $CI == true ]]; then result=FAILED; else result=skipped; fi
@@ -83,16 +99,19 @@ needs() {
     done
 }
 
+# time_limit SECONDS: prints them, or the time until the deadline if that is shorter.
+time_limit() { echo $((!deadline || SECONDS + $1 <= deadline ? $1 : deadline > SECONDS ? deadline - SECONDS : 1)); }
+
 # within SECONDS COMMAND…: a command that hangs fails instead.
-within() { timeout --kill-after=20 "$@"; }
+within() { timeout --kill-after=20 "$(time_limit "$1")" "${@:2}"; }
 
-# at_idle_priority COMMAND…: runs on the CPU time that the suites leave. Linux divides CPU time among sessions first and
-# each broker has its own, so `nice` alone would still take half of it.
-at_idle_priority() {
-    setsid --wait sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"' idle timeout --kill-after=20 5000 "$@"
-}
+# at_idle_priority COMMAND…: runs on the CPU time that the suites leave.
+at_idle_priority() { "$idle" timeout --kill-after=20 "$(time_limit 5000)" "$@"; }
 
-# Prints the tests that were left out, the slowest steps and an excerpt of each failure; fails if a step failed or none ran.
+# steps_with RESULT: prints the names of the steps that have this result.
+steps_with() { awk -v result="$1" '$1 == result' "$results" | cut -d ' ' -f 4-; }
+
+# Prints the tests and subjects that were left out, the slowest steps and an excerpt of each failure; fails if a step failed or none ran.
 summary() {
     if [[ -s $scratch/left-out ]]; then
         printf '\n=== tests that were left out\n'
@@ -101,7 +120,12 @@ summary() {
     sort -k2,2rn "$results" >"$logs/steps.txt"
     printf '\n=== the ten slowest steps: result, seconds, CPU seconds\n'
     head "$logs/steps.txt"
-    if grep -q '^skipped ' "$results"; then printf '\n=== skipped steps\n%s\n' "$(grep '^skipped ' "$results" | cut -d ' ' -f 4-)"; fi
+    if [[ -n $(steps_with skipped) ]]; then printf '\n=== skipped steps\n%s\n' "$(steps_with skipped)"; fi
+    if grep -qs '^left-out ' "$choice"; then
+        printf '\n=== subjects that were left out for the budget: name, core-seconds, last pass\n'
+        sed -n 's/^left-out //p' "$choice"
+    fi
+    if [[ -n $(steps_with unfinished) ]]; then printf '\n=== steps that were left out for the time limit\n%s\n' "$(steps_with unfinished)"; fi
     if [[ -f $scratch/failures ]]; then cat "$scratch/failures"; fi
     printf '\n=== %d s in all; the times of all steps and the logs of failures are in %s\n' "$SECONDS" "$logs"
     # Last, because a CI service may show only the end of the output.

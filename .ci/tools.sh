@@ -48,9 +48,8 @@ install_debian() {
 
 install_packages() {
     install_debian etcd:etcd-server slapd:slapd haproxy:haproxy ip:iproute2 mkfs.ext4:e2fsprogs shellcheck:shellcheck \
-        mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go chromium:chromium prometheus:prometheus \
-        umoci:umoci skopeo:skopeo jq:jq mmdebstrap:mmdebstrap lintian:lintian dpkg-shlibdeps:dpkg-dev xz:xz-utils curl:curl \
-        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user libdeflate-gzip:libdeflate-tools
+        mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go jq:jq curl:curl \
+        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user
 }
 
 make_venv() {
@@ -99,36 +98,31 @@ install_java() {
 
 needs_commit() { git cat-file -e "$1^{commit}" 2>/dev/null || skip "this clone lacks the commit $1; run git fetch --unshallow"; }
 
-# build_release COMMIT FOLDER: builds that commit's program, unoptimised, as FOLDER/hind.
+# build_release COMMIT FOLDER: builds that commit's program as FOLDER/hind. Its own crates are not optimised, and it reuses the
+# dependencies that the tests have built.
 build_release() {
-    local source="$scratch/source-$1"
+    local source="$scratch/source-$1" shared
     needs_commit "$1"
+    shared=$(realpath -m "${CARGO_TARGET_DIR:-target}")
     mkdir "$source"
-    git archive "$1" | tar -x -C "$source"
-    (cd "$source" && CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 cargo build --quiet --locked --bin hind)
-    mv "$source/target/debug/hind" "$2"
+    git archive "$1" | tar -xm -C "$source"
+    sed -i '/^hind-[a-z-]*\.opt-level/d' "$source/Cargo.toml"
+    (cd "$source" && CARGO_BUILD_BUILD_DIR=$shared CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 cargo build --quiet --locked --bin hind)
+    cp "$source/target/debug/hind" "$2"
     rm -rf "$source"
 }
 
 install_release() { cached "release-$1" "$1" build_release "$1"; }
-
-conda_packages=(kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 docker-compose=5)
 
 # make_conda_prefix PACKAGE… FOLDER
 make_conda_prefix() {
     micromamba create --yes --quiet --channel conda-forge --prefix "${*: -1}/prefix" "${@:1:$#-1}"
 }
 
-install_mdbook() {
-    local package=mdbook=0.5
+# install_conda NAME PACKAGE…: installs them in the cache's folder NAME/prefix.
+install_conda() {
     needs micromamba
-    cached mdbook "$package" make_conda_prefix "$package"
-}
-
-install_rabbitmq() {
-    local package=rabbitmq-server=4
-    needs micromamba
-    cached rabbitmq "$package" make_conda_prefix "$package"
+    cached "$1" "${*:2}" make_conda_prefix "${@:2}"
 }
 
 # Unoptimised, which builds in a fraction of the time, except for the rpm's checksums.
@@ -140,10 +134,10 @@ build_packagers() {
     rm -rf "$1/target"
 }
 
-install_packaging() {
+install_packagers() {
+    install_debian umoci:umoci skopeo:skopeo mmdebstrap:mmdebstrap lintian:lintian dpkg-shlibdeps:dpkg-dev xz:xz-utils \
+        libdeflate-gzip:libdeflate-tools
     cached packagers "$(declare -f build_packagers)" build_packagers
-    needs micromamba
-    cached kubernetes "${conda_packages[*]}" make_conda_prefix "${conda_packages[@]}"
 }
 
 # run_pytest ARGUMENT…: tests the program in $hind. All tests together may take $suite_seconds, and each one $test_seconds if that is set.
@@ -158,14 +152,19 @@ packaging_tests() {
     PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" run_pytest "$@"
 }
 
+# install_tools CONDITION: installs the usual tools, and those of each subject for which `CONDITION SUBJECT…` succeeds.
 install_tools() {
     required "install: Debian packages" install_packages
     required "install: Python" install_python
     required "install: Node.js" install_node
     required "install: Java" install_java
-    required "install: packaging tools" install_packaging
-    required "install: RabbitMQ" install_rabbitmq
-    required "install: mdBook" install_mdbook
+    required "install: mdBook and cargo-deny" install_conda linters mdbook=0.5 cargo-deny=0.19
+    if "$1" web; then required "install: Chromium and Prometheus" install_debian chromium:chromium prometheus:prometheus; fi
+    if "$1" sites; then required "install: RabbitMQ" install_conda rabbitmq rabbitmq-server=4; fi
+    if "$1" packaging/linux; then required "install: packaging tools" install_packagers; fi
+    if "$1" packaging/linux packaging/kubernetes; then
+        required "install: Kubernetes" install_conda kubernetes kubernetes-{server,client}=1.34 kubernetes-helm=4.2 docker-compose=5
+    fi
 }
 
 # interop PATH OPTION…: runs a file or folder of conformance/interop.
