@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The commands of the `hind` program: arguments in, one command run, an exit status out.
+//!
+//! This crate is internal: any release may change it. To embed a broker, use the crate `hind`.
 #![forbid(unsafe_code)]
 
 mod arguments;
