@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use futures_core::future::BoxFuture;
 use hind_ha::peer::codec::Greeting;
 use hind_logging::catalogue::security;
 use hind_model::security::user::Credentials;
@@ -250,7 +251,17 @@ impl Dialer {
         Ok(client)
     }
 
-    async fn secure(
+    /// Boxed, because each crate that awaits an `async fn` compiles it again, and this one has all of a TLS handshake.
+    fn secure<'a>(
+        &'a self,
+        socket: TcpStream,
+        address: &'a str,
+        client: Option<&'a Client>,
+    ) -> BoxFuture<'a, io::Result<Socket>> {
+        Box::pin(self.handshake(socket, address, client))
+    }
+
+    async fn handshake(
         &self,
         socket: TcpStream,
         address: &str,

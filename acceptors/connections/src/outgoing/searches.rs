@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_core::future::BoxFuture;
 use hind_ha::cluster::{DiscoveryGroup, DnsGroup};
 use hind_ha::input::Input;
 use hind_ha::members::Search;
@@ -55,12 +56,15 @@ pub async fn follow(search: Search, context: &Arc<SharedContext>, addresses: Add
     run(search, Arc::new(found)).await;
 }
 
-async fn run(search: Search, found: Arc<Found>) {
-    let ended = &found.ended;
-    match &search {
-        Search::Udp(group) => ended.run_until_cancelled(listen(group, &found)).await,
-        Search::Dns { group, .. } => ended.run_until_cancelled(resolve(group, &found)).await,
-    };
+/// Boxed, because each crate that awaits an `async fn` compiles it again.
+fn run(search: Search, found: Arc<Found>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let ended = &found.ended;
+        match &search {
+            Search::Udp(group) => ended.run_until_cancelled(listen(group, &found)).await,
+            Search::Dns { group, .. } => ended.run_until_cancelled(resolve(group, &found)).await,
+        };
+    })
 }
 
 /// The addresses of one group. Each change is reported to the follower, or else to the node.
