@@ -224,6 +224,7 @@ impl Node {
         }
     }
 
+    #[inline]
     fn begin_turn(&mut self) {
         self.engine.begin_turn(self.work_budget);
         if let Some(replication) = &self.replication {
@@ -401,6 +402,7 @@ impl Node {
     }
 
     /// Bytes not yet handled or stored, here or by the replica: a host stops reading from clients while they are too many.
+    #[inline]
     pub fn backlog(&self) -> u64 {
         let here = self.storage.backlog() + self.engine.large_backlog();
         let there = self.replication.as_ref().map_or(0, Replication::backlog);
@@ -409,6 +411,7 @@ impl Node {
     }
 
     /// Takes the connections that the host is to stop (true) or resume reading from, because many of their commands wait.
+    #[inline]
     pub fn take_throttles(&mut self) -> impl Iterator<Item = (ConnectionId, bool)> {
         self.engine.take_throttles()
     }

@@ -55,10 +55,12 @@ impl Queries {
     }
 
     /// Collects the answers of this turn. With `abandon`, the queries that are still running end too.
+    #[inline]
     pub fn collect(&mut self, abandon: bool, engine: &mut Engine) {
         engine.take_answers(abandon, &mut self.answers);
     }
 
+    #[inline]
     pub fn take_answers(&mut self) -> impl Iterator<Item = Answered> {
         self.answers.drain(..)
     }

@@ -452,6 +452,7 @@ impl Credit {
     }
 
     /// Subtracts the cost of one message.
+    #[inline]
     pub fn charge(&mut self, message: &Message) {
         if self.messages != Self::UNLIMITED {
             self.messages -= 1;

@@ -192,6 +192,7 @@ impl Scratch {
     const KEPT: usize = 64 * 1024;
 
     /// An empty buffer. Its memory is reused once all parts that were split off it are dropped.
+    #[inline]
     pub fn bytes(&mut self) -> &mut BytesMut {
         if self.bytes.capacity() > Self::KEPT {
             self.bytes = BytesMut::new();
@@ -201,6 +202,7 @@ impl Scratch {
     }
 
     /// An empty string.
+    #[inline]
     pub fn text(&mut self) -> &mut String {
         if self.text.capacity() > Self::KEPT {
             self.text = String::new();
@@ -302,6 +304,7 @@ impl Segments {
     }
 
     /// Appends a payload: copied if small, else as a segment of its own.
+    #[inline]
     pub fn payload(&mut self, payload: &Bytes) {
         if payload.len() < Self::SHARED {
             self.tail.extend_from_slice(payload);
@@ -323,6 +326,7 @@ impl Segments {
     }
 
     /// The next segment to write.
+    #[inline]
     pub fn pop(&mut self) -> Option<Bytes> {
         if self.ready.is_empty() {
             self.seal();
@@ -332,6 +336,7 @@ impl Segments {
         Some(segment)
     }
 
+    #[inline]
     fn seal(&mut self) {
         if !self.tail.is_empty() {
             let sealed = self.tail.split().freeze();

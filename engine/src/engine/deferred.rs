@@ -55,6 +55,7 @@ pub(super) struct ClosingSession {
 }
 
 /// About how many bytes of memory a command holds.
+#[inline]
 pub fn command_size(command: &Command) -> u64 {
     let content = match command {
         Command::Send(_, send) => send.message.size(),
@@ -168,6 +169,7 @@ impl Engine {
     }
 
     /// Takes the connections that the host is to stop (true) or resume reading from, in order.
+    #[inline]
     pub fn take_throttles(&mut self) -> impl Iterator<Item = (ConnectionId, bool)> {
         self.deferred.throttles.drain(..)
     }

@@ -68,6 +68,7 @@ impl Engine {
     }
 
     /// Page reads under way for browsers, streams and bulk operations.
+    #[inline]
     pub(super) fn other_page_reads(&self) -> usize {
         self.consumers.browser_reads()
             + self.consumers.streams.reads()

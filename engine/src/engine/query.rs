@@ -54,6 +54,7 @@ impl Engine {
 
     /// Appends the answers that are complete and whose changes are durable. With `abandon`, all other queries fail: the
     /// node no longer runs the jobs or stores the records that they wait for.
+    #[inline]
     pub fn take_answers(&mut self, abandon: bool, answers: &mut Vec<Answered>) {
         self.management.take_answers(
             &self.store,

@@ -56,6 +56,7 @@ impl Default for Shares {
 }
 
 impl Shares {
+    #[inline]
     fn new(budget: u64, unfinished: u64) -> Self {
         let left = budget.saturating_mul(SHARES);
         Self {
@@ -136,6 +137,7 @@ impl Engine {
     /// Starts a turn in which the commands may use `budget` units of [work](crate::work), and all background work together a fixed
     /// multiple of that. The rest is left for later turns, which [`Engine::deadline`] asks for. An engine without this call has no
     /// budget.
+    #[inline]
     pub fn begin_turn(&mut self, budget: u64) {
         self.store.begin_turn(budget);
         self.shares = Shares::new(budget, self.shares.unfinished);

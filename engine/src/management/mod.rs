@@ -261,6 +261,7 @@ impl Management {
     }
 
     /// How many page reads are under way for bulk operations and for the jobs on histories.
+    #[inline]
     pub(crate) fn bulk_reads(&self) -> usize {
         self.awaiting_read.len() + self.history_jobs.reads()
     }

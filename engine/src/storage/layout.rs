@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 
 /// The destination of an encoder: a buffer, or a [`Counter`] of the length. One encoder serves both, so they cannot disagree.
 pub trait Sink {
@@ -39,6 +39,7 @@ pub trait Sink {
     }
 
     /// A length, then the bytes.
+    #[inline]
     fn block(&mut self, bytes: &[u8]) {
         self.count(bytes.len());
         self.put(bytes);
@@ -51,8 +52,9 @@ pub trait Sink {
 }
 
 impl Sink for BytesMut {
+    #[inline]
     fn put(&mut self, bytes: &[u8]) {
-        self.put_slice(bytes);
+        self.extend_from_slice(bytes);
     }
 }
 

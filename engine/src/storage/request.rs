@@ -213,6 +213,7 @@ pub struct Write {
 
 impl Write {
     /// How many bytes.
+    #[inline]
     pub fn len(&self) -> u64 {
         self.pieces.iter().map(|piece| piece.len() as u64).sum()
     }

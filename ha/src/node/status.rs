@@ -15,6 +15,7 @@ use crate::status::{NodeStatus, PairStatus, Phase};
 
 impl Node {
     /// The last time at which another broker was known to serve this node id, while this one is passive.
+    #[inline]
     pub fn served_elsewhere(&self) -> Option<Instant> {
         match &self.store {
             Some(store) => store.held_elsewhere(),
@@ -23,6 +24,7 @@ impl Node {
     }
 
     /// Whether the node may serve in a moment, so that a client should wait here.
+    #[inline]
     pub fn may_serve_soon(&self) -> bool {
         match (&self.activation, &self.store, &self.replication) {
             (Stage::AwaitingLock, Some(store), _) => store.may_take_over(),
@@ -87,6 +89,7 @@ impl Node {
     }
 
     /// Takes the answers to [`Input::Query`](crate::input::Input::Query). Every query gets exactly one.
+    #[inline]
     pub fn take_answers(&mut self) -> impl Iterator<Item = Answered> {
         self.queries.take_answers()
     }

@@ -166,6 +166,7 @@ impl Inner {
     }
 
     /// Whether the only active worker can execute the queue without being blocked for long.
+    #[inline]
     fn suits_idle_flush(&self) -> bool {
         self.pace.is_fast()
             && self.disk.is_some()
@@ -284,6 +285,7 @@ impl DiskQueue {
     }
 
     /// Wakes the disk thread if it has work and is asleep.
+    #[inline]
     fn wake_if_due(&self, inner: &mut Inner) {
         let due = match inner.wait {
             Wait::None => false,

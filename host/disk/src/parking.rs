@@ -102,6 +102,7 @@ impl Parking {
     }
 
     /// Whether all workers but one are held.
+    #[inline]
     pub fn is_complete(&self) -> bool {
         self.is_complete.load(Ordering::Relaxed)
     }

@@ -25,6 +25,7 @@ pub struct LargeBody {
 
 impl Body {
     /// How long it is, in bytes, wherever it lies.
+    #[inline]
     pub fn len(&self) -> u64 {
         match self {
             Self::Inline(bytes) => bytes.len() as u64,
@@ -38,6 +39,7 @@ impl Body {
     }
 
     /// The bytes, if they are in memory.
+    #[inline]
     pub fn inline(&self) -> Option<&Bytes> {
         match self {
             Self::Inline(bytes) => Some(bytes),
@@ -46,6 +48,7 @@ impl Body {
     }
 
     /// The file, if it lies in one.
+    #[inline]
     pub fn large(&self) -> Option<LargeBody> {
         match self {
             Self::Inline(_) => None,
@@ -54,11 +57,13 @@ impl Body {
     }
 
     /// Its length in bytes if it lies in a file, else 0.
+    #[inline]
     pub fn in_file(&self) -> u64 {
         self.large().map_or(0, |large| large.size)
     }
 
     /// What it takes of the memory, in bytes.
+    #[inline]
     pub fn in_memory(&self) -> u64 {
         self.inline().map_or(0, |bytes| bytes.len() as u64)
     }

@@ -75,6 +75,7 @@ impl Encoding {
 
 impl Message {
     /// Whether a Core producer has compressed the body (`compressLargeMessage`). Only Core clients inflate it themselves.
+    #[inline]
     pub fn is_compressed(&self) -> bool {
         // The first byte spares most messages the search of their properties.
         let may_be = |body: &Bytes| body.first() == Some(&ZLIB);
@@ -93,6 +94,7 @@ impl Message {
     /// The type of the message for consumers that do not use AMQP.
     ///
     /// A large AMQP body has not been validated: [`Kind::Text`] then holds only if the body turns out to be UTF-8.
+    #[inline]
     pub fn jms_kind(&self) -> Kind {
         let Some(encoding) = self.encoding() else {
             return self.kind;
@@ -124,6 +126,7 @@ impl Message {
     }
 
     /// The body that belongs to [`Message::jms_kind`].
+    #[inline]
     pub fn jms_body(&self) -> Cow<'_, Body> {
         match self.body.inline() {
             Some(object) if self.is_object_in_parts() => {
@@ -147,6 +150,7 @@ impl Message {
     }
 
     /// A Java object in several data sections is stored as plain bytes, without the length that Core puts before it.
+    #[inline]
     fn is_object_in_parts(&self) -> bool {
         self.kind == Kind::Bytes
             && self.original.as_ref().is_some_and(Original::is_whole)

@@ -110,16 +110,19 @@ impl Message {
 
     /// What it holds in memory, in bytes, for limits and ledgers: properties, a fixed overhead for the envelope, and the
     /// payload unless that lies in a file.
+    #[inline]
     pub fn size(&self) -> u64 {
         self.envelope_size() + self.body.in_memory()
     }
 
     /// How large it is in bytes, wherever its payload lies, for the credit of consumers and for `AMQSize`: who is given
     /// it has to take all of it.
+    #[inline]
     pub fn whole_size(&self) -> u64 {
         self.envelope_size() + self.body.len()
     }
 
+    #[inline]
     fn envelope_size(&self) -> u64 {
         const ENVELOPE: u64 = 64;
         let original = self.original.as_ref().map_or(0, |original| original.size());
@@ -127,6 +130,7 @@ impl Message {
     }
 
     /// Whether it was dead-lettered, expired, moved or diverted to its address.
+    #[inline]
     pub fn is_copy(&self) -> bool {
         self.properties.get(properties::ORIGINAL_ADDRESS).is_some()
     }
@@ -240,6 +244,7 @@ impl Message {
 
     /// What clients of JMS and STOMP are shown as `NATIVE_MESSAGE_ID`, unless it carries that: the text that a sender of AMQP has
     /// given it as its id (AMQP Binding for JMS 1.0, 3.2.1.1).
+    #[inline]
     pub fn native_id(&self) -> Option<Cow<'_, str>> {
         let id = self.original.as_ref().and(self.user_id.as_deref())?;
         if self.properties.get(properties::NATIVE_MESSAGE_ID).is_some() {
@@ -306,6 +311,7 @@ impl Message {
     }
 
     /// About how long they are together, in bytes.
+    #[inline]
     pub fn carried_size(&self) -> usize {
         self.properties.encoded().len() + self.lent().size()
     }
@@ -327,6 +333,7 @@ impl Message {
         }
     }
 
+    #[inline]
     fn lent(&self) -> ApplicationProperties<'_> {
         let original = self.original.as_ref();
         original.map(Original::properties).unwrap_or_default()

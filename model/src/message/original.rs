@@ -27,6 +27,7 @@ pub struct Original {
 
 impl Original {
     /// The encoding around a body that is stored separately.
+    #[inline]
     pub fn new(annotations: &[u8], head: &[u8], tail: &[u8]) -> Self {
         Self::of([annotations, head, tail], &[], false)
     }
@@ -79,6 +80,7 @@ impl Original {
     }
 
     /// The application properties that are read from this encoding.
+    #[inline]
     pub fn properties(&self) -> ApplicationProperties<'_> {
         match self.has_properties_in_place {
             true => ApplicationProperties::of(self.head()),
@@ -125,26 +127,31 @@ impl Original {
     }
 
     /// The annotations, the head and the tail as one slice.
+    #[inline]
     pub fn around(&self) -> &[u8] {
         &self.parts[..self.parts.len() - self.boundaries as usize]
     }
 
     /// The encoded `message-annotations` section; empty if there is none.
+    #[inline]
     pub fn annotations(&self) -> &[u8] {
         &self.parts[..self.annotations as usize]
     }
 
     /// The bare message up to the content of the body, or all of it if [`Original::is_whole`].
+    #[inline]
     pub fn head(&self) -> &[u8] {
         &self.parts[self.annotations as usize..][..self.head as usize]
     }
 
     /// The bytes after the content of the body, such as a footer.
+    #[inline]
     pub fn tail(&self) -> &[u8] {
         &self.around()[self.annotations as usize + self.head as usize..]
     }
 
     /// The bytes between the `data` sections of the body; see [`Original::in_parts`].
+    #[inline]
     pub fn section_boundaries(&self) -> &[u8] {
         &self.parts[self.parts.len() - self.boundaries as usize..]
     }
@@ -155,6 +162,7 @@ impl Original {
     }
 
     /// The memory that it takes, in bytes.
+    #[inline]
     pub fn size(&self) -> u64 {
         self.parts.len() as u64
     }

@@ -8,9 +8,10 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 
 use crate::value::core::{self, Cursor, DecodeError, put_block, skip_value};
+use crate::value::put::Put;
 
 /// The address a copied message was first sent to.
 pub const ORIGINAL_ADDRESS: &str = "_AMQ_ORIG_ADDRESS";
@@ -310,6 +311,7 @@ impl Properties {
     }
 
     /// The text of that property, if it is text.
+    #[inline]
     pub fn text(&self, name: &str) -> Option<&str> {
         match self.get(name)? {
             Value::Text(text) => Some(text),
@@ -381,6 +383,7 @@ pub struct Iter<'a>(Cursor<'a>);
 impl<'a> Iterator for Iter<'a> {
     type Item = (&'a str, Value<'a>);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         read_property(&mut self.0)
     }
@@ -392,6 +395,7 @@ pub struct PropertiesBuilder(BytesMut);
 
 impl PropertiesBuilder {
     /// A builder with a capacity of `bytes` bytes.
+    #[inline]
     pub fn with_capacity(bytes: usize) -> Self {
         Self(BytesMut::with_capacity(bytes))
     }

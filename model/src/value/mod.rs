@@ -3,3 +3,5 @@
 
 pub mod amqp;
 pub mod core;
+#[doc(hidden)]
+pub mod put;

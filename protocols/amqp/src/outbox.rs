@@ -5,11 +5,12 @@ mod tunnelled;
 
 use std::collections::VecDeque;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use hind_model::command::Outcome;
 use hind_model::event::Delivery;
 use hind_model::id::{DeliveryId, DownloadId, TransactionId};
 use hind_model::protocol::Download;
+use hind_model::value::put::Put;
 
 use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received, Transfer};
 use crate::context::Context;

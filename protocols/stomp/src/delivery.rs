@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Encodes a delivery as a MESSAGE frame. The opposite direction is in `convert`.
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Delivery;
 use hind_model::message::properties::{
@@ -10,6 +10,7 @@ use hind_model::message::properties::{
 };
 use hind_model::message::{Message, Value};
 use hind_model::protocol::{Outbound, Segments};
+use hind_model::value::put::Put;
 use smallvec::SmallVec;
 
 use crate::body::Content;

@@ -3,9 +3,9 @@
 
 use std::mem;
 
-use bytes::{BufMut, Bytes};
+use bytes::Bytes;
 
-use super::head::{CHECKED_FROM, HEAD, Head, generation, record_size};
+use super::head::{ALIGNMENT, CHECKED_FROM, HEAD, Head, generation, record_size};
 use crate::storage::checksum::BodyChecksums;
 use crate::storage::pieces::{OWN_PIECE, Pieces};
 use crate::storage::record::Record;
@@ -43,7 +43,7 @@ impl Collector {
 
     pub fn raw(&mut self, bytes: &[u8]) {
         self.pieces.reserve(bytes.len());
-        self.pieces.buffer.put_slice(bytes);
+        self.pieces.buffer.extend_from_slice(bytes);
         self.bytes += bytes.len() as u64;
     }
 
@@ -66,10 +66,10 @@ impl Collector {
         let own_piece = body.filter(|body| body.len() >= OWN_PIECE);
         self.pieces.reserve(size - own_piece.map_or(0, Bytes::len));
         let start = self.pieces.buffer.len();
-        self.pieces.buffer.put_slice(&head.encode(segment));
-        self.pieces.buffer.put_slice(&self.envelope);
+        self.pieces.buffer.extend_from_slice(&head.encode(segment));
+        self.pieces.buffer.extend_from_slice(&self.envelope);
         if let (Some(body), None) = (body, own_piece) {
-            self.pieces.buffer.put_slice(body);
+            self.pieces.buffer.extend_from_slice(body);
         }
         let mut checksum = crc32c::crc32c(&self.pieces.buffer[start + CHECKED_FROM..]);
         if let Some(body) = own_piece {
@@ -85,7 +85,8 @@ impl Collector {
         if let Some(body) = own_piece {
             self.pieces.share(body);
         }
-        self.pieces.buffer.put_bytes(0, size - written);
+        let padding = &[0; ALIGNMENT][..size - written];
+        self.pieces.buffer.extend_from_slice(padding);
         self.bytes += size as u64;
     }
 
@@ -100,9 +101,9 @@ impl Collector {
         };
         self.pieces.reserve(copied);
         let buffer = &mut self.pieces.buffer;
-        buffer.put_slice(&record[..GENERATION]);
-        buffer.put_u32_le(generation(segment));
-        buffer.put_slice(&record[CHECKED_FROM..copied]);
+        buffer.extend_from_slice(&record[..GENERATION]);
+        buffer.extend_from_slice(&generation(segment).to_le_bytes());
+        buffer.extend_from_slice(&record[CHECKED_FROM..copied]);
         if own_piece {
             self.pieces.share(&record.slice(CHECKED_FROM..));
         }

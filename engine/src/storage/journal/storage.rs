@@ -155,6 +155,7 @@ impl Storage {
     }
 
     /// At the end of a turn: takes the queued requests, in order.
+    #[inline]
     pub fn asked(&mut self) -> impl Iterator<Item = Request> + '_ {
         self.asked.drain(..)
     }
@@ -399,6 +400,7 @@ impl Storage {
     }
 
     /// Bytes collected or handed out and not yet stored: for back-pressure.
+    #[inline]
     pub fn backlog(&self) -> u64 {
         let handed_out: u64 = self.pending.iter().map(|batch| batch.bytes).sum();
         handed_out + self.collector.bytes

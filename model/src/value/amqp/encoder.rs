@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Writes AMQP values, each in its shortest encoding [AMQP 1.6].
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 
 use super::{Descriptor, Value};
+use crate::value::put::Put;
 
 /// Appends encoded AMQP values to a buffer.
 #[derive(Debug)]
@@ -180,7 +181,7 @@ impl<'b> Encoder<'b> {
             out[start + 2] = count;
             return;
         }
-        out.put_bytes(0, WIDE - HEAD);
+        out.put_slice(&[0; WIDE - HEAD]);
         out.copy_within(start + HEAD..start + HEAD + inside, start + WIDE);
         out[start] |= 0x10;
         out[start + 1..start + 5].copy_from_slice(&wide(inside + 4));

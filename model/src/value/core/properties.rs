@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Core's typed properties: the last part of a message's head, and the whole body of a map message.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 
 use super::cursor::{Cursor, DecodeError};
 use super::tagged::{Value, put_block};
 use super::text::{Utf16, put_simple};
+use crate::value::put::Put;
 
 /// The minimum size of a property, in bytes: an empty name and a null.
 const LEAST: usize = 5;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A typed value and its encoding: a tag byte, then the value.
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 
 use super::cursor::{Cursor, DecodeError};
 use super::text::Utf16;
+use crate::value::put::Put;
 
 const NULL: u8 = 0;
 const BOOLEAN: u8 = 2;

@@ -5,9 +5,10 @@ use std::borrow::Cow;
 use std::fmt;
 use std::ops::Deref;
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 
 use super::cursor::{Cursor, DecodeError};
+use crate::value::put::Put;
 
 /// A Java string of up to this many code units is written as bare big-endian units.
 const BARE_UNITS_MAX: usize = 8;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Protocol headers and frames [AMQP 2.2, 2.3].
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use hind_model::value::amqp::{Cursor, Malformed};
+use hind_model::value::put::Put;
 
 use super::{Composite, Encoder};
 

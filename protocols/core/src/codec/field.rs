@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The encoding of each field type. A packet is its fields in order, as declared with [`body!`].
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use hind_model::value::core::{Cursor, put_java, put_simple, read_java};
+use hind_model::value::put::Put;
 
 use super::{Malformed, SimpleString, Version};
 

@@ -3,10 +3,11 @@
 
 use std::borrow::Cow;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use hind_model::value::core::{
     Cursor, Properties, PropertiesBuilder, Utf16, Value, put_properties, put_simple,
 };
+use hind_model::value::put::Put;
 
 use super::field::{Field, Reader, Writer, take};
 use super::{Malformed, Uuid, Version};

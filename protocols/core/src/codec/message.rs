@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A whole message inside a packet, in both of its layouts.
 
-use bytes::{BufMut, Bytes};
+use bytes::Bytes;
+use hind_model::value::put::Put;
 
 use super::field::{Field, Reader, Writer, take};
 use super::head::Head;

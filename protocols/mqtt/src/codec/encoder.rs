@@ -4,7 +4,8 @@
 //! Reason strings and user properties are omitted if they would make a packet larger than the client accepts [MQTT-3.2.2-19,
 //! and the same rule for the other packets].
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
+use hind_model::value::put::Put;
 
 use super::property::id;
 use super::{Kind, Qos, Reason, Version};

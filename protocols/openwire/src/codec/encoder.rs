@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Turns commands into frames.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
+use hind_model::value::put::Put;
 use smallvec::SmallVec;
 
 use super::cache::SendCache;

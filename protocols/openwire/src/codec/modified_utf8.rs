@@ -3,7 +3,8 @@
 
 use std::borrow::Cow;
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
+use hind_model::value::put::Put;
 
 /// Decodes text, without a copy if it is also UTF-8.
 ///

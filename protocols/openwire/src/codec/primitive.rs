@@ -5,7 +5,8 @@
 
 use std::borrow::Cow;
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
+use hind_model::value::put::Put;
 
 use super::malformed::{Malformed, length};
 use super::modified_utf8;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Converts the engine's message for an OpenWire consumer.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use hind_model::address::name::split_fqqn;
 use hind_model::event::Delivery;
 use hind_model::message::properties::{
@@ -11,6 +11,7 @@ use hind_model::message::properties::{
 use hind_model::message::{Kind, Message, Value};
 use hind_model::protocol::{Scratch, Transcoder};
 use hind_model::value::core;
+use hind_model::value::put::Put;
 
 use super::compound::Compound;
 use super::value::{self, Charset};

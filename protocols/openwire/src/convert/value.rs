@@ -3,9 +3,10 @@
 
 use std::borrow::Cow;
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use hind_model::message;
 use hind_model::value::core;
+use hind_model::value::put::Put;
 
 use crate::codec::modified_utf8;
 use crate::codec::primitive::{Value, tag};

@@ -3,7 +3,8 @@
 
 use std::ops::Range;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
+use hind_model::value::put::Put;
 
 use super::header::{Part, Version, escape};
 

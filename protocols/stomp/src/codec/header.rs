@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Protocol versions, and how each escapes header names and values.
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
+use hind_model::value::put::Put;
 
 use super::Malformed;
 

@@ -14,7 +14,7 @@ pub mod topology;
 pub mod transaction;
 
 use address::{BindingQuery, BindingQueryResponse, CreateAddress};
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use cluster::ScaleDownAnnouncement;
 use cluster::{ClusterConnect, ClusterConnectReply, NodeAnnounce, QuorumVote};
 use connection::{
@@ -26,6 +26,7 @@ use consumer::{
 };
 use consumer::{Receive, ReceiveContinuation, ReceiveLarge};
 use federation::FederationDownstreamConnect;
+use hind_model::value::put::Put;
 use producer::{
     CreateProducer, ProducerCredits, RemoveProducer, Send, SendContinuation, SendLarge,
 };
