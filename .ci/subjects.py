@@ -183,8 +183,7 @@ def main() -> None:
     options = parser.parse_args()
     table = Table()
     if options.command == "choose":
-        for candidate, runs in table.choose():
-            print(f"{'run' if runs else 'left-out':8} {candidate.name:28} {candidate.cost:5} {candidate.reason()}")
+        print("\n".join(f"{'run' if runs else 'left-out':8} {it.name:28} {it.cost:5} {it.reason()}" for it, runs in table.choose()))
     elif options.command == "check":
         sys.exit("\n".join(table.faults()) or None)
     elif options.command == "name":
