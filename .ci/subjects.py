@@ -107,7 +107,9 @@ class Table:
         return [line for line, subject in subjects.items() if subject in names]
 
     def cost(self, name: str) -> int:
-        return self.subjects[name].install_seconds + sum(step.cost() for step in self.steps if self.subject_of(step.name) == name)
+        """A subject that has not been measured gets the whole budget."""
+        costs = [step.cost() for step in self.steps if self.subject_of(step.name) == name]
+        return self.subjects[name].install_seconds + sum(costs) if costs else self.budget
 
     def changed_inputs(self, name: str, commit: str) -> list[str]:
         """A file in a folder of the interop suite is an input of its subject, and a helper also of the test files beside it."""
@@ -148,8 +150,6 @@ class Table:
         found = []
         for name, subject in self.subjects.items():
             found += [f"{SUBJECTS}: the input {path} of {name} matches no tracked file" for path in subject.inputs if not git("ls-files", path)]
-            if not any(self.subject_of(step.name) == name for step in self.steps):
-                found.append(f"{TIMES} has no step of {name}, so its cost is unknown; run .ci/run --record {name}")
             if self.cost(name) > self.budget:
                 found.append(f"{name} costs {self.cost(name)} core-seconds, so it never fits the budget of {self.budget}; split it in {SUBJECTS}")
         return found

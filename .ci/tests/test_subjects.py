@@ -120,6 +120,13 @@ def test_a_cheaper_subject_takes_the_budget_that_a_dearer_one_leaves(repository)
     assert repository.chosen() == ["ha", "mqtt"]
 
 
+def test_a_subject_without_measured_times_takes_the_whole_budget(repository):
+    repository.write(".ci/times.txt", "1 1 ha/test_pair.py\n")
+    repository.passes(*NAMES[:3])
+    assert repository.choice()[0][:3] == ["run", "web", "100"]
+    assert repository.chosen() == ["web"]
+
+
 def test_subjects_that_passed_together_take_turns_and_one_commit_has_one_choice(repository):
     repository.passes(*NAMES)
     seen = set()
@@ -160,7 +167,6 @@ def test_each_step_has_one_subject(repository):
 @pytest.mark.parametrize(("file", "old", "new", "fault"), [
     ("subjects.toml", '"mqtt/src"', '"mqtt/source"', "the input mqtt/source of mqtt matches no tracked file"),
     ("subjects.toml", "[subjects.mqtt]", "[subjects.mqtt]\ninstall_seconds = 41", "mqtt costs 101 core-seconds"),
-    ("times.txt", "400 1 mqtt/test_basic.py\n", "", "has no step of mqtt"),
     ("passed.txt", "# passed", "abc123", 'the line "abc123" needs 2 columns')])
 def test_the_check_finds_what_would_keep_a_subject_from_its_turn(repository, file, old, new, fault):
     repository.run(*SCRIPT, "check")
