@@ -159,7 +159,7 @@ install_tools() {
     required "install: Node.js" install_node
     required "install: Java" install_java
     required "install: mdBook and cargo-deny" install_conda linters mdbook=0.5 cargo-deny=0.19
-    if "$1" web; then required "install: Chromium and Prometheus" install_debian chromium:chromium prometheus:prometheus; fi
+    if "$1" web sites; then required "install: Chromium and Prometheus" install_debian chromium:chromium prometheus:prometheus; fi
     if "$1" sites; then required "install: RabbitMQ" install_conda rabbitmq rabbitmq-server=4; fi
     if "$1" packaging/linux; then required "install: packaging tools" install_packagers; fi
     if "$1" packaging/linux packaging/kubernetes; then
