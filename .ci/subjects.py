@@ -76,7 +76,7 @@ def rewrite(file: Path, lines: Iterable[str]) -> None:
 
 
 def is_below(name: str, parent: str) -> bool:
-    return name == parent or name.startswith((f"{parent}/", f"{parent}, "))
+    return name == parent or name.startswith((f"{parent}/", f"{parent}_", f"{parent}, "))
 
 
 class Table:

@@ -161,6 +161,9 @@ def test_each_step_has_one_subject(repository):
     pair, sets = "pooled\ta file\tha/test_pair.py\n", "pooled\ta file\tha/test_sets.py, three\n"
     assert repository.run(*SCRIPT, "select", "ha", input=pair + sets) == pair
     assert repository.run(*SCRIPT, "select", "ha/test_sets.py", input=pair + sets) == sets
+    repository.write(".ci/subjects.toml", SUBJECTS + '[subjects."ha/test_closed"]\n')
+    closed = "pooled\ta file\tha/test_closed_ports.py\n"
+    assert repository.run(*SCRIPT, "select", "ha/test_closed", input=pair + closed) == closed
     assert '"new/test_a.py" belongs to no subject' in repository.run(*SCRIPT, "select", "ha", input="pooled\ta\tnew/test_a.py\n", status=1)
 
 
