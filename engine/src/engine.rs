@@ -356,6 +356,7 @@ impl Engine {
             ),
             Command::Rights(rights) => self.change_rights(from, *rights, turn),
             Command::GivenName(name) => self.note_given_name(from, name),
+            Command::CommonName(name) => self.note_common_name(from, name),
             Command::Peer(session, role) => {
                 self.clients.set_role(&self.store, from, session, role);
                 self.sites.declared(
@@ -439,8 +440,12 @@ impl Engine {
     ) {
         let (router, consumers) = (&mut router!(self), &mut self.consumers);
         match command {
-            ConsumerCommand::Open(open) => consumers.open_consumer(router, from, id, &open, turn),
-            ConsumerCommand::Reopen(open) => {
+            ConsumerCommand::Open(mut open) => {
+                router.resolve_source(from, &mut open);
+                consumers.open_consumer(router, from, id, &open, turn)
+            }
+            ConsumerCommand::Reopen(mut open) => {
+                router.resolve_source(from, &mut open);
                 consumers.reopen_consumer(router.store, router.clients, from, id, &open, turn)
             }
             ConsumerCommand::Credit(credit) => {

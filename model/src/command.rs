@@ -70,6 +70,9 @@ pub enum Command {
     /// The name that the client gave in its latest login, if the login modules made another user of it.
     #[doc(hidden)]
     GivenName(Option<Arc<str>>),
+    /// The common name in the client's verified certificate. It precedes the sessions.
+    #[doc(hidden)]
+    CommonName(Arc<str>),
 }
 
 /// A command for a session, which has one user and owns consumers and transactions.

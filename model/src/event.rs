@@ -309,6 +309,9 @@ pub enum Refusal {
     /// The credentials were not checked, and the client may try again; holds the reason.
     #[doc(hidden)]
     LoginUnavailable(&'static str),
+    /// What the client asks for belongs to another user, or its client id is not allowed; holds the reason.
+    #[doc(hidden)]
+    NotOwner(String),
 }
 
 impl fmt::Display for Refusal {
@@ -406,6 +409,7 @@ impl fmt::Display for Refusal {
             ),
             Self::StreamConsumerInUse(name) => write!(f, "Stream consumer {name} is in use"),
             Self::LoginUnavailable(why) => write!(f, "Cannot check the login now: {why}"),
+            Self::NotOwner(why) => f.write_str(why),
             Self::Stopping => f.write_str("the broker is stopping"),
             Self::StorageFailure => f.write_str("the broker's storage has failed"),
         }

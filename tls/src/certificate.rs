@@ -16,6 +16,7 @@ pub struct Certificate {
     /// The whole certificate, so that two with equal names do not compare equal.
     der: Vec<u8>,
     subject: String,
+    common_name: Option<String>,
     uris: Vec<String>,
     names: Vec<String>,
 }
@@ -30,9 +31,12 @@ impl Certificate {
             GeneralName::URI(uri) => Some((*uri).to_owned()),
             _ => None,
         });
+        // The encoding of a subject begins with its most general part.
+        let last_name = certificate.subject().iter_common_name().last();
         Some(Self {
             der: der.to_vec(),
             subject: distinguished_name(certificate.subject()),
+            common_name: last_name.and_then(|it| it.as_str().ok()).map(str::to_owned),
             uris: uris.collect(),
             names: host_names(&certificate),
         })
@@ -42,6 +46,13 @@ impl Certificate {
     #[must_use]
     pub fn subject(&self) -> &str {
         &self.subject
+    }
+
+    /// The most specific common name of the subject.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn common_name(&self) -> Option<&str> {
+        self.common_name.as_deref()
     }
 
     /// The whole certificate.

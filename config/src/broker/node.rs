@@ -63,7 +63,7 @@ impl Settings {
         }
         address_settings.set_retention(self.histories.retention);
         let mut security = self.matches(&self.security.matches);
-        security.set_access(self.access);
+        security.set_access(self.access.clone());
         EngineSettings {
             addresses: self
                 .addresses

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Hind's own switches of security checks.
 
-use hind_model::security::rights::AccessRules;
+use hind_model::security::client_ids::AllowedClientIds;
+use hind_model::security::rights::{AccessRules, OwnershipPolicy};
 
-use crate::error::Findings;
+use crate::error::{ConfigError, Findings};
 use crate::xml::Element;
 use crate::xml::reader::Reader;
 
@@ -56,5 +57,33 @@ pub(crate) fn access_rules(core: &Element, findings: &mut Findings) -> AccessRul
             "temporary-queues-private",
             default.has_private_temporary_queues,
         ),
+        ownership: reader.word(
+            "ownership-policy",
+            default.ownership,
+            |text| {
+                OwnershipPolicy::ALL
+                    .into_iter()
+                    .find(|it| it.xml().eq_ignore_ascii_case(text))
+            },
+            OwnershipPolicy::xml,
+        ),
+        client_ids: allowed_client_ids(core, findings),
     }
+}
+
+fn allowed_client_ids(core: &Element, findings: &mut Findings) -> Option<AllowedClientIds> {
+    const NAME: &str = "allowed-client-ids";
+    const EXPECTED: &str =
+        "patterns with {user} or {commonName} and an optional * at the end, separated by commas";
+    let text = Reader::new(Some(core), "", findings).optional_text(NAME)?;
+    let position = &core.child(NAME)?.text_position;
+    let report = |pattern: &&str| {
+        let error = ConfigError::new(
+            position,
+            NAME,
+            format!("has the invalid pattern {pattern:?}"),
+        );
+        findings.error(error.expected(EXPECTED));
+    };
+    AllowedClientIds::parse(&text).inspect_err(report).ok()
 }

@@ -33,6 +33,12 @@ def replace(pair: ReplicatedPair, load: Load, broker: Broker, program: Path, kil
     load.make_progress()
 
 
+def keep_level(broker: Broker, is_upgraded: bool) -> None:
+    """Sets `ownership-policy` to `none` for the program under test, so that the data stays readable, or removes that for an earlier one."""
+    file, setting = broker.instance / "etc" / "broker.xml", "<ownership-policy>none</ownership-policy>"
+    file.write_text(file.read_text().replace(setting, "").replace("</core>", setting * is_upgraded + "</core>"))
+
+
 def assert_nothing_lost(load: Load, broker: Broker) -> None:
     lost = load.lost(broker)
     assert not lost, f"lost: {lost}"

@@ -4,6 +4,7 @@
 import re
 import shutil
 import subprocess
+from functools import partial
 
 import pytest
 
@@ -11,7 +12,7 @@ from support.broker import ACTIVE, Broker, wait_until
 from support.paho import Mqtt, Will
 from support.replicated_pair import PASSIVE, ReplicatedPair, end, log_end, use_program, wait_for_log
 from upgrade.load import CONFIGURE
-from upgrade.steps import assert_nothing_lost, replace, start_load
+from upgrade.steps import assert_nothing_lost, keep_level, replace, start_load
 
 pytestmark = pytest.mark.given("--previous-hind")
 
@@ -54,10 +55,10 @@ def test_one_broker_of_an_upgraded_pair_goes_back_and_is_upgraded_again(stack, p
     pair = ReplicatedPair(stack, previous, CONFIGURE)
     load = start_load(stack, pair.primary, pair.backup)
     for broker in [pair.backup, pair.primary]:
-        replace(pair, load, broker, hind)
+        replace(pair, load, broker, hind, while_down=partial(keep_level, is_upgraded=True))
     for program in [previous, hind]:
         known = files_of(getattr(pair, role))
-        replace(pair, load, getattr(pair, role), program)
+        replace(pair, load, getattr(pair, role), program, while_down=partial(keep_level, is_upgraded=program == hind))
         load.drain(pair.primary)
         wait_for_deletions(known)
         # The backup serves for a while, so the earlier program writes the journal in either role.
@@ -74,6 +75,7 @@ def test_a_single_broker_is_upgraded_goes_back_and_is_upgraded_again(stack, prev
         load.stop()
         known = files_of(broker)
         use_program(broker, program)
+        keep_level(broker, program == hind)
         broker.start()
         assert_nothing_lost(load, broker)
         load = start_load(stack, broker)

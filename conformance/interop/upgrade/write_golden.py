@@ -618,12 +618,17 @@ def write_drained(program: Path, folder: Path) -> None:
         node.save(folder / "drained")
 
 
-def write_source_and_standby(program: Path, folder: Path) -> None:
-    """Both ends of a mirror, killed one after the other. The source has an event of each extended kind left."""
-    target = Instance(program, free_offset())
+def mirroring_to(target: Instance, program: Path) -> Instance:
     source = Instance(program, free_offset())
     xml = (source.configure("") if source.configure else "").replace("<acceptors>", (GOLDEN / "mirror.xml").read_text() + "<acceptors>")
     source.configure = lambda _: xml.replace("@TARGET_PORT@", str(target.port()))
+    return source
+
+
+def write_source_and_standby(program: Path, folder: Path) -> None:
+    """Both ends of a mirror, killed one after the other. The source has an event of each extended kind left."""
+    target = Instance(program, free_offset())
+    source = mirroring_to(target, program)
     with target, source:
         here, there = Writer(source), Writer(target)
         for body in ("first", "second"):
@@ -655,6 +660,35 @@ def write_source_and_standby(program: Path, folder: Path) -> None:
     there.save(folder / "caught-up.json")
 
 
+def write_owners(program: Path, folder: Path) -> None:
+    """A killed broker with the owners of a session and a branch. Its mirror has yet to report that the session has a new owner."""
+    target = Instance(program, free_offset())
+    source = mirroring_to(target, program)
+    with target, source:
+        writer = Writer(source)
+        writer.stomp.put("mirrored.orders", "first")
+        wait_until(lambda: writer.stomp.count("$ACTIVEMQ_ARTEMIS_MIRROR_dr") == 0, SECONDS, "the confirmations")
+        target.kill9()
+        device = mqtt_client(writer, "device")
+        device.subscribe("mirrored/news", 1)
+        leave(device)
+        assert writer.manage("broker", "setMqttSessionOwner", "device", "second user")
+        writer.create_queue("xa.out")
+        with raw_core.XaSession(writer.port, USER, PASSWORD) as session:
+            branch = raw_core.xid(7, b"owned", b"branch")
+            session.start(branch)
+            session.send("xa.out", "sent")
+            session.prepare(branch)
+        source.kill9()
+        source.save(folder / "owners")
+    writer.expect_result("broker", "listMqttSessions", ["", 1, 10], {"$contains": ['"owner":"second user"']})
+    writer.save(folder / "caught-up.json")
+    writer.expect_result("broker", "commitPreparedTransaction", [branch_name("owned")], True)
+    writer.expect_bodies("xa.out", ["sent"])
+    writer.steps.append({"manage": ["queue.$ACTIVEMQ_ARTEMIS_MIRROR_dr", "getMessageCount", []], "await": True, "expect": 0})
+    writer.save(folder / "owners.json")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
@@ -678,6 +712,8 @@ def main() -> None:
         added = {"quiet": lambda: write_quiet(options.hind, folder), "source": lambda: write_source_and_standby(options.hind, folder),
                  "owner": lambda: write_owner(options.hind, folder), "drained": lambda: write_drained(options.hind, folder)}
         writers, names = writers | added, list(added)
+    if options.level == 5:
+        writers["owners"], names = lambda: write_owners(options.hind, folder), ["owners"]
     if not set(options.only or []) <= set(writers):
         parser.error(f"--only takes some of: {' '.join(writers)}")
     missing = [writers[name] for name in options.only or names if not (folder / name).exists()]

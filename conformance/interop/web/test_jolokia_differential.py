@@ -68,7 +68,8 @@ ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates", "li
          "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
          "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode",
          "listBrokerConnectionLinks", "startReplay", "listReplays", "cancelReplay", "listHistories", "getHistoryInfo", "browseHistory",
-         "purgeHistory", "removeStoredOffset", "setStoredOffset", "compareMirror", "takeOverMirrors", "standByForMirrors"}
+         "purgeHistory", "removeStoredOffset", "setStoredOffset", "compareMirror", "takeOverMirrors", "standByForMirrors",
+         "setMqttSessionOwner"}
 
 
 @pytest.fixture(scope="module")

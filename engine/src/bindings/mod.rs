@@ -144,6 +144,9 @@ pub(crate) fn auto_create_queue(
         &address_name,
         &name,
     )?;
+    if store.queues().named(&name).is_some() {
+        return Err(Refusal::QueueExists(name));
+    }
     check_queue_limit(store, clients, caller.connection, caller.session)?;
     let options = QueueOptionsOverrides::default().resolve(&settings);
     let user = clients.user_of(caller.connection, caller.session);
@@ -267,6 +270,9 @@ pub(crate) fn delete_queue_of(
         Permission::DeleteNonDurableQueue
     };
     clients.authorize_queue(store, from, session, permission, &address, name)?;
+    let caller = SessionKey::new(from, session);
+    clients.check_not_private(store, caller, permission, name)?;
+    clients.check_subscriber(store, caller, id)?;
     delete_queue(store, clients, Some(from), id, turn);
     Ok(())
 }
@@ -299,6 +305,12 @@ pub(crate) fn delete_address_of(
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
     clients.authorize(store, from, session, Permission::DeleteAddress, name)?;
+    clients.check_not_private(
+        store,
+        SessionKey::new(from, session),
+        Permission::DeleteAddress,
+        name,
+    )?;
     let address = store.addresses().named(name);
     let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
     let id = address.record.id;

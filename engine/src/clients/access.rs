@@ -4,17 +4,19 @@
 use std::sync::Arc;
 
 use hind_model::address::name::{QUALIFIER, split_fqqn};
+use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
+use hind_model::security::rights::OwnershipPolicy;
 
 use super::Clients;
 use super::denials::Denials;
 use crate::keys::{ConsumerKey, SessionKey};
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
-use crate::session::Session;
 use crate::session::reviews::Review;
+use crate::session::{Session, rule_of_queue};
 use crate::store::Store;
 
 /// How many security checks of one kind have succeeded and failed. Both stay 0 while security is disabled.
@@ -190,6 +192,46 @@ impl Clients {
             address,
             queue,
         })
+    }
+
+    /// With the strict `ownership-policy`, checks that a queue is not the subscription of another user.
+    pub(crate) fn check_subscriber(
+        &mut self,
+        store: &mut Store,
+        caller: SessionKey,
+        id: QueueId,
+    ) -> Result<(), Refusal> {
+        let is_owned = |it: &&Queue| {
+            store.ownership() == OwnershipPolicy::Strict
+                && it.routing() == RoutingType::Multicast
+                && !it.is_configured()
+                && !it.record().user.is_empty()
+        };
+        let Some(queue) = store.queue(id).filter(is_owned) else {
+            return Ok(());
+        };
+        let (owner, fqqn) = (Arc::clone(&queue.record().user), queue.fqqn());
+        if rule_of_queue(store.settings(), &fqqn).is_some()
+            || self.passes(store, caller, |it| {
+                it.may_take(Some(&owner), || false, || false)
+            })
+        {
+            return Ok(());
+        }
+        Err(self.refuse_subscription(store, caller, &fqqn))
+    }
+
+    /// The refusal of [`Clients::check_subscriber`].
+    pub(crate) fn refuse_subscription(
+        &mut self,
+        store: &mut Store,
+        caller: SessionKey,
+        fqqn: &str,
+    ) -> Refusal {
+        let what = format!(
+            "the subscription {fqqn}: it belongs to another user. To share it, add a security-setting with that name as its match"
+        );
+        self.refuse_claim(store, caller, &what)
     }
 
     /// The consumers of a session, with their queues.

@@ -3,6 +3,8 @@
 
 mod access;
 pub(crate) mod callers;
+pub(crate) mod claimant;
+mod client_id;
 pub(crate) mod denials;
 pub(crate) mod federated;
 pub(crate) mod outgoing;

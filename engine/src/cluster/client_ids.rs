@@ -10,15 +10,18 @@ use hind_model::client_session::SessionExpiry;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
+use hind_model::security::rights::OwnershipPolicy;
 
 use super::Cluster;
 use super::member::MemberId;
 use super::mqtt::{ADDRESS, SessionClaim};
 use super::notification::{self, DISTANCE};
 use crate::clients::Clients;
+use crate::clients::claimant::{decode_identity, encode_identity};
 use crate::paging::PageStore;
 use crate::session::Client;
 use crate::state::State;
+use crate::storage::layout::Reader;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -32,6 +35,8 @@ pub(super) const CLAIMS_OF: &str = "_HIND_ClaimsOf";
 const SESSIONS: &str = "_HIND_Sessions";
 const CLEAN: u8 = 1;
 const PERSISTENT: u8 = 2;
+/// Holds the user of each claim, if the sender's sessions have owners. Releases before 0.5.0 neither send nor read it.
+const USERS: &str = "_HIND_Users";
 /// A message takes no further claim from this size, in bytes.
 const BODY_MAX: usize = 32 * 1024;
 
@@ -120,7 +125,7 @@ impl Cluster {
         }
     }
 
-    /// Closes the connections whose client id the node `node_id` has claimed later.
+    /// Closes the connections whose client id the node `node_id` has claimed later, for a user who may have their sessions.
     pub(super) fn apply_claims(
         &mut self,
         store: &mut Store,
@@ -134,13 +139,20 @@ impl Cluster {
             Some(Value::Bytes(kinds)) => kinds.iter(),
             _ => [].iter(),
         };
+        let mut users = match properties.get(USERS) {
+            Some(Value::Bytes(users)) => Reader(users),
+            _ => Reader(&[]),
+        };
         while let Some((time, client_id)) = next_claim(&mut body) {
+            let user = decode_identity(&mut users);
             let kind = kinds.next().copied();
             store.spend(1);
             let latest = &mut self.mqtt.latest_claim;
             *latest = time.max(*latest);
             let client = holder_of(store.state(), client_id).and_then(|it| clients.get(it));
-            if client.is_none_or(|it| (it.attached_at, &**store.node_id()) < (time, node_id)) {
+            if client.is_none_or(|it| (it.attached_at, &**store.node_id()) < (time, node_id))
+                && clients.admits_remote(store, user.as_ref(), client_id, turn.now.wall)
+            {
                 self.give_way(store, clients, client_id, turn);
                 let session = store.client_sessions().of_client(client_id);
                 let session =
@@ -149,6 +161,7 @@ impl Cluster {
                     client_id: it.client_id.clone(),
                     node: (kind == Some(PERSISTENT)).then(|| node_id.into()),
                     time,
+                    user: user.map(|it| it.user),
                 }));
             }
         }
@@ -203,7 +216,7 @@ impl Cluster {
 }
 
 fn claim_messages<'a>(store: &Store, clients: impl Iterator<Item = &'a Client>) -> Vec<Message> {
-    let mut bodies: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
+    let mut bodies: Vec<[Vec<u8>; 3]> = Vec::new();
     for client in clients {
         let session = client
             .client_session
@@ -213,8 +226,8 @@ fn claim_messages<'a>(store: &Store, clients: impl Iterator<Item = &'a Client>) 
         else {
             continue;
         };
-        let (mut body, mut kinds) = bodies
-            .pop_if(|it| it.0.len() < BODY_MAX)
+        let [mut body, mut kinds, mut users] = bodies
+            .pop_if(|[body, _, users]| body.len() + users.len() < BODY_MAX)
             .unwrap_or_default();
         kinds.push(match session {
             Some(it) if it.is_clean => CLEAN,
@@ -224,12 +237,23 @@ fn claim_messages<'a>(store: &Store, clients: impl Iterator<Item = &'a Client>) 
         body.put_u64(client.attached_at);
         body.put_u16(length);
         body.put_slice(name);
-        bodies.push((body, kinds));
+        if store.ownership() != OwnershipPolicy::None {
+            let user = client
+                .sessions
+                .values()
+                .next()
+                .map(|it| it.identity.clone());
+            encode_identity(&user.unwrap_or_default(), &mut users);
+        }
+        bodies.push([body, kinds, users]);
     }
-    let message = |(body, kinds): (Vec<u8>, Vec<u8>)| {
+    let message = |[body, kinds, users]: [Vec<u8>; 3]| {
         let mut properties = PropertiesBuilder::default();
         properties.push(CLAIMS_OF, Value::Text(store.node_id()));
         properties.push(SESSIONS, Value::Bytes(&kinds));
+        if !users.is_empty() {
+            properties.push(USERS, Value::Bytes(&users));
+        }
         let mut message = Message::new(ADDRESS.into(), Kind::Bytes, Bytes::from(body));
         message.durable = false;
         message.properties = properties.finish();

@@ -10,7 +10,7 @@ use hind_model::message::Properties;
 use hind_model::message::properties::ROUTE_TO;
 use hind_model::time::Instant;
 
-use super::notification::{Announcement, MOVES_SESSIONS};
+use super::notification::{Announcement, CHECKS_OWNERS, MOVES_SESSIONS};
 
 /// How long MQTT sessions wait for a member whose link is down. A restart or a failover takes less.
 pub(crate) const GRACE: Duration = Duration::from_secs(10);
@@ -45,6 +45,8 @@ pub(crate) struct Member {
     pub is_forgotten: bool,
     /// Whether it takes part in moving MQTT sessions, as of its last list; assumed until the first.
     pub moves_sessions: bool,
+    /// Whether it answers questions about the owners of MQTT sessions, as of its last list.
+    pub checks_owners: bool,
     /// Whether it runs Hind, as of its last connection.
     pub is_hind: bool,
     /// Whether its list has begun on the current link. Earlier notifications are covered by the list.
@@ -84,6 +86,7 @@ impl Member {
             is_overdue: false,
             is_forgotten: false,
             moves_sessions: true,
+            checks_owners: false,
             is_hind: false,
             is_listening: false,
             generation: 0,
@@ -98,6 +101,7 @@ impl Member {
     /// Begins a generation with the first message of a list.
     pub fn begin_list(&mut self, first: &Properties) {
         self.moves_sessions = first.get(MOVES_SESSIONS).is_some();
+        self.checks_owners = first.get(CHECKS_OWNERS).is_some();
         self.generation += 1;
         self.confirmed = 0;
         self.is_listening = true;

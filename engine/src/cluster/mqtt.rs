@@ -44,6 +44,8 @@ pub(crate) struct SessionClaim {
     /// That node, which gets the session; `None` after a clean start, which ends it.
     pub node: Option<Arc<str>>,
     pub time: u64,
+    /// The user of that connection, if the node has named it.
+    pub user: Option<Arc<str>>,
 }
 
 /// One link to a Hind member. Each link begins with everything that this node knows.

@@ -25,6 +25,8 @@ const LIFETIME: &str = "_HIND_Lifetime";
 const PRECEDENCE: &str = "_HIND_Precedence";
 /// On the messages that begin and end a list: the node takes part in moving MQTT sessions.
 pub(crate) const MOVES_SESSIONS: &str = "_HIND_MovesSessions";
+/// Beside [`MOVES_SESSIONS`]: the node answers whether a user may have the session of a client id.
+pub(crate) const CHECKS_OWNERS: &str = "_HIND_ChecksOwners";
 const DROPPING: &str = "_HIND_Dropping";
 
 pub(crate) const BINDING_ADDED: &str = "BINDING_ADDED";

@@ -18,8 +18,8 @@ use smallvec::SmallVec;
 use super::Cluster;
 use super::feed::{Feed, ListPosition};
 use super::notification::{
-    Announcement, BINDING_ADDED, BINDING_REMOVED, CONSUMER_CREATED, Lifetime, MOVES_SESSIONS,
-    RESET, RESET_COMPLETE, TYPE,
+    Announcement, BINDING_ADDED, BINDING_REMOVED, CHECKS_OWNERS, CONSUMER_CREATED, Lifetime,
+    MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::allows_moves;
 use crate::client_session::STAGING;
@@ -355,6 +355,7 @@ fn send_mark(
     properties.push(mark, Value::Boolean(true));
     if allows_moves(store.settings()) {
         properties.push(MOVES_SESSIONS, Value::Boolean(true));
+        properties.push(CHECKS_OWNERS, Value::Boolean(true));
     }
     let message = new_message(store, properties, turn);
     Routed::in_memory(message, queue, false).enqueue(store, pages, None, turn);

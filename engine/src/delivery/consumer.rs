@@ -9,7 +9,9 @@ use hind_model::id::{ConnectionId, ConsumerId, QueueId, SubscriptionId};
 use hind_model::selector::Selector;
 
 use super::Consumers;
-use super::mqtt_subscription::{admit_subscription, lacks_client_session, store_subscription};
+use super::mqtt_subscription::{
+    admit_subscription, authorize_join, lacks_client_session, store_subscription,
+};
 use super::settle::settle_messages;
 use super::source::{filter_for, find_source};
 use crate::bindings::delete_queue;
@@ -43,7 +45,8 @@ impl Consumers {
     ) {
         router.store.spend(BINDING);
         let ticket = open.ticket;
-        if let Err(refusal) = admit_subscription(router.store, router.clients, from, open) {
+        let admitted = admit_subscription(router.store, router.clients, from, open);
+        if let Err(refusal) = admitted.and_then(|()| authorize_join(router, from, open)) {
             return router
                 .clients
                 .answer(router.store, from, Some(ticket), Err(refusal), turn);

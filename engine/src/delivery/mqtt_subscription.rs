@@ -6,8 +6,10 @@ use std::sync::Arc;
 use hind_model::command::{ConsumerOpen, Settling, Subscription};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
+use hind_model::security::permissions::Permission;
 
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::routing::Router;
 use crate::storage::record::{Record, SubscriptionRecord};
 use crate::store::Store;
@@ -156,4 +158,65 @@ pub(super) fn admit_subscription(
         check_session_memory(store)?;
     }
     Ok(())
+}
+
+/// Checks a new MQTT subscription whose queue another user has created. A client id or a share name can be chosen to give that
+/// queue's name, and the end of a stored subscription deletes its queue.
+pub(super) fn authorize_join(
+    router: &mut Router<'_>,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+) -> Result<(), Refusal> {
+    let (store, caller) = (&mut *router.store, SessionKey::new(from, open.session));
+    let session = router
+        .clients
+        .client_session_of(from)
+        .and_then(|id| store.client_sessions().get(id));
+    let (
+        Subscription::Named {
+            queue: name,
+            shared,
+            ..
+        },
+        Some(session),
+    ) = (&open.subscription, session)
+    else {
+        return Ok(());
+    };
+    let stored = open
+        .kept
+        .as_ref()
+        .and_then(|it| store.client_sessions().subscription(session.id, &it.filter));
+    let Some(queue) = store
+        .queues()
+        .named(name)
+        .filter(|_| stored.is_none_or(|it| it.queue != *name))
+    else {
+        return Ok(());
+    };
+    let (id, address, creator) = (
+        queue.id(),
+        Arc::clone(queue.address_name()),
+        &queue.record().user,
+    );
+    let is_foreign = router
+        .clients
+        .new_owner(store, caller)
+        .is_some_and(|it| !creator.is_empty() && it != *creator);
+    // Any member of a shared subscription may be its last one.
+    let ends_with_members = !queue.is_durable()
+        || queue.is_temporary()
+        || store.client_sessions().sharing(name) > 0
+        || router.cluster.precedence_of(queue.record()) != 0;
+    if session.kept && is_foreign && !(*shared && ends_with_members) {
+        router.clients.authorize_queue(
+            store,
+            from,
+            open.session,
+            Permission::DeleteDurableQueue,
+            &address,
+            name,
+        )?;
+    }
+    router.clients.check_subscriber(store, caller, id)
 }

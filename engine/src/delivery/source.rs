@@ -18,6 +18,7 @@ use crate::bindings::{MissingQueue, NewQueue, auto_create_queue, check_queue_lim
 use crate::clients::Clients;
 use crate::keys::SessionKey;
 use crate::routing::Router;
+use crate::routing::plan::naming::Requested;
 use crate::routing::target::mqtt_routing;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -41,6 +42,12 @@ pub(super) fn find_source(
         router
             .clients
             .check_not_private(router.store, who, permission(open), &name)?;
+        // `authorize_join` has checked those of MQTT, which stay with their session when that changes its owner.
+        let is_named =
+            matches!(&open.subscription, Subscription::Named { queue, .. } if *queue == name);
+        if !(is_named && router.clients.client_session_of(from).is_some()) {
+            router.clients.check_subscriber(router.store, who, id)?;
+        }
     }
     Ok(id)
 }
@@ -134,8 +141,10 @@ fn existing_source(
     open: &ConsumerOpen,
 ) -> Result<QueueId, Refusal> {
     let (address, queue) = split_fqqn(&open.address);
-    let existing = store.queues().named(queue.unwrap_or(address));
-    let existing = existing.filter(|of| queue.is_none() || **of.address_name() == *address);
+    let existing = match queue {
+        Some(queue) => store.queues().on_address(address, queue),
+        None => store.queues().named(address),
+    };
     let Some(existing) = existing else {
         return Err(Refusal::QueueMissing(open.address.clone()));
     };
@@ -212,6 +221,8 @@ fn subscription_queue(
         &open.address,
         &name,
     )?;
+    let caller = SessionKey::new(from, open.session);
+    router.check_subscription_name(caller, &name)?;
     let filter: Arc<str> = filter_for(router.clients, from, open).into();
     if let Some(existing) = router.store.queues().named(&name) {
         let same = existing.address_id() == address && *existing.record().filter == *filter;
@@ -241,6 +252,14 @@ fn subscription_queue(
         &name,
     )?;
     check_queue_limit(router.store, router.clients, from, open.session)?;
+    router.check_queue_name(
+        caller,
+        Requested {
+            address: &open.address,
+            name: &name,
+            routing: RoutingType::Multicast,
+        },
+    )?;
     let bound_to = router.store.address(address);
     let settings = bound_to.map(|of| of.settings.clone());
     let chosen = QueueOptionsOverrides {

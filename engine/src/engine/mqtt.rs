@@ -8,7 +8,7 @@ use hind_model::message::Message;
 
 use super::Engine;
 use crate::keys::SessionKey;
-use crate::mqtt_session::attach::run_session_timers;
+use crate::mqtt_session::attach::{admit_connect, run_session_timers};
 use crate::mqtt_session::takeover::WaitingConnect;
 use crate::roaming::{Action, Envelope};
 use crate::routing::bridge_id;
@@ -29,8 +29,8 @@ impl Engine {
                     session,
                     attach: *attach,
                 };
-                if let Some(connect) = self.roaming.admit(&mut router!(self), connect, turn) {
-                    self.carry_out(Action::Attach(connect), turn);
+                if let Some(connect) = self.roaming.check_owner(&mut router!(self), connect, turn) {
+                    self.carry_out(Action::Admit(connect), turn);
                 }
             }
             ClientSessionCommand::Leave { .. }
@@ -99,6 +99,13 @@ impl Engine {
         let (router, flow, sessions) =
             (&mut router!(self), &mut self.flow, &mut self.mqtt_sessions);
         match action {
+            Action::Admit(it) => {
+                if admit_connect(router, it.caller(), &it.attach, turn)
+                    && let Some(it) = self.roaming.admit(router, it, turn)
+                {
+                    sessions.attach(router, flow, it.from, it.session, it.attach, turn)
+                }
+            }
             Action::Attach(it) => {
                 sessions.attach(router, flow, it.from, it.session, it.attach, turn)
             }

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use hind_model::address::name::QUALIFIER;
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, ConsumerId, QueueId};
 use hind_model::security::permissions::Permission;
@@ -58,6 +57,12 @@ impl Engine {
     pub(super) fn note_given_name(&mut self, from: ConnectionId, name: Option<Arc<str>>) {
         if let Some(client) = self.clients.get_mut(from) {
             client.given_name = name;
+        }
+    }
+
+    pub(super) fn note_common_name(&mut self, from: ConnectionId, name: Arc<str>) {
+        if let Some(client) = self.clients.get_mut(from) {
+            client.common_name = Some(name);
         }
     }
 
@@ -151,7 +156,7 @@ fn refusal_of(
     };
     let name: Arc<str> = match queue.is_stream() {
         true => Arc::clone(queue.address_name()),
-        false => format!("{}{QUALIFIER}{}", queue.address_name(), queue.name()).into(),
+        false => queue.fqqn().into(),
     };
     let session = clients.get_mut(key.0)?.sessions.get_mut(&session_id)?;
     if session

@@ -11,6 +11,7 @@ use crate::clients::Clients;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::credit::stop_consumers;
 use crate::flow_control::producer_credit::CreditRequest;
+use crate::keys::SessionKey;
 use crate::plugin_log::{Change, log_metadata, log_session};
 use crate::session::Session;
 use crate::session::role::Role;
@@ -19,6 +20,8 @@ use crate::turn::Turn;
 
 /// The metadata key of a session's client id.
 const CLIENT_ID: &str = "jms-client-id";
+/// The metadata keys by which Core, AMQP and OpenWire keep their client ids unique.
+const CLIENT_ID_KEYS: [&str; 3] = [CLIENT_ID, "amqp-container-id", "openwire-client-id"];
 /// The maximum size of a session's metadata in bytes, keys included.
 const METADATA_BYTES_MAX: usize = 64 * 1024;
 
@@ -32,6 +35,11 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         session.since = turn.now.wall;
+        session.has_foreign_client_id = session.client_id.as_deref().is_some_and(|it| {
+            !self
+                .clients
+                .allows_client_id(&self.store, from, &session.identity, it)
+        });
         if self.clients.role(from) == Role::OwnSiteLink {
             session.trust();
         }
@@ -225,8 +233,25 @@ impl Engine {
         id: SessionId,
         entry: &Metadata,
     ) -> Result<(), Refusal> {
-        let client = self.clients.get_mut(from);
-        let session = client.and_then(|client| client.sessions.get_mut(&id));
+        let session = self.clients.get(from).and_then(|it| it.sessions.get(&id));
+        if CLIENT_ID_KEYS.contains(&&*entry.key)
+            && session.is_some_and(|it| {
+                !self
+                    .clients
+                    .allows_client_id(&self.store, from, &it.identity, &entry.value)
+            })
+        {
+            // AMQP and OpenWire clients generate an id if the application sets none. Such an id is accepted, and reserves nothing.
+            return match *entry.key == *CLIENT_ID {
+                true => Err(self.clients.refuse_client_id(
+                    &mut self.store,
+                    SessionKey::new(from, id),
+                    &entry.value,
+                )),
+                false => Ok(()),
+            };
+        }
+        let session = self.clients.session_mut(from, id);
         let session = session.ok_or(Refusal::Unknown("session"))?;
         let before = session.metadata.get(&entry.key);
         let is_own = before == Some(&entry.value);
@@ -244,6 +269,7 @@ impl Engine {
         self.metadata.set(session, &entry.key, &entry.value);
         if *entry.key == *CLIENT_ID {
             session.client_id = Some(entry.value.clone());
+            session.has_foreign_client_id = false;
             session.forget_grant();
         }
         Ok(())

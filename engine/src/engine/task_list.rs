@@ -314,6 +314,14 @@ pub(super) const TASKS: &[Task] = &[
                 .share_mqtt(&mut engine.store, &engine.clients, &mut engine.pages, turn)
         },
     },
+    // Owners that have waited for the pair's format level.
+    Task {
+        has_work: |engine| engine.store.state().owners().has_unstored(),
+        turns: Turns::At(|engine, now| {
+            at_once(engine.store.state().owners().can_store_more(), now)
+        }),
+        step: |engine, turn| engine.store.store_owners(turn),
+    },
     // Purges.
     Task {
         has_work: |engine| engine.purges.is_busy(),

@@ -38,7 +38,7 @@ impl DeniedQueues {
     pub fn anycast(&self, store: &Store) -> Option<&Arc<str>> {
         self.0.iter().find(|fqqn| {
             let (address, queue) = split_fqqn(fqqn);
-            match queue.and_then(|it| store.queues().named(it)) {
+            match store.queues().qualified(fqqn) {
                 Some(queue) => queue.routing() == RoutingType::Anycast,
                 // The history outlives an auto-deleted queue and its address.
                 None => {

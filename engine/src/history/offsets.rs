@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hind_model::event::Refusal;
 use hind_model::id::ConnectionId;
+use hind_model::security::rights::OwnershipPolicy;
 
 use super::cursor::Cursor;
 use crate::paging::history::WEIGHT_MAX;
@@ -79,6 +80,8 @@ pub(super) fn check_owner(
     match stored.zip(stored.and_then(|it| owners.get(it.id)?.user.as_ref())) {
         _ if !store.settings().security_enabled => Ok(()),
         Some((_, owner)) if **owner == *user => Ok(()),
+        // The offset of an MQTT session follows the session's owner.
+        Some(_) if is_of_session && store.ownership() != OwnershipPolicy::None => Ok(()),
         Some((stored, _)) => Err(Refusal::InvalidStream(format!(
             "the consumer name {} belongs to another user",
             stored.name

@@ -157,6 +157,7 @@ impl MergeTarget {
                         ..send
                     }));
                 }
+                Record::Owner(owner) => store.set_owner(id.0, Some(owner.user), turn),
                 Record::Message(message) => {
                     self.adopt_acknowledgement(store, &message, body, &mut adoption, turn);
                 }
@@ -276,7 +277,8 @@ pub(super) fn items_of(state: &State, id: PreparedId) -> Option<Vec<Item>> {
     });
     let sends = contents().flat_map(|(_, part)| part.sends());
     let sends = sends.cloned().map(Record::PreparedSend);
-    let pieces = acknowledged.chain(sends).map(Item::OfBranch);
+    let owner = state.owners().record(id.0).map(Record::Owner);
+    let pieces = acknowledged.chain(sends).chain(owner).map(Item::OfBranch);
     let mut items: Vec<Item> = pieces.collect();
     items.push(Item::Record(record));
     Some(items)

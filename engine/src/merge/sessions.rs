@@ -10,7 +10,7 @@ use super::Item;
 use super::target::MergeTarget;
 use crate::mqtt_session::attach::{exclude_publishers, set_session_timers};
 use crate::state::State;
-use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
+use crate::storage::record::{ClientSessionRecord, OwnerRecord, Record, SubscriptionRecord};
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -43,6 +43,25 @@ impl MergeTarget {
         };
         if let Some(here) = here {
             self.sessions.insert(there, here);
+        }
+    }
+
+    /// Merges the owner of a session. A local session of another user gets none of that session's subscriptions.
+    pub(super) fn merge_owner(
+        &mut self,
+        store: &mut Store,
+        record: OwnerRecord,
+        turn: &mut Turn<'_>,
+    ) {
+        let there = ClientSessionId(record.of);
+        let Some(here) = self.sessions.get(&there).copied() else {
+            return;
+        };
+        match store.owner(here.0) {
+            None => store.set_owner(here.0, Some(record.user), turn),
+            // If both brokers had the session, one of them has allowed the change of its owner.
+            Some(owner) if *owner == record.user || !self.is_new(there.0) => {}
+            Some(_) => _ = self.sessions.remove(&there),
         }
     }
 
@@ -92,6 +111,7 @@ pub(super) fn diverged_items(state: &State, highest_id: u64) -> Vec<Item> {
                 received: Vec::new(),
                 ..session.record()
             }));
+            items.extend(state.owners().record(session.id.0).map(Record::Owner));
             items.extend(new);
         }
     }

@@ -180,6 +180,7 @@ impl MergeTarget {
             Item::Record(Record::ClientSession(record)) => {
                 self.merge_client_session(router.store, record, turn);
             }
+            Item::Record(Record::Owner(record)) => self.merge_owner(router.store, record, turn),
             Item::Record(Record::Subscription(record)) => {
                 self.merge_subscription(router.store, record, turn);
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId};
-use hind_model::message::Body;
+use hind_model::message::{Body, Message};
 use hind_model::site::mirror::{Action, MirrorEvent, Traits};
 
 use super::compare::{Parts, Responder, ask_for_comparison};
@@ -222,7 +222,7 @@ impl Mirrors {
                 &mut self.verified,
             )
             .map(|()| true),
-            _ => self.command(&mut to, from, &event, body, turn),
+            _ => self.command(&mut to, from, &event, &send.message, turn),
         };
         let watch = to.router.store.mirrors_mut();
         (watch.via, watch.arriving) = (None, Traits::default());
@@ -235,7 +235,7 @@ impl Mirrors {
         to: &mut Applied<'_>,
         from: ConnectionId,
         event: &MirrorEvent<'_>,
-        body: &[u8],
+        message: &Message,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         // A deletion that is applied again would take the messages with it that have followed it.
@@ -244,6 +244,7 @@ impl Mirrors {
             _ => remember_event(to.router.store, event, turn),
         };
         if let Some((unit, link)) = unit.zip(self.links.get_mut(&from)) {
+            let body = message.body.inline().map_or(&[][..], |it| it);
             let text = str::from_utf8(body).unwrap_or_default();
             match event.action {
                 Action::CreateQueue => to.create_queue(event, text, turn)?,
@@ -254,7 +255,7 @@ impl Mirrors {
                     }
                     return Ok(false);
                 }
-                Action::Session => mqtt::apply_session(&mut to.router, body, turn)?,
+                Action::Session => mqtt::apply_session(&mut to.router, message, turn)?,
                 action => to.change_address(from, action, text, turn)?,
             }
             to.router.store.commit(Some(from), &unit, true, turn);

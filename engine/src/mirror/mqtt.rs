@@ -12,7 +12,10 @@ use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId, SubscriptionId};
 use hind_model::message::{Kind, Message};
 use hind_model::ordered::OrderedSet;
-use hind_model::site::mirror::{Action, MirrorEvent, Traits, filter_selects, queue_name};
+use hind_model::security::rights::OwnershipPolicy;
+use hind_model::site::mirror::{
+    Action, MirrorEvent, SESSION_OWNERS, Traits, filter_selects, queue_name,
+};
 
 use crate::client_session::ClientSession;
 use crate::delivery::mqtt_subscription::check_session_memory;
@@ -195,8 +198,14 @@ fn session_event(
         extension: source.extension(Traits::default()),
         ..MirrorEvent::new(Action::Session, turn.now.wall)
     };
-    let command =
-        is_wanted.then(|| event.command(&queue_name(&source.name), state.encode().into()));
+    let owner = store
+        .client_sessions()
+        .of_client(client_id)
+        .and_then(|it| store.owner(it.id.0));
+    let owners = [owner.map(|it| &**it), change.former_owner.as_deref()];
+    let command = is_wanted.then(|| {
+        event.command_with_owners(&queue_name(&source.name), state.encode().into(), owners)
+    });
     store.spend_each(4 + state.subscriptions.len());
     command
 }
@@ -271,42 +280,95 @@ pub(super) fn apply_retained(
     Ok(())
 }
 
-/// The queues that a session's event subscribes to.
-pub(super) fn queues_of(body: &[u8]) -> Vec<Arc<str>> {
-    SessionState::decode(body)
-        .into_iter()
-        .flat_map(|it| it.subscriptions)
-        .map(|it| it.queue)
-        .collect()
+/// The queues that a session's event subscribes to or takes from their owner, the latter with `true`.
+pub(super) fn queues_of(store: &Store, event: &Message) -> Vec<(Arc<str>, bool)> {
+    let Some(state) = event.body.inline().and_then(|it| SessionState::decode(it)) else {
+        return Vec::new();
+    };
+    let mut queues = Vec::from_iter(
+        state
+            .subscriptions
+            .iter()
+            .map(|it| (it.queue.clone(), false)),
+    );
+    let own = store.client_sessions().of_client(&state.client_id);
+    if let Some(own) = own.filter(|it| !is_newer(it, &state) && !is_of_other_user(store, it, event))
+    {
+        let owners = store.owner(own.id.0).zip(owners_in(event)[0]);
+        let stays = state.lifetime.is_some() && owners.is_none_or(|(old, new)| **old == *new);
+        let kept = OrderedSet::from_iter(
+            state
+                .subscriptions
+                .iter()
+                .map(|it| (&it.subscription.filter, &it.queue)),
+        );
+        queues.extend(
+            store
+                .client_sessions()
+                .subscriptions_by_filter(own.id)
+                .map(|it| {
+                    let is_kept =
+                        it.shared || stays && kept.contains(&(&it.subscription.filter, &it.queue));
+                    (it.queue.clone(), !is_kept)
+                }),
+        );
+    }
+    queues
 }
 
-/// Makes a session what it is at the source, unless its client has been here since.
+/// The values of [`SESSION_OWNERS`].
+fn owners_in(event: &Message) -> [Option<&str>; 2] {
+    SESSION_OWNERS.map(|it| event.properties.text(it))
+}
+
+/// Whether an event is about a session of the same client id that the owner of `own` has not had. The source has then never
+/// checked that its user may take `own`.
+fn is_of_other_user(store: &Store, own: &ClientSession, event: &Message) -> bool {
+    let (theirs, ours) = (owners_in(event), store.owner(own.id.0));
+    store.ownership() != OwnershipPolicy::None
+        && theirs != [None; 2]
+        && ours.is_some_and(|it| !theirs.contains(&Some(it)))
+}
+
+/// Whether the session's client has been here since it was at the source.
+fn is_newer(own: &ClientSession, offered: &SessionState) -> bool {
+    own.connection.is_some() || !own.kept || own.connected_at > offered.connected_at
+}
+
+/// In a dual mirror, the other half may offer its copy of this one's session. A copy is no newer, and lasts longer.
+fn is_copy_of(store: &Store, own: &ClientSession, offered: &SessionState) -> bool {
+    let watch = store.mirrors();
+    let is_dual = watch
+        .via
+        .as_deref()
+        .is_some_and(|it| watch.back_to(it).is_some());
+    let lifetime = offered
+        .lifetime
+        .filter(|it| is_dual && offered.connected_at == 0 && it.0 != 0);
+    lifetime.is_some_and(|(left, expiry)| {
+        left < own.left || left == own.left && expiry.0 > own.expiry.0
+    })
+}
+
+/// Makes a session what it is at the source, unless its client has been here since or it is another user's.
 ///
 /// # Errors
 /// The body is malformed, or the sessions have reached their memory limit.
 pub(super) fn apply_session(
     router: &mut Router<'_>,
-    body: &[u8],
+    event: &Message,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let state = SessionState::decode(body).ok_or(Refusal::Unknown("MQTT session of a mirror"))?;
+    let state = event
+        .body
+        .inline()
+        .and_then(|it| SessionState::decode(it))
+        .ok_or(Refusal::Unknown("MQTT session of a mirror"))?;
     let own = router.store.client_sessions().of_client(&state.client_id);
-    // In a dual mirror, the other half may offer its copy of this one's session. A copy is no newer, and lasts longer.
-    let watch = router.store.mirrors();
-    let is_dual = watch
-        .via
-        .as_deref()
-        .is_some_and(|it| watch.back_to(it).is_some());
-    let offered = state
-        .lifetime
-        .filter(|it| is_dual && state.connected_at == 0 && it.0 != 0);
-    let is_copy = |own: &ClientSession| {
-        offered.is_some_and(|(left, expiry)| {
-            left < own.left || left == own.left && expiry.0 > own.expiry.0
-        })
-    };
     if own.is_some_and(|it| {
-        it.connection.is_some() || !it.kept || it.connected_at > state.connected_at || is_copy(it)
+        is_newer(it, &state)
+            || is_copy_of(router.store, it, &state)
+            || is_of_other_user(router.store, it, event)
     }) {
         return Ok(());
     }
@@ -370,6 +432,7 @@ pub(super) fn apply_session(
         unit.extend((before.as_ref() != Some(&record)).then_some(Record::Subscription(record)));
         store.spend(1);
     }
+    store.set_owner(session.0, owners_in(event)[0].map(Arc::from), turn);
     store.commit(None, &unit, true, turn);
     store
         .client_session_mut(session)

@@ -114,7 +114,9 @@ impl Grant {
                 )?;
             }
         }
-        for (permission, address, queue) in needs(store, &event, message) {
+        let takes_sessions = event.action == Action::Session
+            && clients.passes(store, caller, |it| it.is_administrator());
+        for (permission, address, queue) in needs(store, &event, message, takes_sessions) {
             match queue {
                 _ if !is_announced(store.settings(), &address) => {}
                 Some(queue) => clients.authorize_queue(
@@ -141,8 +143,14 @@ impl Grant {
 /// A permission on an address, or on one of its queues.
 type Need = (Permission, Arc<str>, Option<Arc<str>>);
 
-/// The permissions for a command. One that is malformed, or would change nothing, needs none.
-fn needs(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need> {
+/// The permissions for a command. One that is malformed, or would change nothing, needs none. `takes_sessions`: the user may have
+/// any MQTT session.
+fn needs(
+    store: &Store,
+    event: &MirrorEvent<'_>,
+    message: &Message,
+    takes_sessions: bool,
+) -> Vec<Need> {
     let (addresses, queues) = (store.addresses(), store.queues());
     let body = message
         .body
@@ -160,11 +168,11 @@ fn needs(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Vec<Need>
     match event.action {
         Action::Send => for_missing_queues(store, event),
         Action::Session => {
-            let names = queues_of(message.body.inline().map_or(&[], |it| it));
+            let names = queues_of(store, message)
+                .into_iter()
+                .filter(|(_, is_taken)| !(*is_taken && takes_sessions));
             names
-                .iter()
-                .filter_map(|it| queues.named(it))
-                .map(|it| on(it, false))
+                .filter_map(|(name, deletes)| Some(on(queues.named(&name)?, deletes)))
                 .collect()
         }
         Action::Compare

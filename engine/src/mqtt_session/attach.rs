@@ -140,6 +140,10 @@ impl MqttSessions {
         attach: Attach,
         turn: &mut Turn<'_>,
     ) {
+        // The session may have got another owner while this CONNECT waited.
+        if !admit_connect(router, SessionKey::new(from, session), &attach, turn) {
+            return;
+        }
         let before = router.store.client_sessions().of_client(&attach.client_id);
         let holder = before.and_then(|before| before.connection);
         if let Some(holder) = holder.filter(|holder| *holder != from) {
@@ -227,6 +231,28 @@ impl MqttSessions {
     }
 }
 
+/// Returns whether a CONNECT may have its client id on this node. Otherwise it has been refused.
+pub(crate) fn admit_connect(
+    router: &mut Router<'_>,
+    caller: SessionKey,
+    attach: &Attach,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let (store, clients) = (&mut *router.store, &mut *router.clients);
+    let Err(refusal) = clients.authorize_connect(store, caller, &attach.client_id, turn.now.wall)
+    else {
+        return true;
+    };
+    clients.answer(
+        store,
+        caller.connection,
+        Some(attach.ticket),
+        Err(refusal),
+        turn,
+    );
+    false
+}
+
 fn try_attach(
     router: &mut Router<'_>,
     flow: &mut FlowControl,
@@ -269,6 +295,16 @@ fn try_attach(
     let id = before.filter(|_| !attach.clean);
     let present = id.is_some();
     let id = id.unwrap_or_else(|| new_client_session(router.store, &attach, turn));
+    if router
+        .store
+        .client_sessions()
+        .get(id)
+        .is_some_and(|it| it.kept)
+    {
+        router
+            .store
+            .set_owner(id.0, Some(Arc::clone(&identity.user)), turn);
+    }
     let will = attach.will.map(|will| {
         let mut will = *will;
         prepare_will(router.store, router.clients, from, &mut will.message);

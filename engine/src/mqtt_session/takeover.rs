@@ -33,6 +33,12 @@ pub(crate) struct WaitingConnect {
     pub attach: Attach,
 }
 
+impl WaitingConnect {
+    pub fn caller(&self) -> SessionKey {
+        SessionKey::new(self.from, self.session)
+    }
+}
+
 /// The waiting CONNECTs, by the connection that holds their session.
 ///
 /// *Invariant*: `deadlines` has one time for each connection in `by_holder`, that of its first waiting CONNECT.

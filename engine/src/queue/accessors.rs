@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::address::name::QUALIFIER;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ConnectionId, MessageId, PageId, QueueId};
@@ -124,6 +125,11 @@ impl Queue {
     /// Whether it comes from the configuration.
     pub(crate) fn is_configured(&self) -> bool {
         self.configured
+    }
+
+    /// Its fully qualified name.
+    pub(crate) fn fqqn(&self) -> String {
+        [&**self.address_name(), QUALIFIER, self.name()].concat()
     }
 
     /// Whether management shows it as internal.

@@ -43,6 +43,7 @@ pub(crate) mod role_filter;
 mod roster;
 mod scan;
 mod scanners;
+pub(crate) mod scoped_name;
 mod searches;
 pub(crate) mod slow_consumer;
 pub(crate) mod standby;

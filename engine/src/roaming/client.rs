@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Everything that is under way for one client id on this node, and which part may go first.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_model::event::Refusal;
+use hind_model::security::user::Identity;
 use hind_model::time::Instant;
 
 use super::Action;
-use super::control::{Control, Envelope};
+use super::check::Check;
+use super::control::{Access, Control, Envelope};
 use super::exchange::Exchange;
 use super::fence::Fence;
 use super::lookup::{Lookup, Verdict};
@@ -26,6 +29,8 @@ use crate::storage::record::Record;
 struct Claim {
     /// The node that gets the session; `None` after a clean start.
     node: Option<Arc<str>>,
+    /// The user who gets the session with it.
+    user: Option<Arc<str>>,
     time: u64,
     since: Instant,
     has_notified: bool,
@@ -38,6 +43,8 @@ struct Claim {
 pub(super) struct Client {
     pub sources: Vec<Source>,
     pub target: Option<Target>,
+    /// In the order of their arrival.
+    pub checks: VecDeque<(WaitingConnect, Check)>,
     lookup: Option<Lookup>,
     claim: Option<Claim>,
     fences: Vec<Fence>,
@@ -91,15 +98,22 @@ impl Client {
     }
 
     /// Moves the session to a node, or ends it, as soon as it can. An end is not undone by a later claim.
-    pub fn claim(&mut self, node: Option<Arc<str>>, time: u64, now: Instant) {
+    pub fn claim(
+        &mut self,
+        node: Option<Arc<str>>,
+        user: Option<Arc<str>>,
+        time: u64,
+        now: Instant,
+    ) {
         let claim = self.claim.get_or_insert_with(|| Claim {
             node: node.clone(),
+            user: None,
             time,
             since: now,
             has_notified: false,
         });
         if claim.node.is_some() && (claim.time <= time || node.is_none()) {
-            (claim.node, claim.time) = (node, time);
+            (claim.node, claim.user, claim.time) = (node, user, time);
         }
     }
 
@@ -125,6 +139,7 @@ impl Client {
             from,
             time,
             control,
+            user,
             ..
         } = envelope;
         let now = exchange.now();
@@ -133,13 +148,21 @@ impl Client {
         }
         let source = self.sources.iter_mut().find(|it| it.stored.time == time);
         match (control, source) {
-            (Control::Lookup, _) => self.answer_lookup(&from, time, exchange),
-            (Control::Unclaimed, _)
-                if exchange
-                    .session()
-                    .is_some_and(|it| it.connection.is_some() && it.kept && !it.is_clean) =>
-            {
-                exchange.send(&from, exchange.cluster_time(), Control::Lookup);
+            (Control::Lookup, _) => self.answer_lookup(&from, time, user, exchange),
+            (Control::Check, _) => {
+                let access = exchange.access_of(user.as_ref());
+                exchange.send_at_once(&from, time, Control::Checked(access), user);
+            }
+            (Control::Checked(access), _) => {
+                if let Some(user) = user {
+                    self.note_access(&from, &user, access, exchange);
+                }
+            }
+            (Control::Unclaimed, _) => {
+                let session = exchange.session().filter(|it| it.kept && !it.is_clean);
+                if let Some(connection) = session.and_then(|it| it.connection) {
+                    exchange.send_for(connection, &from, Control::Lookup);
+                }
             }
             (Control::Found { is_present }, _) => {
                 self.lookup
@@ -147,11 +170,14 @@ impl Client {
                     .for_each(|it| it.answered(from.clone(), time, is_present, now));
             }
             (Control::Discard { queue }, _)
-                if exchange.session().is_some_and(|it| it.id.0 < queue) =>
+                if exchange.session().is_some_and(|it| it.id.0 < queue)
+                    && exchange.access_of(user.as_ref()) != Access::Denied =>
             {
-                self.claim(None, time, now)
+                self.claim(None, None, time, now)
             }
-            (Control::Offer(records), _) => self.take_offer(from, time, &records, exchange),
+            (Control::Offer(records), _) => {
+                self.take_offer(from, time, &records, user.map(|it| it.user), exchange)
+            }
             (Control::Flush(queues), _) => match self
                 .fences
                 .iter_mut()
@@ -178,20 +204,52 @@ impl Client {
         }
     }
 
-    fn answer_lookup(&mut self, from: &Arc<str>, time: u64, exchange: &mut Exchange<'_, '_>) {
+    fn note_access(
+        &mut self,
+        from: &Arc<str>,
+        user: &Identity,
+        access: Access,
+        exchange: &mut Exchange<'_, '_>,
+    ) {
+        exchange.router.store.spend_each(self.checks.len());
+        for (_, check) in &mut self.checks {
+            check.answered(from, user, access);
+        }
+        if let Some(lookup) = &mut self.lookup {
+            lookup.is_denied |= access == Access::Denied
+                && exchange.user_of(lookup.connect.from).as_ref() == Some(user);
+        }
+    }
+
+    fn answer_lookup(
+        &mut self,
+        from: &Arc<str>,
+        time: u64,
+        user: Option<Identity>,
+        exchange: &mut Exchange<'_, '_>,
+    ) {
+        if exchange.access_of(user.as_ref()) == Access::Denied {
+            exchange.send_at_once(from, time, Control::Checked(Access::Denied), user);
+            return exchange.send_at_once(from, time, Control::Found { is_present: false }, None);
+        }
         let (state, now) = (exchange.router.store.state(), exchange.turn.now);
         let is_here = exchange.is_enabled()
             && exchange
                 .session()
                 .is_some_and(|it| can_move(state, it, now.wall));
         if is_here {
-            self.claim(Some(from.clone()), time, now.monotonic);
+            self.claim(
+                Some(from.clone()),
+                user.map(|it| it.user),
+                time,
+                now.monotonic,
+            );
         }
         let has_left = |it: &Source| {
             it.is_recent(now.monotonic) && (it.stored.node != *from || it.is_unconfirmed())
         };
         let is_present = is_here || self.sources.iter().any(has_left);
-        exchange.send_at_once(from, time, Control::Found { is_present });
+        exchange.send_at_once(from, time, Control::Found { is_present }, None);
     }
 
     /// An offer that cannot be taken now gets no reply, and is repeated.
@@ -200,6 +258,7 @@ impl Client {
         from: Arc<str>,
         time: u64,
         records: &[Record],
+        owner: Option<Arc<str>>,
         exchange: &mut Exchange<'_, '_>,
     ) {
         let is_free = self.target.as_ref().is_none_or(|it| {
@@ -224,12 +283,17 @@ impl Client {
         let can_merge = exchange
             .session()
             .is_none_or(|it| can_move(state, it, wall) && !(it.is_clean && it.claimed_at > time));
-        if !can_merge || self.sources.iter().any(Source::has_session) {
+        // A permitted claim has given the offered session its new owner, so these are the sessions of two users.
+        let is_foreign = owner
+            .as_ref()
+            .zip(exchange.owner())
+            .is_some_and(|(theirs, ours)| theirs != ours);
+        if !can_merge || is_foreign || self.sources.iter().any(Source::has_session) {
             return;
         }
         let target = self
             .target
-            .get_or_insert_with(|| Target::begin(from, time, &offer, exchange));
+            .get_or_insert_with(|| Target::begin(from, time, &offer, owner, exchange));
         target.subscribe(&offer, exchange);
         self.sources
             .iter_mut()
@@ -251,6 +315,14 @@ impl Client {
             }
         }
         self.fences.retain_mut(|it| it.proceed(exchange));
+        if let Some((connect, check)) = self.checks.pop_front_if(|(_, it)| it.is_over(exchange)) {
+            exchange.wake_at(exchange.now());
+            match check.access {
+                _ if !exchange.router.clients.contains(connect.from) => {}
+                Access::Denied => exchange.deny(&connect),
+                Access::NoSession | Access::Granted => return Some(Action::Admit(connect)),
+            }
+        }
         let is_moving = self.is_moving(exchange);
         match self
             .lookup
@@ -262,6 +334,11 @@ impl Client {
                 return self.lookup.take().map(|it| Action::Attach(it.connect));
             }
             Some(Verdict::Refuse) => self.await_session(None, exchange),
+            Some(Verdict::Deny) => {
+                if let Some(lookup) = self.lookup.take() {
+                    exchange.deny(&lookup.connect);
+                }
+            }
             Some(Verdict::Wait) | None => {}
         }
         self.follow_claim(exchange)
@@ -308,7 +385,13 @@ impl Client {
             return holder.filter(|_| is_late).map(Action::Disconnect);
         }
         match claim.node {
-            Some(node) => self.sources.push(Source::begin(id, node, time, exchange)),
+            Some(node) => {
+                exchange
+                    .router
+                    .store
+                    .set_owner(id.0, claim.user, exchange.turn);
+                self.sources.push(Source::begin(id, node, time, exchange));
+            }
             None => {
                 mark_expired(exchange.router.store, id, exchange.turn);
                 return Some(Action::Expire(id));

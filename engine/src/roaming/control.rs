@@ -6,8 +6,10 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::PacketId;
-use hind_model::message::{Kind, Message, Qos, Value};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Qos, Value};
+use hind_model::security::user::Identity;
 
+use crate::clients::claimant::{decode_identity, encode_identity};
 use crate::cluster::binding::without_routes;
 use crate::cluster::destination::Destination;
 use crate::cluster::mqtt::ADDRESS;
@@ -16,6 +18,8 @@ use crate::storage::record::{Neighbours, Record};
 
 /// Marks such a message. It holds the [`Envelope`] of a queued message, and is empty if the body holds it.
 const PROPERTY: &str = "_HIND_Session";
+/// Holds the user of an envelope that is in the body. Releases before 0.5.0 ignore it.
+const USER: &str = "_HIND_User";
 
 /// The address and the name of a queue.
 pub(super) type QueueName = (Arc<str>, Arc<str>);
@@ -30,6 +34,8 @@ pub(crate) struct Envelope {
     /// When the lookup, the clean start or the move began, ms since 1970. It identifies a move.
     pub time: u64,
     pub control: Control,
+    /// The user who asks for the session; with an offer, its owner. `None` if the sender's sessions have no owners.
+    pub user: Option<Identity>,
 }
 
 /// What one node tells another about a client's session.
@@ -59,6 +65,18 @@ pub(crate) enum Control {
     Done,
     /// The session has arrived at the sender without its client.
     Unclaimed,
+    /// Asks whether the user may have the session. It changes nothing.
+    Check,
+    /// The reply to [`Control::Check`], and to a [`Control::Lookup`] that is denied.
+    Checked(Access),
+}
+
+/// Whether a user may have a node's session. The numbers are sent, and the highest answer of all nodes counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Access {
+    NoSession = 0,
+    Denied = 1,
+    Granted = 2,
 }
 
 /// The queue of a message, and the fields that are changed on its way so that it neither overtakes nor expires.
@@ -81,7 +99,13 @@ impl Envelope {
             .get(PROPERTY)
             .filter(|_| message.priority == 0)?
         {
-            Value::Bytes([]) => Self::decode(message.body.inline()?),
+            Value::Bytes([]) => Some(Self {
+                user: match message.properties.get(USER) {
+                    Some(Value::Bytes(bytes)) => Some(decode_identity(&mut Reader(bytes))?),
+                    _ => None,
+                },
+                ..Self::decode(message.body.inline()?)?
+            }),
             Value::Bytes(bytes) => Self::decode(bytes),
             _ => None,
         }
@@ -89,7 +113,14 @@ impl Envelope {
 
     /// The message for anything but [`Control::Queued`]. Only a discard is durable: the others are repeated until answered.
     pub(super) fn to_message(&self) -> Message {
+        let mut properties = PropertiesBuilder::default();
+        if let Some(user) = &self.user {
+            let mut bytes = Vec::new();
+            encode_identity(user, &mut bytes);
+            properties.push(USER, Value::Bytes(&bytes));
+        }
         let message = Message {
+            properties: properties.finish(),
             durable: matches!(self.control, Control::Discard { .. }),
             ..Message::new(ADDRESS.into(), Kind::Bytes, self.encode())
         };
@@ -119,6 +150,7 @@ impl Envelope {
             client_id: from.shared_text()?,
             time: from.u64()?,
             control: Control::decode(&mut from)?,
+            user: None,
         };
         from.end().map(|()| envelope)
     }
@@ -177,6 +209,8 @@ impl Control {
             Self::End { is_discarded } => out.put(&[10, u8::from(*is_discarded)]),
             Self::Done => out.u8(11),
             Self::Unclaimed => out.u8(12),
+            Self::Check => out.u8(13),
+            Self::Checked(access) => out.put(&[14, *access as u8]),
         }
     }
 
@@ -209,6 +243,11 @@ impl Control {
             },
             11 => Self::Done,
             12 => Self::Unclaimed,
+            13 => Self::Check,
+            14 => Self::Checked(
+                *[Access::NoSession, Access::Denied, Access::Granted]
+                    .get(usize::from(from.u8()?))?,
+            ),
             _ => return None,
         })
     }
@@ -281,7 +320,7 @@ mod tests {
 
     const HEAD: &[u8] = b"\x01\0\0\0a\x01\0\0\0b\x01\0\0\0c\x07\0\0\0\0\0\0\0";
 
-    /// Each kind with its bytes at format level 3, which later releases must read.
+    /// Each kind with its bytes at format level 3 or 5, which later releases must read.
     fn golden() -> Vec<(Envelope, Vec<u8>)> {
         let queued = Queued {
             queue: ("t".into(), "q".into()),
@@ -297,7 +336,7 @@ mod tests {
             b"\x08\0\0\0\x05\0\0\0\0\0\0\0",
         ]
         .concat();
-        let all: [(Control, &[u8]); 12] = [
+        let all: [(Control, &[u8]); 14] = [
             (Control::Lookup, b"\x01"),
             (Control::Found { is_present: true }, b"\x02\x01"),
             (Control::Discard { queue: 5 }, b"\x03\x05\0\0\0\0\0\0\0"),
@@ -316,6 +355,8 @@ mod tests {
             (Control::End { is_discarded: true }, b"\x0a\x01"),
             (Control::Done, b"\x0b"),
             (Control::Unclaimed, b"\x0c"),
+            (Control::Check, b"\x0d"),
+            (Control::Checked(Access::Denied), b"\x0e\x01"),
         ];
         let envelope = |control| Envelope {
             from: "a".into(),
@@ -323,6 +364,7 @@ mod tests {
             client_id: "c".into(),
             time: 7,
             control,
+            user: None,
         };
         all.map(|(control, bytes)| (envelope(control), [HEAD, bytes].concat()))
             .into()
@@ -334,6 +376,25 @@ mod tests {
             assert_eq!(envelope.encode(), bytes, "{envelope:?}");
             assert_eq!(Envelope::of(&envelope.to_message()), Some(envelope));
         }
+    }
+
+    #[test]
+    fn the_user_has_its_golden_bytes_beside_an_unchanged_body() {
+        const BYTES: &[u8] = b"\0\x02\0\0\0d1\x01\0\0\0\x01\0\0\0r";
+        let (mut envelope, body) = golden().swap_remove(0);
+        envelope.user = Some(Identity {
+            user: "d1".into(),
+            roles: Arc::new(["r".to_owned()].into()),
+            ..Identity::default()
+        });
+        let message = envelope.to_message();
+        assert_eq!(
+            message.properties.get("_HIND_User"),
+            Some(Value::Bytes(BYTES))
+        );
+        assert_eq!(message.body.inline(), Some(&body.into()));
+        assert_eq!(Envelope::of(&message), Some(envelope));
+        assert!((0..BYTES.len()).all(|at| decode_identity(&mut Reader(&BYTES[..at])).is_none()));
     }
 
     #[test]

@@ -6,14 +6,16 @@ use std::time::Duration;
 
 use hind_model::address::settings::Factor;
 use hind_model::backoff::Backoff;
-use hind_model::id::{ClientSessionId, QueueId};
+use hind_model::id::{ClientSessionId, ConnectionId, QueueId};
 use hind_model::message::Message;
+use hind_model::security::user::Identity;
 use hind_model::time::Instant;
 
-use super::control::{Control, Envelope};
+use super::control::{Access, Control, Envelope};
 use crate::client_session::sessions::ClientSession;
 use crate::cluster::member::Member;
 use crate::keys::QueuedMessage;
+use crate::mqtt_session::takeover::WaitingConnect;
 use crate::queue::Queue;
 use crate::routed::Routed;
 use crate::routing::Router;
@@ -112,13 +114,68 @@ impl<'a, 't> Exchange<'a, 't> {
             .is_none_or(|it| it.is_overdue || !it.moves_sessions)
     }
 
+    pub fn owner(&self) -> Option<&Arc<str>> {
+        self.router.store.owner(self.session()?.id.0)
+    }
+
+    /// The user of an MQTT connection on this node, without its session permit.
+    pub fn user_of(&self, connection: ConnectionId) -> Option<Identity> {
+        let user = self
+            .router
+            .clients
+            .mqtt_user(self.router.store, connection)?;
+        Some(Identity {
+            seat: None,
+            ..user.clone()
+        })
+    }
+
+    /// Whether a user on another node may have the session on this one.
+    pub fn access_of(&mut self, user: Option<&Identity>) -> Access {
+        let wall = self.turn.now.wall;
+        if self
+            .session()
+            .is_none_or(|it| it.ends_at.is_some_and(|at| at <= wall))
+        {
+            return Access::NoSession;
+        }
+        match self
+            .router
+            .clients
+            .admits_remote(self.router.store, user, &self.client_id, wall)
+        {
+            true => Access::Granted,
+            false => Access::Denied,
+        }
+    }
+
+    /// Refuses a CONNECT because a member has denied its user the session.
+    pub fn deny(&mut self, connect: &WaitingConnect) {
+        let (store, clients) = (&mut *self.router.store, &mut *self.router.clients);
+        let refusal = clients.refuse_session(store, connect.caller(), &self.client_id);
+        clients.answer(
+            store,
+            connect.from,
+            Some(connect.attach.ticket),
+            Err(refusal),
+            self.turn,
+        );
+    }
+
     pub fn envelope(&self, to: &Arc<str>, time: u64, control: Control) -> Envelope {
+        let owner = self
+            .owner()
+            .filter(|_| matches!(control, Control::Offer(_)));
         Envelope {
             from: self.router.store.node_id().clone(),
             to: to.clone(),
             client_id: self.client_id.clone(),
             time,
             control,
+            user: owner.map(|it| Identity {
+                user: Arc::clone(it),
+                ..Identity::default()
+            }),
         }
     }
 
@@ -130,7 +187,19 @@ impl<'a, 't> Exchange<'a, 't> {
 
     /// Sends behind all earlier messages for the member, once everything that this node has written is durable.
     pub fn send(&mut self, to: &Arc<str>, time: u64, control: Control) {
-        if let Some(routed) = self.route(to, self.envelope(to, time, control).to_message()) {
+        self.send_envelope(&self.envelope(to, time, control));
+    }
+
+    /// [`Exchange::send`] for a request of a connection's user.
+    pub fn send_for(&mut self, connection: ConnectionId, to: &Arc<str>, control: Control) {
+        self.send_envelope(&Envelope {
+            user: self.user_of(connection),
+            ..self.envelope(to, self.cluster_time(), control)
+        });
+    }
+
+    fn send_envelope(&mut self, envelope: &Envelope) {
+        if let Some(routed) = self.route(&envelope.to, envelope.to_message()) {
             let mut unit = Unit::new();
             routed.records(&mut unit);
             self.router.store.commit(None, &unit, true, self.turn);
@@ -146,8 +215,18 @@ impl<'a, 't> Exchange<'a, 't> {
     }
 
     /// Sends ahead of the store-and-forward queue. It is lost if the link is down.
-    pub fn send_at_once(&mut self, to: &Arc<str>, time: u64, control: Control) {
-        let message = self.envelope(to, time, control).to_message();
+    pub fn send_at_once(
+        &mut self,
+        to: &Arc<str>,
+        time: u64,
+        control: Control,
+        user: Option<Identity>,
+    ) {
+        let message = Envelope {
+            user,
+            ..self.envelope(to, time, control)
+        }
+        .to_message();
         self.router
             .cluster
             .outbox

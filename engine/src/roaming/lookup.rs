@@ -24,6 +24,8 @@ pub(super) enum Verdict {
     /// It gets the session on this node, or a new one.
     Attach,
     Refuse,
+    /// The only session of its client id belongs to another user.
+    Deny,
 }
 
 /// The search for one session. A session can move between two answers, so only those of one round count together.
@@ -34,6 +36,8 @@ pub(super) struct Lookup {
     /// When the session was last known to exist.
     seen: Instant,
     round: Option<Round>,
+    /// A member has a session that the user may not have.
+    pub is_denied: bool,
 }
 
 #[derive(Debug)]
@@ -51,6 +55,7 @@ impl Lookup {
             since: now,
             seen: now,
             round: None,
+            is_denied: false,
         }
     }
 
@@ -77,7 +82,10 @@ impl Lookup {
             || !exchange.is_enabled()
             || self.is_nowhere(exchange)
         {
-            return Verdict::Attach;
+            return match self.is_denied && exchange.session().is_none() {
+                true => Verdict::Deny,
+                false => Verdict::Attach,
+            };
         } else {
             self.ask_if_due(exchange);
         }
@@ -120,7 +128,12 @@ impl Lookup {
         let asked = exchange.members().filter(|it| it.is_listening);
         let unanswered = OrderedSet::from_iter(asked.map(|it| it.node_id.clone()));
         for node in unanswered.iter() {
-            exchange.send_at_once(node, time, Control::Lookup);
+            exchange.send_at_once(
+                node,
+                time,
+                Control::Lookup,
+                exchange.user_of(self.connect.from),
+            );
         }
         let absent = OrderedSet::new();
         self.round = Some(Round {

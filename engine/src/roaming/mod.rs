@@ -10,6 +10,7 @@
 //!   ◀─────────────── Ready, End
 //! ```
 
+mod check;
 mod client;
 mod control;
 mod exchange;
@@ -36,6 +37,7 @@ use crate::mqtt_session::takeover::WaitingConnect;
 use crate::routing::Router;
 use crate::storage::record::{Row, Table};
 use crate::turn::{Turn, Unit};
+use check::Check;
 use client::Client;
 use control::Control;
 use exchange::Exchange;
@@ -54,6 +56,8 @@ const FLUSH_WAIT: Duration = Duration::from_secs(3);
 /// What the engine must do with the MQTT sessions of this node.
 #[derive(Debug)]
 pub(crate) enum Action {
+    /// No member has denied this CONNECT its client id.
+    Admit(WaitingConnect),
     Attach(WaitingConnect),
     /// This connection has not closed in time.
     Disconnect(ConnectionId),
@@ -133,6 +137,26 @@ impl Roaming {
         !(self.timers.is_empty() && cluster.mqtt.superseded.is_empty() || self.is_stopped)
     }
 
+    /// Returns a CONNECT about whose user no member must be asked.
+    pub fn check_owner(
+        &mut self,
+        router: &mut Router<'_>,
+        connect: WaitingConnect,
+        turn: &mut Turn<'_>,
+    ) -> Option<WaitingConnect> {
+        if router.cluster.mqtt.peers.is_empty() {
+            return Some(connect);
+        }
+        let mut exchange = Exchange::new(router, &connect.attach.client_id, turn);
+        let Some(check) = Check::begin(&connect, &mut exchange) else {
+            return Some(connect);
+        };
+        self.wake(&exchange.client_id, exchange.now())
+            .checks
+            .push_back((connect, check));
+        None
+    }
+
     /// Returns a CONNECT that need not wait for its session.
     pub fn admit(
         &mut self,
@@ -150,7 +174,7 @@ impl Roaming {
             .get(&client_id)
             .map(|it| it.is_moving(&exchange));
         if connect.attach.clean {
-            discard_elsewhere(&mut exchange);
+            discard_elsewhere(connect.from, &mut exchange);
         } else if is_moving == Some(true) || exchange.session().is_none() && exchange.is_enabled() {
             self.wake(&client_id, exchange.now())
                 .await_session(Some(connect), &mut exchange);
@@ -209,7 +233,7 @@ impl Roaming {
         let now = turn.now.monotonic;
         for claim in std::mem::take(&mut router.cluster.mqtt.superseded) {
             self.wake(&claim.client_id, now)
-                .claim(claim.node, claim.time, now);
+                .claim(claim.node, claim.user, claim.time, now);
         }
         while !router.store.is_exhausted() && self.timers.first()?.0 <= now {
             let (_, client_id) = self.timers.pop_first()?;
@@ -262,7 +286,7 @@ impl Roaming {
 
 /// Sends a clean start, durably, to the members that seem to have subscriptions of the client. Its claim reaches only those
 /// that are connected.
-fn discard_elsewhere(exchange: &mut Exchange<'_, '_>) {
+fn discard_elsewhere(from: ConnectionId, exchange: &mut Exchange<'_, '_>) {
     /// The most bindings that are examined.
     const EXAMINED_MAX: usize = 64;
     let (cluster, prefix) = (
@@ -282,6 +306,6 @@ fn discard_elsewhere(exchange: &mut Exchange<'_, '_>) {
         ))
     });
     for (node, queue) in OrderedMap::from_iter(owners) {
-        exchange.send(&node, exchange.cluster_time(), Control::Discard { queue });
+        exchange.send_for(from, &node, Control::Discard { queue });
     }
 }

@@ -111,7 +111,7 @@ impl SessionHandOver {
         while moving.len() < WINDOW && Self::advance(&mut self.after, exchange).is_some() {
             roaming
                 .wake(&exchange.client_id, now)
-                .claim(Some(target.clone()), u64::MAX, now);
+                .claim(Some(target.clone()), None, u64::MAX, now);
             moving.push(exchange.client_id.clone());
             if exchange.router.store.is_exhausted() {
                 break;

@@ -61,6 +61,7 @@ impl Target {
         node: Arc<str>,
         time: u64,
         offer: &Offer<'_>,
+        owner: Option<Arc<str>>,
         exchange: &mut Exchange<'_, '_>,
     ) -> Self {
         let (stage, session) = match exchange.session() {
@@ -70,6 +71,10 @@ impl Target {
                 ClientSessionId(exchange.router.store.new_id(exchange.turn)),
             ),
         };
+        exchange
+            .router
+            .store
+            .set_owner(session.0, owner, exchange.turn);
         let stored = Move {
             time,
             node,

@@ -7,11 +7,12 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::CreateQueue;
 use hind_model::event::Refusal;
-use hind_model::id::{AddressId, ConnectionId, SessionId};
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use super::Router;
+use super::plan::naming::Requested;
 use crate::bindings::temporary::{end_with_connection, end_with_last_consumer};
 use crate::bindings::{
     NewQueue, check_new_binding, check_queue_limit, create_queue, ensure_address,
@@ -33,13 +34,21 @@ impl Router<'_> {
         create: &CreateQueue,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let (address, name) = names_of(create);
+        let ((address, name), caller) = (names_of(create), SessionKey::new(from, session));
+        let found = self.view().address_for_use(&address, create.routing);
+        let requested = Requested {
+            address: &address,
+            name: &name,
+            routing: found.map_or(RoutingType::Anycast, |it| it.1),
+        };
+        let name = self.view_for(caller).queue_name(requested);
         let existing = self.store.queues().named(&name);
         let is_same = existing.is_some_and(|queue| {
             **queue.address_name() == *address && *queue.record().filter == *create.filter
         });
-        let exists = existing.is_some();
+        let existing = existing.map(|it| it.id());
         if create.shared && is_same {
+            self.note_joined(caller, existing);
             // Another client may have created it, and its record may not be durable yet.
             self.store.wait_for_everything(from, turn);
             return Ok(());
@@ -51,19 +60,22 @@ impl Router<'_> {
         };
         self.clients
             .authorize_queue(self.store, from, session, permission, &address, &name)?;
-        self.clients.check_not_private(
-            self.store,
-            SessionKey::new(from, session),
-            permission,
-            &address,
-        )?;
-        if exists {
+        self.clients
+            .check_not_private(self.store, caller, permission, &address)?;
+        if existing.is_some() {
             return Err(match create.shared {
                 true => Refusal::SubscriptionInUse(name),
                 false => Refusal::QueueExists(name),
             });
         }
         check_new_binding(self.store, &name)?;
+        self.check_queue_name(
+            caller,
+            Requested {
+                name: &name,
+                ..requested
+            },
+        )?;
         check_queue_limit(self.store, self.clients, from, session)?;
         Selector::parse(&create.filter)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
@@ -82,6 +94,9 @@ impl Router<'_> {
         };
         let is_lasting = new.durable;
         let id = create_queue(self.store, Some(from), new, turn);
+        if create.shared {
+            self.note_joined(caller, Some(id));
+        }
         if create.shared && !is_lasting {
             end_with_last_consumer(self.store, self.clients, from, id);
         } else if create.temporary {
@@ -95,6 +110,13 @@ impl Router<'_> {
             }
         }
         Ok(())
+    }
+
+    /// A Core client opens its consumer next, by the queue's name alone.
+    fn note_joined(&mut self, caller: SessionKey, queue: Option<QueueId>) {
+        if let Some(session) = self.clients.session_mut(caller.connection, caller.session) {
+            session.joined = queue;
+        }
     }
 
     /// Resolves the address of a new queue. For a temporary queue, a missing address is created regardless of the settings,

@@ -22,6 +22,7 @@ pub(crate) mod plan;
 pub(crate) mod plugin_events;
 mod presence;
 mod publish;
+mod queue_name;
 pub(crate) mod replay;
 mod resource;
 pub(crate) mod retain;

@@ -14,6 +14,7 @@ use super::Router;
 use super::cluster::forward::route_forwards;
 use super::origin::{Origin, WhenFull};
 use super::plan::groups::is_grouped;
+use super::plan::naming::{Requested, Requester};
 use super::plan::view::{Creation, Creator, View};
 use super::plan::{
     Advances, Arrival, Copied, Hop, InHistory, NotCopied, Outcome, Plan, Planner, prepare,
@@ -42,6 +43,13 @@ impl Router<'_> {
         )
     }
 
+    #[inline]
+    pub(super) fn view_for(&self, client: SessionKey) -> View<'_> {
+        let mut view = self.view();
+        view.requester = Some(Requester::Connected(client));
+        view
+    }
+
     /// The result of `decide`, after all addresses and queues that it needs have been created.
     ///
     /// # Errors
@@ -53,7 +61,7 @@ impl Router<'_> {
         decide: impl Fn(&mut View<'_>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
         loop {
-            let mut view = self.view();
+            let mut view = self.view_for(client);
             let result = decide(&mut view);
             let Some(creations) = view.into_creations() else {
                 return result;
@@ -146,6 +154,12 @@ impl Router<'_> {
                 filter,
                 creator: Creator::Client,
             } => {
+                let requested = Requested {
+                    address: &address,
+                    name: &name,
+                    routing,
+                };
+                self.check_queue_name(caller, requested)?;
                 let id = self
                     .store
                     .addresses()

@@ -149,10 +149,10 @@ impl ReplayRoute {
         original: &Message,
         is_bound: bool,
     ) -> Option<RoutingType> {
-        let (address, queue) = split_fqqn(name);
-        if let Some(queue) = queue.and_then(|it| store.queues().named(it)) {
+        if let Some(queue) = store.queues().qualified(name) {
             return Some(queue.routing());
         }
+        let (address, _) = split_fqqn(name);
         let asked = asked_routing(original);
         match store.addresses().named(address) {
             Some(address) => asked.map(|asked| match asked {

@@ -19,7 +19,8 @@ use super::target::is_management_request;
 use crate::bindings::delete_address::AddressDeletions;
 use crate::bindings::{check_new_binding, delete_address_of, delete_queue_of, ensure_address};
 use crate::cluster::Cluster;
-use crate::queue::Queue;
+use crate::keys::SessionKey;
+use crate::queue::{Queue, scoped_name};
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -34,6 +35,7 @@ impl Router<'_> {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
+        let caller = SessionKey::new(from, session);
         let result = match command {
             ResourceCommand::CreateAddress {
                 address,
@@ -47,7 +49,10 @@ impl Router<'_> {
                 self.make_target(from, session, address, *routing, turn)
             }
             ResourceCommand::DeleteQueue { queue } => {
-                delete_queue_of(self.store, self.clients, from, session, queue, turn)
+                let queue = self.resolve_queue(caller, queue);
+                self.check_subscription_name(caller, &queue).and_then(|()| {
+                    delete_queue_of(self.store, self.clients, from, session, &queue, turn)
+                })
             }
             ResourceCommand::DeleteAddress { address } => delete_address_of(
                 self.store,
@@ -59,7 +64,8 @@ impl Router<'_> {
                 turn,
             ),
             ResourceCommand::QueryQueue { queue } => {
-                let answer = Answer::Queue(queue_facts(self.store, self.cluster, queue));
+                let queue = self.resolve_queue(caller, queue);
+                let answer = Answer::Queue(queue_facts(self.store, self.cluster, &queue));
                 let event = Event::Answer(ticket, Box::new(answer));
                 return self.clients.send_event(self.store, from, event, turn);
             }
@@ -131,7 +137,8 @@ impl Router<'_> {
 
 fn queue_facts(store: &Store, cluster: &Cluster, asked: &Arc<str>) -> QueueFacts {
     let (address, name) = split_fqqn(asked);
-    if let Some(queue) = store.queues().named(name.unwrap_or(address)) {
+    let qualified = name.and_then(|it| store.queues().on_address(address, it));
+    if let Some(queue) = qualified.or_else(|| store.queues().named(name.unwrap_or(address))) {
         return facts_of(store, queue);
     }
     let stream = store.state().stream_in(asked).map(|(address, _)| address);
@@ -180,7 +187,7 @@ fn facts_of(store: &Store, queue: &Queue) -> QueueFacts {
 }
 
 fn address_facts(store: &Store, cluster: &Cluster, asked: &Arc<str>) -> AddressFacts {
-    let (name, _) = split_fqqn(asked);
+    let (name, qualified) = split_fqqn(asked);
     let address = store.addresses().named(name);
     let mut queues: OrderedSet<QueueId> = OrderedSet::new();
     queues.extend(address.into_iter().flat_map(|address| &address.queues));
@@ -203,7 +210,12 @@ fn address_facts(store: &Store, cluster: &Cluster, asked: &Arc<str>) -> AddressF
             .remote_address(store, asked)
             .map(|remote| remote.routing),
     };
-    let mut queues = Vec::from_iter(queues.map(|queue| queue.name().clone()));
+    // A JMS client creates the queue of its FQQN unless it finds that name here.
+    let listed = |queue: &Queue| match scoped_name::plain(queue.name(), name) {
+        Some(plain) if qualified == Some(plain) => plain.into(),
+        _ => queue.name().clone(),
+    };
+    let mut queues = Vec::from_iter(queues.map(listed));
     if (is_stream || remote_temporary(cluster, asked).is_some()) && !queues.contains(asked) {
         queues.push(asked.clone());
     }

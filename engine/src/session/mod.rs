@@ -28,6 +28,7 @@ use hind_model::security::user::Identity;
 use hind_model::settings::matches::Principal;
 use hind_model::time::Instant;
 
+use crate::queue::scoped_name;
 use crate::settings::{ClusteredSettings, Settings};
 use crate::storage::Position;
 use bridge_id_cache::Stream;
@@ -85,6 +86,8 @@ pub struct Client {
     pub(crate) rights: Vec<Rights>,
     /// The name that it gave in its latest login, if that is not its user's.
     pub(crate) given_name: Option<Arc<str>>,
+    /// The common name in its certificate.
+    pub(crate) common_name: Option<Arc<str>>,
     /// Its first refusal. The later messages of a Hind bridge get it too, so that none overtakes the refused one.
     pub(crate) first_refusal: Option<Box<hind_model::event::Refusal>>,
 }
@@ -121,6 +124,10 @@ pub struct Session {
     pub(crate) role: Option<PeerRole>,
     /// The name that its client gave, if that is not its user's.
     pub(crate) given_name: Option<Arc<str>>,
+    /// `allowed-client-ids` does not allow its client id, which therefore grants nothing.
+    pub(crate) has_foreign_client_id: bool,
+    /// The shared subscription that it has last asked for, which may have a [scoped name](scoped_name).
+    pub(crate) joined: Option<QueueId>,
     /// The roles that its login gave. `identity` has the present ones.
     login_roles: Roles,
     /// Its login is no longer valid.
@@ -137,6 +144,8 @@ impl Session {
             trusted: identity.is_member,
             role: None,
             given_name: None,
+            has_foreign_client_id: false,
+            joined: None,
             login_roles: Arc::clone(&identity.roles),
             is_withdrawn: false,
             identity,
@@ -187,7 +196,11 @@ impl Session {
     pub(crate) fn principal(&self) -> Principal<'_> {
         Principal {
             user: &self.identity.user,
-            client_id: self.client_id.as_deref().unwrap_or_default(),
+            client_id: self
+                .client_id
+                .as_deref()
+                .filter(|_| !self.has_foreign_client_id)
+                .unwrap_or_default(),
         }
     }
 
@@ -290,10 +303,19 @@ pub(crate) fn rule_on<'a>(
     who: Principal<'_>,
 ) -> Option<(&'a str, &'a Permissions)> {
     let (address, queue) = split_fqqn(name);
-    let of_queue = queue.and_then(|_| Some((name, settings.security.exact(name)?)));
+    let of_queue = queue.and_then(|_| rule_of_queue(settings, name));
     of_queue.or_else(|| {
         settings
             .security
             .rule_for(&settings.lookup_name(address), who)
     })
+}
+
+/// The security setting of this exact FQQN, with its match. A queue with a scoped name also has that of its plain name.
+pub(crate) fn rule_of_queue<'a>(
+    settings: &'a Settings,
+    fqqn: &'a str,
+) -> Option<(&'a str, &'a Permissions)> {
+    let exact = |name: &'a str| Some((name, settings.security.exact(name)?));
+    exact(fqqn).or_else(|| exact(scoped_name::plain(fqqn, split_fqqn(fqqn).0)?))
 }

@@ -21,8 +21,11 @@ impl Level {
     /// Adds the records of quiet histories, mirrors and drained queues, and the extended events of mirrors.
     #[doc(hidden)]
     pub const FOURTH: Self = Self(4);
+    /// Adds the owners of MQTT sessions and XA branches.
+    #[doc(hidden)]
+    pub const FIFTH: Self = Self(5);
     /// The highest level that this build reads and writes.
-    pub const HIGHEST: Self = Self::FOURTH;
+    pub const HIGHEST: Self = Self::FIFTH;
     /// The level of a store until it needs a record of a higher one.
     #[doc(hidden)]
     pub const INITIAL: Self = Self::REPAIR;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
+use hind_model::id::ClientSessionId;
 
 use super::Store;
 use crate::storage::record::Record;
@@ -31,46 +32,58 @@ pub(crate) struct MqttChange {
     pub via: Option<Arc<str>>,
     /// See [`ClientSession::connected_at`](crate::client_session::ClientSession::connected_at). It outlasts the session.
     pub connected_at: u64,
+    /// The session's first known owner since the mirrors were last told.
+    pub former_owner: Option<Arc<str>>,
 }
 
 impl Store {
     /// Notes what a record is about to change.
     pub(super) fn note_mqtt_change(&mut self, record: &Record, wall: u64) {
         let sessions = self.state.client_sessions();
-        let of_session = |id| {
-            let session = sessions.get(id).filter(|it| it.kept)?;
-            Some((
-                MqttItem::Session(Arc::clone(&session.client_id)),
-                session.connected_at,
-            ))
-        };
-        let retained = |address: &str| (MqttItem::retained(address), 0);
-        let changed = match record {
+        match record {
             Record::ClientSession(it) if sessions.get(it.id).is_none() => {
-                Some((MqttItem::Session(Arc::clone(&it.client_id)), 0))
+                self.change_of(MqttItem::Session(Arc::clone(&it.client_id)));
             }
-            Record::ClientSession(it) => of_session(it.id),
+            Record::ClientSession(it) => self.note_session_change(it.id),
             Record::ClientSessionRemoved(session) | Record::ClientSessionLeft { session, .. } => {
-                of_session(*session)
+                self.note_session_change(*session)
             }
-            Record::Subscription(it) => of_session(it.session),
-            Record::SubscriptionRemoved(id) => sessions
-                .subscription_record(*id)
-                .and_then(|it| of_session(it.session)),
-            Record::Retained(it) => Some(retained(&it.message.address)),
-            // Each site expires its own.
-            Record::RetainedRemoved(id) => self
-                .state
-                .retained()
-                .get(*id)
-                .filter(|it| !it.is_expired(wall))
-                .map(|it| retained(&it.address)),
-            _ => None,
-        };
-        if let Some((item, connected_at)) = changed {
-            let change = self.mirrors.mqtt.entry(item).or_default();
-            change.via.clone_from(&self.mirrors.via);
-            change.connected_at = change.connected_at.max(connected_at);
+            Record::Subscription(it) => self.note_session_change(it.session),
+            Record::SubscriptionRemoved(id) if let Some(it) = sessions.subscription_record(*id) => {
+                self.note_session_change(it.session)
+            }
+            Record::Retained(it) => {
+                self.change_of(MqttItem::retained(&it.message.address));
+            }
+            Record::RetainedRemoved(id) => {
+                // Each site expires its own.
+                if let Some(it) = self
+                    .state
+                    .retained()
+                    .get(*id)
+                    .filter(|it| !it.is_expired(wall))
+                {
+                    self.change_of(MqttItem::retained(&it.address));
+                }
+            }
+            _ => {}
         }
+    }
+
+    /// Notes that a session is about to change, if it is persistent.
+    pub(super) fn note_session_change(&mut self, id: ClientSessionId) {
+        let Some(session) = self.state.client_sessions().get(id).filter(|it| it.kept) else {
+            return;
+        };
+        let (connected_at, owner) = (session.connected_at, self.owner(id.0).cloned());
+        let change = self.change_of(MqttItem::Session(Arc::clone(&session.client_id)));
+        change.connected_at = change.connected_at.max(connected_at);
+        change.former_owner = change.former_owner.take().or(owner);
+    }
+
+    fn change_of(&mut self, item: MqttItem) -> &mut MqttChange {
+        let change = self.mirrors.mqtt.entry(item).or_default();
+        change.via.clone_from(&self.mirrors.via);
+        change
     }
 }

@@ -14,6 +14,7 @@ pub(crate) mod mirror_spans;
 pub(crate) mod mirror_transit;
 pub(crate) mod mirrors;
 pub(crate) mod own_address;
+mod ownership;
 mod pending;
 mod schedule;
 pub mod state;

@@ -21,6 +21,7 @@ mod live_records;
 mod logged;
 mod lost_bindings;
 mod memory;
+mod owners;
 mod pause;
 pub mod prepared;
 mod queues;
@@ -50,8 +51,8 @@ use crate::settings::store_and_forward::{is_store_and_forward, make_lossless, of
 use crate::settings::{ClusteredSettings, Settings};
 use crate::storage::Liveness;
 use crate::storage::record::{
-    AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord,
-    MirrorsRecord, PagePlace, PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
+    AddressRecord, BranchStart, Key, MergedRecord, MessageRecord, MirrorsRecord, PagePlace,
+    PageRecord, QueueRecord, Record, Route,
 };
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
@@ -59,6 +60,7 @@ use cluster_entries::ClusterEntries;
 use drained::DrainedQueues;
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
+use owners::Owners;
 use prepared::PreparedBranches;
 pub use queues::Queues;
 use remote_bindings::StoredBindings;
@@ -113,6 +115,7 @@ with_released_fields! {
         /// The bindings of other nodes that must be known right after a start.
         remote_bindings: StoredBindings,
         drained: DrainedQueues,
+        pub(super) owners: Owners,
         /// What the node stores about other brokers.
         cluster_entries: ClusterEntries,
         pub(super) mirrors: Option<MirrorsRecord>,
@@ -162,6 +165,7 @@ impl State {
             prepared: PreparedBranches::default(),
             remote_bindings: StoredBindings::default(),
             drained: DrainedQueues::default(),
+            owners: Owners::default(),
             cluster_entries: ClusterEntries::default(),
             mirrors: None,
             merged: None,
@@ -293,6 +297,7 @@ impl State {
             Record::SettingRemoved(id) => self.apply_setting_removed(*id, live),
             Record::History(record) => self.apply_history(record, live),
             Record::Merged(record) => self.merged = Some(*record),
+            Record::Owner(record) => self.apply_owner(record),
             Record::PacketAcknowledged { flight, .. } => {
                 self.apply_acknowledge(flight.queue, flight.message, live);
                 self.client_sessions.apply(record, live);
@@ -305,16 +310,18 @@ impl State {
             | Record::PacketSent { .. }
             | Record::PacketCompleted { .. }
             | Record::PacketTaken { .. }
-            | Record::PacketReleased { .. } => {
-                if let Record::ClientSession(ClientSessionRecord { id, .. }) = record {
-                    self.highest_id = self.highest_id.max(id.0);
-                }
-                if let Record::Subscription(SubscriptionRecord { id, .. }) = record {
-                    self.highest_id = self.highest_id.max(id.0);
-                }
-                self.client_sessions.apply(record, live);
-            }
+            | Record::PacketReleased { .. } => self.apply_to_sessions(record, live),
         }
+    }
+
+    fn apply_to_sessions(&mut self, record: &Record, live: &mut Liveness) {
+        match record {
+            Record::ClientSession(it) => self.highest_id = self.highest_id.max(it.id.0),
+            Record::Subscription(it) => self.highest_id = self.highest_id.max(it.id.0),
+            Record::ClientSessionRemoved(id) => self.owners.remove(id.0, live),
+            _ => {}
+        }
+        self.client_sessions.apply(record, live);
     }
 
     /// Applies a record from the active broker. From now on, deleted queues are cleared over several turns.
@@ -546,6 +553,7 @@ impl State {
         self.client_sessions.forget_strays(live);
         self.histories.remove_unnamed(&mut self.pages, live);
         self.remove_orphan_branches(live);
+        self.remove_orphan_owners(live);
         let addresses = &self.addresses;
         self.duplicates.retain(
             |address, sequence| {

@@ -40,6 +40,7 @@ pub(super) fn open_source(
 ) -> Result<QueueId, Refusal> {
     debug_assert!(!open.credit.is_left(), "nothing comes before the answer");
     let mut open = open.clone();
+    router.resolve_source(link.0, &mut open);
     if let Some(queue) = before.and_then(|source| router.store.queue(source.queue))
         && queue.is_temporary()
         && open.subscription == Subscription::Temporary

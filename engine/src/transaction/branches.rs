@@ -7,6 +7,8 @@
 //!              End ─▶ idle ─▶ Prepare, Commit in one phase, Rollback
 //! ```
 
+use std::sync::Arc;
+
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId, TransactionId, Xid};
 use hind_model::ordered::{OrderedMap, OrderedSet};
@@ -29,6 +31,7 @@ use crate::turn::Turn;
 #[derive(Debug)]
 struct Branch {
     transaction: Transaction,
+    owner: Option<Arc<str>>,
     /// A session has suspended the branch, which must be resumed or ended.
     suspended: bool,
     /// The open sessions that have been associated with the branch. If one of them is lost, the branch is rolled back.
@@ -53,6 +56,11 @@ impl Branches {
     /// The same, to change it.
     pub(super) fn transaction_mut(&mut self, xid: &Xid) -> Option<&mut Transaction> {
         Some(&mut self.by_xid.get_mut(xid)?.transaction)
+    }
+
+    /// The user who has started a branch.
+    pub(super) fn owner(&self, xid: &Xid) -> Option<&Arc<str>> {
+        self.by_xid.get(xid)?.owner.as_ref()
     }
 
     /// The number of branches.
@@ -161,6 +169,9 @@ impl Transactions {
         let deadline = turn.now.monotonic.after(timeout);
         let branch = Branch {
             transaction: Transaction::new(session, deadline),
+            owner: router
+                .clients
+                .new_owner(router.store, SessionKey::new(from, session)),
             suspended: false,
             participants: OrderedSet::new(),
         };

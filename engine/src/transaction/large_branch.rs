@@ -61,6 +61,7 @@ pub(super) fn write_link(
     from: ConnectionId,
     stored: CommitPart,
     xid: &Xid,
+    owner: Option<Arc<str>>,
     turn: &mut Turn<'_>,
 ) {
     let name = CommitPart {
@@ -73,6 +74,7 @@ pub(super) fn write_link(
         PreparedId(store.new_id(turn)),
     );
     assert_eq!(link.0 + 1, branch.0, "a link precedes its branch");
+    store.set_owner(branch.0, owner, turn);
     let unit = [
         BranchName::Part(name).record(link, turn.now.wall, Vec::new()),
         BranchName::Client(xid).record(branch, turn.now.wall, Vec::new()),
@@ -101,6 +103,7 @@ fn join(store: &mut Store, mut record: PreparedRecord, link: PreparedId, turn: &
         volatile.extend_from_slice(content.volatile());
     }
     let id = PreparedId(store.new_id(turn));
+    store.set_owner(id.0, store.owner(record.id.0).cloned(), turn);
     for mut send in sends {
         send.branch = id;
         Arc::make_mut(&mut send.message.message).id = MessageId(store.new_id(turn));

@@ -74,6 +74,7 @@ struct LargeCommit {
 #[derive(Debug)]
 struct Preparing {
     xid: Xid,
+    owner: Option<Arc<str>>,
     /// The size of its messages.
     bytes: u64,
 }
@@ -138,15 +139,15 @@ impl LargeCommits {
         })
     }
 
-    /// Starts to commit a transaction that was taken from its owner, or to prepare it as the XA branch `prepares`. The
-    /// requester waits until that ends.
+    /// Starts to commit a transaction that was taken from its connection, or to prepare it with the XID and the owner in `prepares`.
+    /// The requester waits until that ends.
     pub(super) fn begin(
         &mut self,
         router: &mut Router<'_>,
         flow: &FlowControl,
         requester: Requester,
         transaction: Transaction,
-        prepares: Option<Xid>,
+        prepares: Option<(Xid, Option<Arc<str>>)>,
         turn: &mut Turn<'_>,
     ) {
         // A part stores its messages once more.
@@ -171,7 +172,7 @@ impl LargeCommits {
         let phase = Phase::Storing {
             operations: transaction.operations.into(),
             duplicate_ids: OrderedSet::new(),
-            preparing: prepares.map(|xid| Preparing { xid, bytes }),
+            preparing: prepares.map(|(xid, owner)| Preparing { xid, owner, bytes }),
         };
         self.commits
             .push_back(LargeCommit::new(id, Some(requester), Vec::new(), phase));
@@ -355,14 +356,14 @@ impl LargeCommit {
         };
         release_bodies(router.store, &part);
         let branch = BranchName::Part(name);
-        let stored = write_prepared(router.store, requester.from, branch, part, turn);
+        let stored = write_prepared(router.store, requester.from, branch, None, part, turn);
         self.parts.push_back(stored);
         if !operations.is_empty() {
             return;
         }
         self.phase = match preparing {
-            Some(Preparing { xid, .. }) => {
-                write_link(router.store, requester.from, name, xid, turn);
+            Some(Preparing { xid, owner, .. }) => {
+                write_link(router.store, requester.from, name, xid, owner.clone(), turn);
                 Phase::Prepared
             }
             None => Phase::Applying,

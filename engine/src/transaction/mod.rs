@@ -10,6 +10,7 @@ mod handed_over;
 pub(crate) mod keep;
 mod large_branch;
 mod large_commit;
+mod owner;
 mod prepare;
 pub(crate) mod scaled_down;
 pub(crate) mod withdraw;

@@ -83,6 +83,7 @@ impl Transactions {
         // Another session may have prepared or ended the branch, and that may not be durable yet.
         router.store.wait_for_everything(from, turn);
         self.check_idle(router.clients, from, session, xid)?;
+        let owner = self.branches.owner(xid).cloned();
         let Some(transaction) =
             self.take_branch(router.store, router.clients, xid, XaError::Protocol)
         else {
@@ -98,7 +99,14 @@ impl Transactions {
             return Ok(Prepared::ReadOnly);
         }
         let name = BranchName::Client(xid);
-        write_prepared(router.store, from, name, transaction.operations, turn);
+        write_prepared(
+            router.store,
+            from,
+            name,
+            owner,
+            transaction.operations,
+            turn,
+        );
         Ok(Prepared::Ready)
     }
 
@@ -127,10 +135,12 @@ pub(super) fn write_prepared(
     store: &mut Store,
     from: ConnectionId,
     name: BranchName<'_>,
+    owner: Option<Arc<str>>,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
 ) -> PreparedId {
     let id = PreparedId(store.new_id(turn));
+    store.set_owner(id.0, owner, turn);
     let mut preparation = Preparation::default();
     for operation in operations {
         match operation {

@@ -9,6 +9,7 @@ use super::Transactions;
 use super::conclude::{forget_branch, prepared_id};
 use super::large_branch::Decision;
 use super::large_commit::Requester;
+use super::owner::recoverable;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::keys::SessionKey;
@@ -54,6 +55,18 @@ impl Transactions {
         if must_wait {
             router.clients.begin_job(Some(caller.connection));
             return self.postponed.push(request);
+        }
+        if let Some(xid) = branch_of(&request.command)
+            && let Err(refusal) =
+                self.authorize_branch(router.store, router.clients, caller, &request.command, xid)
+        {
+            return router.clients.answer(
+                router.store,
+                caller.connection,
+                Some(ticket),
+                Err(refusal),
+                turn,
+            );
         }
         if let XaCommand::Prepare(xid) = &request.command
             && router
@@ -144,6 +157,7 @@ impl Transactions {
                 (!prepares || self.can_hold(router.store, it))
                     && self.large_commits.is_large(router.store, &it.operations)
             });
+        let owner = self.branches.owner(xid).cloned();
         if is_large
             && let Some(transaction) = self.take_branch(
                 router.store,
@@ -153,7 +167,7 @@ impl Transactions {
             )
         {
             let requester = Requester::of_branch(request.from, request.ticket);
-            let prepares = prepares.then(|| xid.clone());
+            let prepares = prepares.then(|| (xid.clone(), owner));
             self.large_commits
                 .begin(router, flow, requester, transaction, prepares, turn);
         }
@@ -254,9 +268,9 @@ impl Transactions {
             }
             XaCommand::Recover => {
                 router.store.wait_for_everything(from, turn);
-                let branches = router.store.prepared().of_clients();
-                let branches = branches.map(|(record, _)| record.xid.clone());
-                return Ok(Some(Answer::Branches(branches.collect())));
+                let branches =
+                    recoverable(router.store, router.clients, SessionKey::new(from, session));
+                return Ok(Some(Answer::Branches(branches)));
             }
             XaCommand::SetTimeout(timeout) => {
                 let client = router.clients.get_mut(from);

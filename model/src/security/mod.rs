@@ -3,6 +3,8 @@
 
 #[doc(hidden)]
 pub mod bearer;
+#[doc(hidden)]
+pub mod client_ids;
 pub mod exchange;
 #[doc(hidden)]
 pub mod login;

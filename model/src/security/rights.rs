@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::client_ids::AllowedClientIds;
+
 /// The roles of a user.
 pub type Roles = Arc<BTreeSet<String>>;
 
@@ -30,15 +32,42 @@ pub enum PeerRole {
     BrokerConnection,
 }
 
-/// Hind's own switches of permission checks.
+/// `ownership-policy`: which users may take an MQTT session, an XA branch or a queue's name from another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum OwnershipPolicy {
+    /// Any user, as in Artemis. No owner is stored.
+    None,
+    /// Administrators, and users whose permissions cover it.
+    Permissions,
+    /// Only administrators. That also applies to the queues of subscriptions.
+    Strict,
+}
+
+impl OwnershipPolicy {
+    pub const ALL: [Self; 3] = [Self::None, Self::Permissions, Self::Strict];
+
+    /// Its spelling in broker.xml.
+    pub const fn xml(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::Permissions => "permissions",
+            Self::Strict => "strict",
+        }
+    }
+}
+
+/// Hind's own switches of permission checks.
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AccessRules {
     /// `security-recheck-enabled`: open connections and consumers lose the rights that are withdrawn.
     pub rechecks: bool,
     /// `mirror-permissions-enabled`: `send` through a wildcard does not let a user act as the source of a mirror.
     pub checks_mirrors: bool,
-    /// `temporary-queues-private`: only the connection that has created a temporary queue may consume from it.
+    /// `temporary-queues-private`: only the connection that has created a temporary queue may consume from it or delete it.
     pub has_private_temporary_queues: bool,
+    pub ownership: OwnershipPolicy,
+    /// `None`: a client may use any id.
+    pub client_ids: Option<AllowedClientIds>,
 }
 
 impl Default for AccessRules {
@@ -47,6 +76,8 @@ impl Default for AccessRules {
             rechecks: true,
             checks_mirrors: true,
             has_private_temporary_queues: false,
+            ownership: OwnershipPolicy::Permissions,
+            client_ids: None,
         }
     }
 }

@@ -13,7 +13,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use smallvec::SmallVec;
 
 use super::{Direction, Match, Mirror, Policy, PolicyKind, Scope};
-use crate::message::{Kind, Message, Properties};
+use crate::message::{Kind, Message, Properties, PropertiesBuilder, Value};
 use crate::protocol::options::truth;
 use crate::value::core::{Cursor, put_block};
 
@@ -23,6 +23,8 @@ pub use extension::{Extension, QueueHint, Traits};
 pub const QUEUE_PREFIX: &str = "$ACTIVEMQ_ARTEMIS_MIRROR";
 /// The longest node id, in bytes.
 pub const NODE_MAX: usize = 256;
+/// The properties of an [`Action::Session`] with the session's owner after and before the change. The link has them as annotations.
+pub const SESSION_OWNERS: [&str; 2] = ["x-opt-hind-mr-owner", "x-opt-hind-mr-former-owner"];
 /// The property of a `<mirror>` that bounds the wait of `sync`, in milliseconds.
 const SYNC_TIMEOUT: &str = "sync-timeout";
 const TUNNEL: &str = "tunnel-core-messages";
@@ -329,6 +331,25 @@ impl<'a> MirrorEvent<'a> {
         self.wrap(&Message::new(Arc::clone(address), Kind::Text, body))
     }
 
+    /// [`MirrorEvent::command`] with the values of [`SESSION_OWNERS`].
+    pub fn command_with_owners(
+        &self,
+        address: &Arc<str>,
+        body: Bytes,
+        owners: [Option<&str>; 2],
+    ) -> Message {
+        let mut properties = PropertiesBuilder::default();
+        for (name, owner) in SESSION_OWNERS.into_iter().zip(owners) {
+            if let Some(owner) = owner {
+                properties.push(name, Value::Text(owner));
+            }
+        }
+        self.wrap(&Message {
+            properties: properties.finish(),
+            ..Message::new(Arc::clone(address), Kind::Text, body)
+        })
+    }
+
     /// Undoes [`MirrorEvent::wrap`], except that the mark stays.
     pub fn unwrap(message: &Message) -> Message {
         let mut message = message.clone();
@@ -355,7 +376,6 @@ fn text<'a>(from: &mut Cursor<'a>) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::{PropertiesBuilder, Value};
 
     fn message() -> Message {
         let mut properties = PropertiesBuilder::default();

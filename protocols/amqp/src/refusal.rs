@@ -11,6 +11,7 @@ pub(crate) fn condition(refusal: &Refusal) -> &'static str {
     match refusal {
         Refusal::NotAuthenticated { .. }
         | Refusal::NotAuthorized { .. }
+        | Refusal::NotOwner(_)
         | Refusal::NoValidatedUser => condition::UNAUTHORIZED_ACCESS,
         Refusal::AddressMissing(_) | Refusal::QueueMissing(_) | Refusal::NoHistory(_) => {
             condition::NOT_FOUND

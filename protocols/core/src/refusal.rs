@@ -10,6 +10,7 @@ pub(crate) const fn exception(refusal: &Refusal) -> i32 {
     match refusal {
         Refusal::NotAuthenticated { .. }
         | Refusal::NotAuthorized { .. }
+        | Refusal::NotOwner(_)
         | Refusal::QueueLimit { .. } => code::SECURITY_EXCEPTION,
         Refusal::SessionLimit { .. } | Refusal::LoginUnavailable(_) => {
             code::SESSION_CREATION_REJECTED

@@ -9,7 +9,7 @@ use crate::codec::Reason;
 pub(crate) fn of_connect(refusal: &Refusal) -> Reason {
     match refusal {
         Refusal::NotAuthenticated { .. } => Reason::BadUserNameOrPassword,
-        Refusal::NotAuthorized { .. } => Reason::NotAuthorized,
+        Refusal::NotAuthorized { .. } | Refusal::NotOwner(_) => Reason::NotAuthorized,
         Refusal::InvalidName(_) => Reason::ClientIdentifierNotValid,
         Refusal::LimitReached(_) | Refusal::SessionLimit { .. } => Reason::QuotaExceeded,
         Refusal::Stopping | Refusal::StorageFailure | Refusal::LoginUnavailable(_) => {
@@ -24,6 +24,7 @@ pub(crate) fn of_connect(refusal: &Refusal) -> Reason {
 pub(crate) fn of_publish(refusal: &Refusal) -> Reason {
     match refusal {
         Refusal::NotAuthorized { .. }
+        | Refusal::NotOwner(_)
         | Refusal::NotAuthenticated { .. }
         | Refusal::NoValidatedUser => Reason::NotAuthorized,
         Refusal::AddressMissing(_)
@@ -40,7 +41,9 @@ pub(crate) fn of_publish(refusal: &Refusal) -> Reason {
 /// The reason code for a SUBACK.
 pub(crate) fn of_subscribe(refusal: &Refusal) -> Reason {
     match refusal {
-        Refusal::NotAuthorized { .. } | Refusal::NotAuthenticated { .. } => Reason::NotAuthorized,
+        Refusal::NotAuthorized { .. } | Refusal::NotOwner(_) | Refusal::NotAuthenticated { .. } => {
+            Reason::NotAuthorized
+        }
         Refusal::AddressMissing(_)
         | Refusal::QueueMissing(_)
         | Refusal::InvalidName(_)

@@ -33,7 +33,7 @@ pub(crate) fn exception(refusal: &Refusal) -> Throwable {
             return throwable(SECURITY, message);
         }
         Refusal::Xa(error) => return xa(*error, error),
-        Refusal::NotAuthorized { .. } | Refusal::QueueLimit { .. } => {
+        Refusal::NotAuthorized { .. } | Refusal::NotOwner(_) | Refusal::QueueLimit { .. } => {
             "javax.jms.JMSSecurityException"
         }
         Refusal::AddressMissing(_)

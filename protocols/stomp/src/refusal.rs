@@ -25,6 +25,7 @@ pub(crate) fn fault(refusal: &Refusal) -> Fault {
         Refusal::DuplicateId(_) => format!("AMQ339013: Error committing: {refusal}"),
         Refusal::QueueInUse(_) => format!("AMQ339017: Error unsubscribing: {refusal}"),
         Refusal::NotAuthorized { .. }
+        | Refusal::NotOwner(_)
         | Refusal::SessionLimit { .. }
         | Refusal::QueueLimit { .. }
         | Refusal::QueueMissing(_)

@@ -157,6 +157,7 @@ pub const MQTT_SESSIONS: List = List {
                 false => cell,
             }
         }),
+        column("Owner", "owner", |_, row| Cell::name(&row.text("owner"))),
         column("Topic filters", "", |_, row| {
             let filters = row.words("topicFilters");
             let more = if row.number("subscriptionCount") > filters.len() as u64 {

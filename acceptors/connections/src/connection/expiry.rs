@@ -116,6 +116,14 @@ impl Connection {
                     })
                 });
                 self.machine.limit_login(limit);
+                if let Some(name) = self
+                    .entrance
+                    .certificate
+                    .as_ref()
+                    .and_then(|it| it.common_name())
+                {
+                    self.commands.push(Command::CommonName(name.into()));
+                }
                 self.report_given_name(
                     pending
                         .given_name

@@ -75,6 +75,7 @@ fn is_answered(command: &Command) -> bool {
         Command::Meet(_)
         | Command::Rights(_)
         | Command::GivenName(_)
+        | Command::CommonName(_)
         | Command::Peer(..)
         | Command::MeetInGroup(..)
         | Command::Outgoing(..)

@@ -206,6 +206,19 @@ fn a_mirror_of_level_4_applies_the_events_that_were_waiting() {
 }
 
 #[test]
+fn the_owner_of_a_session_of_level_5_is_known_and_reaches_a_mirror() {
+    let (level, [source_port, target_port]) = (golden().join("level-5"), free_ports());
+    let target = instance(&golden().join("level-4/owner"), "", target_port);
+    let _target = Running::start(&target, &[]);
+    let mirror =
+        read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &target_port.to_string());
+    let source = instance(&level.join("owners"), &mirror, source_port);
+    let _source = Running::start(&source, &[]);
+    check(&level.join("owners.json"), &source, source_port);
+    check(&level.join("caught-up.json"), &target, target_port);
+}
+
+#[test]
 fn the_primary_of_every_level_stopped_last_and_serves_without_its_backup() {
     for level in levels() {
         let [(place, port), _] = pair(&level);

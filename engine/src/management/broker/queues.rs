@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, QueueId};
@@ -319,7 +318,7 @@ impl Call<'_, '_> {
         let name = with.name(0)?;
         let queues = self.router.store.queues();
         let queue = queues.named(&name);
-        let queue = queue.or_else(|| queues.named(split_fqqn(&name).1?));
+        let queue = queue.or_else(|| queues.qualified(&name));
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
         if with.flag(1) != Some(true) && !queue.consumers().is_empty() {
             return Err(Refusal::QueueInUse(name).into());

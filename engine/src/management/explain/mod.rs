@@ -158,7 +158,7 @@ impl<'a> Scene<'a> {
     fn explain(self, asked: &'a str, user: Option<&str>) -> Report {
         let (state, (address, part)) = (self.store.state(), split_fqqn(asked));
         let queue = state.queues().named(asked);
-        let queue = queue.or_else(|| state.queues().named(part?));
+        let queue = queue.or_else(|| state.queues().qualified(asked));
         let mut report = Report::about(asked);
         if let Some(of) = queue.and_then(|it| self.subject(it)) {
             report.counts = Some((of.messages, of.queue.consumers().len()));

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use hind_model::address::name::{QUALIFIER, split_fqqn};
+use hind_model::address::name::split_fqqn;
 use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
 use hind_model::settings::matches::Principal;
@@ -34,7 +34,7 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
         *address == **queue.address_name() && part.is_none_or(|it| *it == **queue.name())
     };
     let denied = recent(of.store, of.clients, concerns, user, of.wall, report);
-    let fqqn = format!("{}{QUALIFIER}{}", *queue.address_name(), queue.name()).into();
+    let fqqn = queue.fqqn().into();
     let asker = Asker::named(of.store, of.clients, user);
     for (permission, name, is_unused) in [
         (
@@ -161,9 +161,17 @@ impl<'a> Asker<'a> {
         }
     }
 
+    /// A session with its rights; `None` if its roles are unknown.
+    pub fn session(&self) -> Option<Session> {
+        Some(Session::new(
+            self.identity?.clone(),
+            self.client_id.cloned(),
+        ))
+    }
+
     /// Whether it has the permission; `None` if its roles are unknown.
     pub fn may(&self, permission: Permission, name: &Arc<str>) -> Option<bool> {
-        let mut session = Session::new(self.identity?.clone(), self.client_id.cloned());
+        let mut session = self.session()?;
         Some(session.authorize(self.settings, permission, name).is_ok())
     }
 

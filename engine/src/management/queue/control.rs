@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The operations that change a queue or its messages.
 
-use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
@@ -206,7 +205,7 @@ impl Call<'_, '_> {
         let name = name.unwrap_or("null");
         let queues = self.router.store.queues();
         let queue = queues.named(name);
-        let queue = queue.or_else(|| queues.named(split_fqqn(name).1?));
+        let queue = queue.or_else(|| queues.qualified(name));
         let missing = || Failure::new(format!("AMQ229049: No queue found for {name}"));
         queue.map(|queue| queue.id()).ok_or_else(missing)
     }

@@ -19,7 +19,9 @@ use super::explain::wording::{counted, excerpt};
 use super::explain::{EXAMINED_MAX, Scene, similar};
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Look, Outcome};
+use crate::management::explain::permissions::Asker;
 use crate::routing::origin::Origin;
+use crate::routing::plan::naming::Requester;
 use crate::routing::plan::{Arrival, Planner, prepare};
 use probe::Probe;
 
@@ -81,7 +83,10 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
 
 impl DryRun<'_> {
     fn follow(&mut self, probe: &Probe) -> End {
+        let session =
+            Asker::named(self.look.store, self.look.clients, probe.user.as_deref()).session();
         let mut planner = Planner::new(self.look.router.view(), self.look.now);
+        planner.view.requester = session.as_ref().map(Requester::Assumed);
         planner.view.reach_max = EXAMINED_MAX + 1;
         let target = match self.admit(&mut planner.view, probe) {
             Ok(target) => target,

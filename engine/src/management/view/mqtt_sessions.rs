@@ -45,6 +45,12 @@ pub(in crate::management) const MQTT_SESSIONS: List<ClientSession> = List {
                 .sum::<u64>()
                 .into()
         }),
+        column("owner", |of| {
+            of.clients
+                .session_owner(of.store, of.at)
+                .map_or("", |it| it)
+                .into()
+        }),
     ],
     sorted_by: "clientID",
 };

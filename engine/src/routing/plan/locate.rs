@@ -10,6 +10,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
 
+use super::naming::Requested;
 use super::view::{Creation, Creator, View};
 use crate::bindings::check_new_binding;
 use crate::routing::Target;
@@ -113,11 +114,11 @@ impl View<'_> {
     ) -> Result<QueueId, Refusal> {
         let (address, queue) = split_fqqn(fqqn);
         let queue = queue.unwrap_or(address);
-        if let Some(existing) = self.queue_named(queue) {
-            let is_there = **existing.address_name() == *address;
-            return is_there
-                .then(|| existing.id())
-                .ok_or_else(|| Refusal::QueueMissing(fqqn.into()));
+        if let Some(existing) = self.queue_on(address, queue) {
+            return Ok(existing.id());
+        }
+        if self.queue_named(queue).is_some() {
+            return Err(Refusal::QueueMissing(fqqn.into()));
         }
         if !self.store.settings_for(address).auto_create_queues {
             return Err(Refusal::QueueMissing(queue.into()));
@@ -125,15 +126,18 @@ impl View<'_> {
         let (id, routing) = self.address_for_use(&address.into(), routing)?;
         check_new_binding(self.store, queue)?;
         let filter = if routing == Multicast { filter } else { "" };
-        let created = self.draft_queue(id, queue, routing, filter, Creator::Client);
+        let name = self.queue_name(Requested {
+            address: &address.into(),
+            name: &queue.into(),
+            routing,
+        });
+        let created = self.draft_queue(id, &name, routing, filter, Creator::Client);
         created.ok_or_else(|| Refusal::AddressMissing(queue.into()))
     }
 
     /// The queue that the two parts of an FQQN name, if it exists.
     pub fn queue_target(&self, address: &str, queue: &str) -> Option<Target> {
-        let queue = self
-            .queue_named(queue)
-            .filter(|it| **it.address_name() == *address)?;
+        let queue = self.queue_on(address, queue)?;
         Some(Target {
             address: queue.address_id(),
             queue: Some(queue.id()),
@@ -165,7 +169,7 @@ impl View<'_> {
             }
             return Some(Target::address(address));
         };
-        if let Some(routing) = routing.filter(|_| self.queue_named(queue).is_none()) {
+        if let Some(routing) = routing.filter(|_| self.is_free(name, queue)) {
             let address = self.forwarding_address(name, Some(routing))?;
             self.forwarding_queue(address, queue, routing);
         }
@@ -232,7 +236,7 @@ impl View<'_> {
 
     /// Creates a dead-letter or expiry queue and its address, unless the queue exists.
     fn undelivered_queue(&mut self, address: &str, queue: &str, filter: &str) {
-        if self.queue_named(queue).is_none() {
+        if self.is_free(address, queue) {
             let routing = self.store.settings_for(address).default_queue_routing_type;
             let address = self.add_routing(&address.into(), routing, Creator::Broker);
             self.draft_queue(address, queue, routing, filter, Creator::Broker);

@@ -7,6 +7,7 @@ pub(crate) mod choose;
 pub(crate) mod diverts;
 pub(crate) mod groups;
 mod locate;
+pub(crate) mod naming;
 pub(crate) mod view;
 
 use std::sync::Arc;

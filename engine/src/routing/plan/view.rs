@@ -9,6 +9,7 @@ use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};
 
+use super::naming::Requester;
 use crate::address::divert::Diverts;
 use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
@@ -16,7 +17,7 @@ use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
-use crate::queue::Queue;
+use crate::queue::{Queue, scoped_name};
 use crate::routing::cluster::remote_address::reaches_remote_queues;
 use crate::storage::record::{AddressRecord, QueueRecord};
 use crate::store::Store;
@@ -32,6 +33,8 @@ pub(crate) struct View<'a> {
     pub pages: &'a PageStore,
     pub cluster: &'a Cluster,
     pub diverts: &'a Diverts,
+    /// `None`: new queues get the names that were asked for.
+    pub requester: Option<Requester<'a>>,
     /// Only so many of an address's queues are examined.
     pub reach_max: usize,
     /// [`View::reach`] has met an address whose list was not cached.
@@ -94,6 +97,7 @@ impl<'a> View<'a> {
             pages,
             cluster,
             diverts,
+            requester: None,
             reach_max: usize::MAX,
             has_missed_cache: Cell::new(false),
             draft: None,
@@ -152,6 +156,26 @@ impl<'a> View<'a> {
     pub fn queue_named(&self, name: &str) -> Option<&Queue> {
         let drafted = || self.drafted_queues().find(|it| **it.name() == *name);
         self.store.queues().named(name).or_else(drafted)
+    }
+
+    /// The queue that the two parts of an FQQN mean.
+    pub fn queue_on(&self, address: &str, name: &str) -> Option<&Queue> {
+        let drafted = || {
+            self.drafted_queues().find(|it| {
+                **it.address_name() == *address
+                    && (**it.name() == *name
+                        || scoped_name::plain(it.name(), address) == Some(name))
+            })
+        };
+        self.store
+            .queues()
+            .on_address(address, name)
+            .or_else(drafted)
+    }
+
+    /// Whether an FQQN means no queue, and no other queue has its name.
+    pub fn is_free(&self, address: &str, name: &str) -> bool {
+        self.queue_named(name).is_none() && self.queue_on(address, name).is_none()
     }
 
     /// The queues of one address, oldest first.

@@ -32,7 +32,7 @@ struct Packed {
     size: u32,
 }
 
-const KINDS: usize = 9;
+const KINDS: usize = 10;
 
 /// The index of a key's map and its id, if it is of a kind that has a map of its own. Those maps take a third of the memory.
 fn numerous(key: Key) -> Option<(usize, u64)> {
@@ -46,6 +46,7 @@ fn numerous(key: Key) -> Option<(usize, u64)> {
         Key::Subscription(id) => (6, id.0),
         Key::PreparedSend(id) => (7, id.0),
         Key::RemoteBinding(id) => (8, id.0),
+        Key::Owner(id) => (9, id),
         _ => return None,
     })
 }

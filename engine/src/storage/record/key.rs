@@ -45,6 +45,9 @@ pub enum Key {
     /// A history, or the stored offset of one of its consumers.
     #[doc(hidden)]
     History(HistoryId),
+    /// The owner of the MQTT session or the XA branch with this id.
+    #[doc(hidden)]
+    Owner(u64),
 }
 
 impl Record {
@@ -72,6 +75,7 @@ impl Record {
             Self::RemoteBinding(record) => Some(Key::RemoteBinding(record.id)),
             Self::CommitPart(record) => Some(Key::Prepared(record.id)),
             Self::History(record) => record.key(),
+            Self::Owner(record) => Some(Key::Owner(record.of)),
             Self::Acknowledge { .. }
             | Self::DeliveryCount { .. }
             | Self::Scheduled { .. }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The number of a record's kind in its head, and the format level that has added it.
 
+use super::Record;
 use crate::storage::Level;
 
 pub const BRANCH: u8 = 1;
@@ -52,14 +53,68 @@ pub const HISTORY_REWRITTEN: u8 = 46;
 pub const MIRRORS: u8 = 47;
 pub const OFFSET_OWNER: u8 = 48;
 pub const DRAINED: u8 = 49;
+pub const OWNER: u8 = 50;
 /// The highest kind of this build.
-pub const LAST: u8 = DRAINED;
+pub const LAST: u8 = OWNER;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {
     match kind {
         ..=MERGED => Level::FIRST,
         CLUSTER_ENTRY..=HISTORY_REMOVED => Level::THIRD,
-        _ => Level::FOURTH,
+        HISTORY_REWRITTEN..=DRAINED => Level::FOURTH,
+        _ => Level::FIFTH,
+    }
+}
+
+impl Record {
+    /// The number of its kind in the log.
+    pub(crate) fn kind(&self) -> u8 {
+        match self {
+            Self::Branch(_) => BRANCH,
+            Self::Message(_) => MESSAGE,
+            Self::Acknowledge { .. } => ACKNOWLEDGE,
+            Self::DeliveryCount { .. } => DELIVERY_COUNT,
+            Self::Scheduled { .. } => SCHEDULED,
+            Self::DuplicateId(_) => DUPLICATE_ID,
+            Self::Address(_) => ADDRESS,
+            Self::AddressRemoved(_) => ADDRESS_REMOVED,
+            Self::Queue(_) => QUEUE,
+            Self::QueueRemoved(_) => QUEUE_REMOVED,
+            Self::IdCounter(_) => ID_COUNTER,
+            Self::Synced(_) => SYNCED,
+            Self::Paged(_) => PAGED,
+            Self::Page(_) => PAGE,
+            Self::PageAcknowledge { .. } => PAGE_ACKNOWLEDGE,
+            Self::PageMark { .. } => PAGE_MARK,
+            Self::PagePurged { .. } => PAGE_PURGED,
+            Self::Retained(_) => RETAINED,
+            Self::RetainedRemoved(_) => RETAINED_REMOVED,
+            Self::ClientSession(_) => CLIENT_SESSION,
+            Self::ClientSessionRemoved(_) => CLIENT_SESSION_REMOVED,
+            Self::ClientSessionLeft { .. } => CLIENT_SESSION_LEFT,
+            Self::Subscription(_) => SUBSCRIPTION,
+            Self::SubscriptionRemoved(_) => SUBSCRIPTION_REMOVED,
+            Self::PacketSent { .. } => PACKET_SENT,
+            Self::PacketAcknowledged { .. } => PACKET_ACKNOWLEDGED,
+            Self::PacketCompleted { .. } => PACKET_COMPLETED,
+            Self::PacketTaken { .. } => PACKET_TAKEN,
+            Self::PacketReleased { .. } => PACKET_RELEASED,
+            Self::Prepared(_) => PREPARED,
+            Self::PreparedSend(_) => PREPARED_SEND,
+            Self::PreparedEnded(_) => PREPARED_ENDED,
+            Self::Setting(_) => SETTING,
+            Self::SettingRemoved(_) => SETTING_REMOVED,
+            Self::DuplicateIdsCleared(_) => DUPLICATE_IDS_CLEARED,
+            Self::Merged(_) => MERGED,
+            Self::ClusterEntry(_) => CLUSTER_ENTRY,
+            Self::RemoteBinding(_) => REMOTE_BINDING,
+            Self::RemoteBindingRemoved(_) => REMOTE_BINDING_REMOVED,
+            Self::CommitPart(_) => COMMIT_PART,
+            Self::History(record) => record.kind(),
+            Self::Mirrors(_) => MIRRORS,
+            Self::Drained(_) => DRAINED,
+            Self::Owner(_) => OWNER,
+        }
     }
 }

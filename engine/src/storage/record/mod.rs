@@ -27,6 +27,7 @@ pub(crate) mod merged;
 mod message;
 mod mirrors;
 mod note;
+mod owner;
 mod packet;
 mod page;
 mod prepared;
@@ -58,6 +59,8 @@ pub use message::{LastAddress, MessageRecord, Route};
 pub use mirrors::MirrorsRecord;
 pub(crate) use mirrors::{Runs, Standing, decode_runs, encode_runs};
 pub use note::Note;
+#[doc(hidden)]
+pub use owner::OwnerRecord;
 pub use page::{Mark, PagePlace, PageRecord, PagedRecord, Share};
 pub use prepared::{Heuristic, PreparedRecord, PreparedSendRecord};
 pub use remote_binding::RemoteBindingRecord;
@@ -239,58 +242,12 @@ pub enum Record {
     /// The queue of a shared subscription was drained.
     #[doc(hidden)]
     Drained(DrainedRecord),
+    /// Sets the owner of an MQTT session or an XA branch.
+    #[doc(hidden)]
+    Owner(OwnerRecord),
 }
 
 impl Record {
-    /// The number of its kind in the log.
-    pub(crate) fn kind(&self) -> u8 {
-        match self {
-            Self::Branch(_) => kind::BRANCH,
-            Self::Message(_) => kind::MESSAGE,
-            Self::Acknowledge { .. } => kind::ACKNOWLEDGE,
-            Self::DeliveryCount { .. } => kind::DELIVERY_COUNT,
-            Self::Scheduled { .. } => kind::SCHEDULED,
-            Self::DuplicateId(_) => kind::DUPLICATE_ID,
-            Self::Address(_) => kind::ADDRESS,
-            Self::AddressRemoved(_) => kind::ADDRESS_REMOVED,
-            Self::Queue(_) => kind::QUEUE,
-            Self::QueueRemoved(_) => kind::QUEUE_REMOVED,
-            Self::IdCounter(_) => kind::ID_COUNTER,
-            Self::Synced(_) => kind::SYNCED,
-            Self::Paged(_) => kind::PAGED,
-            Self::Page(_) => kind::PAGE,
-            Self::PageAcknowledge { .. } => kind::PAGE_ACKNOWLEDGE,
-            Self::PageMark { .. } => kind::PAGE_MARK,
-            Self::PagePurged { .. } => kind::PAGE_PURGED,
-            Self::Retained(_) => kind::RETAINED,
-            Self::RetainedRemoved(_) => kind::RETAINED_REMOVED,
-            Self::ClientSession(_) => kind::CLIENT_SESSION,
-            Self::ClientSessionRemoved(_) => kind::CLIENT_SESSION_REMOVED,
-            Self::ClientSessionLeft { .. } => kind::CLIENT_SESSION_LEFT,
-            Self::Subscription(_) => kind::SUBSCRIPTION,
-            Self::SubscriptionRemoved(_) => kind::SUBSCRIPTION_REMOVED,
-            Self::PacketSent { .. } => kind::PACKET_SENT,
-            Self::PacketAcknowledged { .. } => kind::PACKET_ACKNOWLEDGED,
-            Self::PacketCompleted { .. } => kind::PACKET_COMPLETED,
-            Self::PacketTaken { .. } => kind::PACKET_TAKEN,
-            Self::PacketReleased { .. } => kind::PACKET_RELEASED,
-            Self::Prepared(_) => kind::PREPARED,
-            Self::PreparedSend(_) => kind::PREPARED_SEND,
-            Self::PreparedEnded(_) => kind::PREPARED_ENDED,
-            Self::Setting(_) => kind::SETTING,
-            Self::SettingRemoved(_) => kind::SETTING_REMOVED,
-            Self::DuplicateIdsCleared(_) => kind::DUPLICATE_IDS_CLEARED,
-            Self::Merged(_) => kind::MERGED,
-            Self::ClusterEntry(_) => kind::CLUSTER_ENTRY,
-            Self::RemoteBinding(_) => kind::REMOTE_BINDING,
-            Self::RemoteBindingRemoved(_) => kind::REMOTE_BINDING_REMOVED,
-            Self::CommitPart(_) => kind::COMMIT_PART,
-            Self::History(record) => record.kind(),
-            Self::Mirrors(_) => kind::MIRRORS,
-            Self::Drained(_) => kind::DRAINED,
-        }
-    }
-
     /// The inline body, which ends the payload and need not be copied.
     pub(crate) fn body(&self) -> Option<&Bytes> {
         match self {
@@ -375,6 +332,7 @@ impl Record {
             Self::History(record) => record.encode_envelope(out),
             Self::Mirrors(record) => record.encode(out),
             Self::Drained(record) => record.encode(out),
+            Self::Owner(record) => record.encode(out),
             Self::ClientSessionLeft {
                 session,
                 at,
@@ -428,6 +386,7 @@ impl Record {
             }
             kind::MIRRORS => Self::Mirrors(Box::new(MirrorsRecord::decode(from)?)),
             kind::DRAINED => Self::Drained(DrainedRecord::decode(from)?),
+            kind::OWNER => Self::Owner(OwnerRecord::decode(from)?),
             kind::DUPLICATE_IDS_CLEARED => {
                 let address = from.shared_text()?;
                 from.end()?;

@@ -394,6 +394,10 @@ fn all() -> Vec<Record> {
         name: "group.news".into(),
         address: "news".into(),
     }));
+    records.push(Record::Owner(OwnerRecord {
+        of: 69,
+        user: "device".into(),
+    }));
     records
 }
 

@@ -87,6 +87,7 @@ impl State {
             line.hash(&mut digest.0);
         }
         digest.add(format_args!("{:?} {:?}", self.made, self.merged));
+        self.owners.stored().for_each(|it| it.hash(&mut digest.0));
         for binding in self.remote_bindings.iter() {
             binding.hash(&mut digest.0);
         }

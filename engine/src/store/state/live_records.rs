@@ -38,6 +38,7 @@ impl State {
                 None => Record::ClusterEntry(self.cluster_entries.get(*id)?.clone()),
             },
             Key::RemoteBinding(id) => Record::RemoteBinding(self.remote_bindings.get(*id)?.clone()),
+            Key::Owner(id) => Record::Owner(self.owners.record(*id)?),
             Key::Merged => Record::Merged(self.merged?),
         })
     }

@@ -233,6 +233,7 @@ impl State {
 
     pub(super) fn apply_prepared_ended(&mut self, id: PreparedId, live: &mut Liveness) {
         live.dead(Key::Prepared(id));
+        self.owners.remove(id.0, live);
         let Some(branch) = self.prepared.branches.remove(&id) else {
             return;
         };

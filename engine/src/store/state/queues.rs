@@ -4,12 +4,13 @@
 use std::ops::Bound::{self, Unbounded};
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::id::QueueId;
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use crate::fate::Fate;
 use crate::id_map::IndexedMap;
-use crate::queue::Queue;
+use crate::queue::{Queue, scoped_name};
 use crate::storage::record::QueueRecord;
 
 /// The queues, by id and by name.
@@ -20,6 +21,8 @@ pub struct Queues {
     by_id: IndexedMap<QueueId, Box<Queue>>,
     by_name: OrderedMap<Arc<str>, QueueId>,
     by_user: OrderedMap<Arc<str>, usize>,
+    /// The user and the name of each queue that may have a [scoped name](scoped_name).
+    scoped: OrderedSet<(Arc<str>, Arc<str>)>,
     /// Bytes of all names.
     names: u64,
     /// The number of queues of stream consumers. Only their ids find them.
@@ -36,6 +39,45 @@ impl Queues {
     /// The queue of that name.
     pub fn named(&self, name: &str) -> Option<&Queue> {
         self.get(*self.by_name.get(name)?)
+    }
+
+    /// The queue that an FQQN means: the one on the address with that name, or else with its scoped name.
+    pub(crate) fn on_address(&self, address: &str, name: &str) -> Option<&Queue> {
+        let find = |name: &str| {
+            self.named(name)
+                .filter(|it| **it.address_name() == *address)
+        };
+        find(name).or_else(|| {
+            find(
+                &self
+                    .has_scoped()
+                    .then(|| scoped_name::scoped(name, address))?,
+            )
+        })
+    }
+
+    /// The same, or else the queue of that name on any address; `None` if this is no FQQN.
+    pub(crate) fn qualified(&self, fqqn: &str) -> Option<&Queue> {
+        let (address, name) = split_fqqn(fqqn);
+        self.on_address(address, name?)
+            .or_else(|| self.named(name?))
+    }
+
+    /// False only if no queue has a scoped name.
+    pub(crate) fn has_scoped(&self) -> bool {
+        !self.scoped.is_empty()
+    }
+
+    /// A queue that this user has asked for by this name, and that has got a scoped one.
+    pub(crate) fn scoped_of(&self, user: &Arc<str>, name: &str) -> Option<&Queue> {
+        let first = (Arc::clone(user), Arc::from(scoped_name::scoped(name, "")));
+        let (_, found) = self
+            .scoped
+            .range(first..)
+            .next()
+            .filter(|it| it.0 == *user)?;
+        self.named(found)
+            .filter(|it| scoped_name::plain(found, it.address_name()) == Some(name))
     }
 
     /// The queue with that id.
@@ -142,12 +184,24 @@ impl Queues {
         };
         *self.by_user.entry(record.user.clone()).or_default() += 1;
         let former = queue.record().user.clone();
+        if self.scoped.remove(&(former.clone(), record.name.clone())) {
+            self.scoped
+                .insert((record.user.clone(), record.name.clone()));
+        }
         queue.replace_record(record);
         self.uncount(&former);
     }
 
     pub(super) fn index_name(&mut self, name: Arc<str>, id: QueueId) {
         let length = name.len() as u64;
+        if let Some(queue) = self
+            .by_id
+            .get(id)
+            .filter(|_| name.contains(scoped_name::SEPARATOR))
+        {
+            self.scoped
+                .insert((queue.record().user.clone(), name.clone()));
+        }
         if self.by_name.insert(name, id).is_none() {
             self.names += length;
         }
@@ -157,6 +211,8 @@ impl Queues {
         let queue = self.by_id.remove(id)?;
         if self.by_name.get(queue.name()) == Some(&id) {
             self.by_name.remove(queue.name());
+            self.scoped
+                .remove(&(queue.record().user.clone(), queue.name().clone()));
             self.names -= queue.name().len() as u64;
         }
         self.uncount(&queue.record().user);

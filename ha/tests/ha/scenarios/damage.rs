@@ -216,11 +216,11 @@ fn data_of_a_higher_level_is_refused_unchanged_also_in_a_pair() {
     pair.kill(BACKUP);
     let backup = &mut pair.brokers[BACKUP];
     let manifest = backup.manifest.as_mut().expect("it exists");
-    manifest[8] = 5;
+    manifest[8] = 99;
     let checksum = crc32c::crc32c(&[&manifest[..12], &manifest[16..64]].concat());
     manifest[12..16].copy_from_slice(&checksum.to_le_bytes());
     let before = Copy::of(backup);
-    backup.refuses_to_start("format level 5");
+    backup.refuses_to_start("format level 99");
     assert!((&backup.files, &backup.state, &backup.manifest) == (&before.0, &before.1, &before.2));
 }
 

@@ -162,3 +162,26 @@ fn a_drained_queue_is_read_before_its_removal() {
         assert!(rest.any(|it| *it == Record::QueueRemoved(drained.queue)));
     }
 }
+
+#[test]
+fn an_owner_is_read_before_its_session_or_branch() {
+    let records = records("level-5", "owners");
+    let owned = records.iter().enumerate().filter_map(|(at, it)| {
+        let Record::Owner(owner) = it else {
+            return None;
+        };
+        records[at..].iter().find_map(|it| match it {
+            Record::ClientSession(it) if it.id.0 == owner.of => Some(("session", &*owner.user)),
+            Record::Prepared(it) if it.id.0 == owner.of => Some(("branch", &*owner.user)),
+            _ => None,
+        })
+    });
+    assert_eq!(
+        Vec::from_iter(owned),
+        [
+            ("session", "a"),
+            ("session", "second user"),
+            ("branch", "a")
+        ]
+    );
+}

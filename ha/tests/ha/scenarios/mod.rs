@@ -46,6 +46,7 @@ mod mirrors;
 mod non_destructive;
 mod openwire;
 mod operations;
+mod ownership;
 mod page_faults;
 mod page_memory;
 mod page_search;

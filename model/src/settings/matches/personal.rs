@@ -75,17 +75,22 @@ fn generalised(
 #[doc(hidden)]
 impl Matches<Permissions> {
     /// The switches of Hind's own checks. They are here because the engine's settings are released, and cannot gain a field.
-    pub const fn access(&self) -> AccessRules {
-        self.access
+    pub const fn access(&self) -> &AccessRules {
+        &self.access
     }
 
-    pub const fn set_access(&mut self, access: AccessRules) {
+    pub fn set_access(&mut self, access: AccessRules) {
         self.access = access;
     }
 
     /// Whether any match has a placeholder.
     pub fn has_personal(&self) -> bool {
         !self.personal.is_empty()
+    }
+
+    /// What the matches with a placeholder grant.
+    pub fn personal(&self) -> impl Iterator<Item = &Permissions> {
+        self.personal.iter().filter_map(|it| self.get(it))
     }
 
     /// The most specific match of an address for this client, and what it grants. A placeholder counts as the name written out,

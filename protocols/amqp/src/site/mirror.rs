@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use hind_model::message::{Kind, Message, Original};
-use hind_model::site::mirror::{Action, Extension, MirrorEvent, NODE_MAX};
+use hind_model::site::mirror::{Action, Extension, MirrorEvent, NODE_MAX, SESSION_OWNERS};
 use hind_model::value::amqp::descriptor::{AMQP_VALUE, DELIVERY_ANNOTATIONS, MESSAGE_ANNOTATIONS};
 
 use crate::codec::{Attach, Body, BodyHead, Descriptor, Encoder, Malformed, Map, Sections, Value};
@@ -134,6 +134,8 @@ pub(crate) fn write(
         super::stamp::remove_annotations(&mut message, &[EVENT, ADDRESS, QUEUE, REASON]);
         return Some(Arc::new(message));
     };
+    let [owner, former_owner] =
+        SESSION_OWNERS.map(|it| Some((it, Value::String(entry.properties.text(it)?))));
     let entries = [
         Some((EVENT, Value::Symbol(name))),
         Some((ADDRESS, address)),
@@ -142,6 +144,8 @@ pub(crate) fn write(
         (reason != 0).then_some((REASON, Value::Byte(reason))),
         (!action.is_removal()).then_some((ID, id)),
         extension,
+        owner,
+        former_owner,
     ];
     let mut encoded = BytesMut::with_capacity(256);
     write_map(MESSAGE_ANNOTATIONS, &entries, &mut encoded);
@@ -379,9 +383,17 @@ impl Incoming {
             (false, _) => return Err(malformed("the body of a mirror's command is not a string")),
         };
         event.id = id.cast_unsigned();
-        Ok(Some(
-            event.command(&self.address, Bytes::copy_from_slice(body)),
-        ))
+        let body = Bytes::copy_from_slice(body);
+        let owner = |name| match sections.message_annotations?.get(name)? {
+            Value::String(user) => Some(user),
+            _ => None,
+        };
+        Ok(Some(match event.action {
+            Action::Session => {
+                event.command_with_owners(&self.address, body, SESSION_OWNERS.map(owner))
+            }
+            _ => event.command(&self.address, body),
+        }))
     }
 }
 
