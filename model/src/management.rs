@@ -3,6 +3,8 @@
 
 #[doc(hidden)]
 pub mod declaration;
+#[doc(hidden)]
+pub mod reading;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

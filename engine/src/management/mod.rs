@@ -8,6 +8,7 @@
 //! the web server from the same tables.
 
 mod acceptor;
+mod access;
 mod address;
 #[cfg(test)]
 mod agreement;

@@ -5,6 +5,7 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::json::Json;
 use hind_model::time::{Instant, Now};
 
+use super::access::conceal_findings;
 use super::explain::Inquiry;
 use super::operation::{Look, Outcome};
 use super::request::Reply;
@@ -98,10 +99,13 @@ impl Management {
         };
         let router = &mut managed.router;
         router.store.spend(units);
-        let Some(outcome) = outcome else {
+        let Some(mut outcome) = outcome else {
             return self.pending_replies.push_back(pending);
         };
         let from = pending.from;
+        if let (Content::Inquiry(_), Ok(result)) = (&pending.content, &mut outcome) {
+            conceal_findings(router, from, pending.session, result);
+        }
         if reply_waits(router.store.gate(), pending.is_change) {
             router.store.wait_for_everything(from, turn);
         }

@@ -4,11 +4,10 @@
 use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
 use hind_model::management::Kind;
-use hind_model::security::permissions::Permission;
 
+use super::access::{permission_for, report_denial};
 use super::handler::{Handler, find, no_operation};
 use super::operation::{Attribute, Call, Lookup, Outcome, attribute};
-use super::query::is_view;
 use super::request::{Ask, Request};
 use super::{
     acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
@@ -91,18 +90,18 @@ impl Call<'_, '_> {
             Ask::Operation(operation, parameters) => {
                 let missing = || format!("AMQ229067: Cannot find resource with name {name}");
                 let resource = resource.ok_or_else(|| Failure::new(missing()))?;
-                self.may_call(name, operation)?;
+                self.may_call(name, operation, parameters)?;
                 self.invoke(resource, operation, parameters)
             }
             Ask::Attribute(attribute) => {
                 if let Some(Resource::Queue(id)) = resource
                     && let Some(getter) = queue::getter(Lookup::Name(attribute))
-                    && self.may_call(name, getter.signatures.name).is_ok()
+                    && self.may_call(name, getter.signatures.name, &[]).is_ok()
                 {
                     return getter.call(self, id, &[]);
                 }
                 let read = resource.and_then(|it| self.read(it, Lookup::Name(attribute)));
-                let read = read.filter(|(getter, _)| self.may_call(name, getter).is_ok());
+                let read = read.filter(|(getter, _)| self.may_call(name, getter, &[]).is_ok());
                 let value = read.map(|(_, value)| value);
                 value.ok_or_else(|| {
                     Failure::new(format!("Problem while retrieving attribute {attribute}"))
@@ -112,21 +111,18 @@ impl Call<'_, '_> {
     }
 
     /// Checks that the user may call a method of a resource, if `management-message-rbac` is on.
-    fn may_call(&mut self, resource: &str, method: &str) -> Result<(), Failure> {
+    fn may_call(&mut self, resource: &str, method: &str, with: &[Json]) -> Result<(), Failure> {
         let Some(rbac) = &self.router.store.settings().management.message_rbac else {
             return Ok(());
         };
-        let permission = if is_view(rbac, method) {
-            Permission::View
-        } else {
-            Permission::Edit
-        };
+        let permission = permission_for(rbac, method);
         let name = format!("{}.{resource}.{method}", rbac.prefix).into();
         let (from, session) = (self.from, self.session);
-        Ok(self
-            .router
+        self.router
             .clients
-            .authorize(self.router.store, from, session, permission, &name)?)
+            .authorize(self.router.store, from, session, permission, &name)?;
+        let related = self.check_related(resource, method, with);
+        Ok(related.inspect_err(|refusal| report_denial(self.router.store, refusal))?)
     }
 
     pub(super) fn invoke(

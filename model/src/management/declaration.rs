@@ -62,6 +62,25 @@ pub struct Notes {
     pub counterpart: Option<&'static str>,
     /// The id and the text of Artemis's audit log line.
     pub audit: Option<(u32, &'static str)>,
+    /// What the result shows of bodies and properties.
+    pub shown: Option<Shown>,
+}
+
+/// What a result shows of bodies and properties. It selects the [rule](super::reading) that a call must pass.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Shown {
+    /// None of them.
+    Nothing,
+    /// Those of the queue's messages.
+    Messages,
+    /// The same, if the call has a filter or a property to group by.
+    Matches,
+    /// Those in the history of the address that is the first parameter.
+    History,
+    /// Those in transactions, of any queue.
+    Transactions,
+    /// Single properties, in the findings of an explanation.
+    Findings,
 }
 
 /// The classes of all kinds of resource.
@@ -73,6 +92,11 @@ pub fn classes() -> &'static [Class] {
 pub fn notes_on(method: &str) -> impl Iterator<Item = &'static Notes> {
     let methods = classes().iter().flat_map(Class::methods);
     methods.filter_map(move |(name, notes)| (name == method).then_some(notes))
+}
+
+/// For an operation that Artemis lacks: the one whose access rules apply.
+pub fn counterpart(method: &str) -> Option<&'static str> {
+    notes_on(method).find_map(|notes| notes.counterpart)
 }
 
 impl Class {
@@ -138,6 +162,12 @@ impl Notes {
             ("internal", "") => self.is_internal = true,
             ("refused", reason) => self.refusal = Some(reason.trim_matches('"')),
             ("like", name) => self.counterpart = Some(name),
+            ("shows", "nothing") => self.shown = Some(Shown::Nothing),
+            ("shows", "messages") => self.shown = Some(Shown::Messages),
+            ("shows", "matches") => self.shown = Some(Shown::Matches),
+            ("shows", "history") => self.shown = Some(Shown::History),
+            ("shows", "transactions") => self.shown = Some(Shown::Transactions),
+            ("shows", "findings") => self.shown = Some(Shown::Findings),
             ("audit", line) => {
                 let (id, text) = line.split_once(' ').expect("an id and a text");
                 self.audit = Some((id.parse().expect("a number"), text.trim_matches('"')));
@@ -197,6 +227,30 @@ mod tests {
         assert!(long.notes.is_internal && !short.notes.is_internal);
         assert!(refused.parameters.is_empty());
         assert_eq!(refused.notes.refusal, Some("no history"));
+    }
+
+    #[test]
+    fn an_operation_that_counts_or_returns_data_declares_once_what_it_shows_of_messages() {
+        for operation in classes().iter().flat_map(|it| &it.operations) {
+            let name = operation.name;
+            let is_plain = ["void", "boolean", "int", "long"].contains(&operation.result);
+            let notes = notes_on(name).filter(|it| it.shown.is_some()).count();
+            let needs_none = is_plain && !name.starts_with("count");
+            assert!(
+                notes == 1 || notes == 0 && needs_none,
+                "{name} needs one note `shows` in members.txt, and has {notes}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_a_queue_shows_its_own_messages() {
+        let others = classes().iter().filter(|it| it.kind != "Queue");
+        for (name, _) in others.flat_map(Class::methods) {
+            let shown = notes_on(name).find_map(|it| it.shown);
+            let is_own = matches!(shown, Some(Shown::Messages | Shown::Matches));
+            assert!(!is_own, "{name}");
+        }
     }
 
     #[test]

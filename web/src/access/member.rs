@@ -3,7 +3,7 @@
 
 use hind_config::access::Command;
 use hind_model::json::Json;
-use hind_model::management::declaration::notes_on;
+use hind_model::management::declaration::counterpart;
 
 use crate::mbean::class::{Class, Operation};
 
@@ -24,8 +24,7 @@ impl Member {
     /// The method of Artemis whose rules apply to this one. Rules that were written for Artemis cannot name Hind's own
     /// operations, and must neither hide them from a reader nor let them get past a restriction.
     pub fn counterpart(&self) -> &str {
-        let found = notes_on(&self.method).find_map(|notes| notes.counterpart);
-        found.unwrap_or(&self.method)
+        counterpart(&self.method).unwrap_or(&self.method)
     }
 
     /// The reading of an attribute.

@@ -4,6 +4,7 @@
 mod guarded;
 mod member;
 mod policy;
+mod reader;
 mod roles;
 
 use hind_config::access::{Restrictions, RoleAccess};

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use hind_config::access::{Command, MBeanRule, Restrictions};
 use hind_model::management::Fault;
+use hind_model::management::reading::Verdict;
 
 use super::{Member, denied};
 use crate::mbean::object_name::{ObjectName, glob};
@@ -100,6 +101,22 @@ impl Policy {
         self.hidden.iter().any(|pattern| pattern.matches(name))
     }
 
+    /// A member is granted by name if an `<allow>` has exactly its name. It is denied by name if a `<deny>` begins with its name.
+    pub(super) fn verdict(&self, name: &ObjectName, member: &Member) -> Verdict {
+        let is_granted = self.check_member(name, member).is_ok();
+        let rules = if is_granted { &self.allow } else { &self.deny };
+        let rules = rules.iter().filter(|(it, _)| it.matches(name));
+        let mut entries = rules.flat_map(|(_, rule)| patterns(rule, member.command));
+        let is_by_name = entries.any(|it| match is_granted {
+            true => *it == member.name,
+            false => it.starts_with(&member.name),
+        });
+        Verdict {
+            is_granted,
+            is_by_name,
+        }
+    }
+
     /// `<deny>` counts if the command is allowed, and `<allow>` if it is not.
     pub(super) fn check_member(&self, name: &ObjectName, member: &Member) -> Result<(), Fault> {
         let is_allowed = if self.allows(member.command) {
@@ -125,14 +142,18 @@ impl Policy {
     }
 }
 
-/// An operation's name stands for all its signatures. Jolokia compares the text of the request instead, so that adding a
-/// signature gets past a `<deny>`.
-fn lists(rule: &MBeanRule, member: &Member) -> bool {
-    let patterns = match member.command {
+fn patterns(rule: &MBeanRule, command: Command) -> &[String] {
+    match command {
         Command::Read => &rule.read,
         Command::Write => &rule.write,
         _ => &rule.exec,
-    };
+    }
+}
+
+/// An operation's name stands for all its signatures. Jolokia compares the text of the request instead, so that adding a
+/// signature gets past a `<deny>`.
+fn lists(rule: &MBeanRule, member: &Member) -> bool {
+    let patterns = patterns(rule, member.command);
     let counterpart = (member.command == Command::Exec).then(|| member.counterpart());
     let names = member.signatures.iter().chain([&member.name]);
     let mut names = names.map(String::as_str).chain(counterpart);

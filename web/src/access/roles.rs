@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use hind_config::access::{Command, Methods, RoleAccess, Selection};
 use hind_model::management::Fault;
+use hind_model::management::reading::Verdict;
 
 use super::{Member, denied};
 use crate::mbean::object_name::ObjectName;
@@ -32,20 +33,10 @@ pub(super) fn check(
     name: &ObjectName,
     members: &[Member],
 ) -> Result<(), Fault> {
-    let keys = if has_keys(rules) {
-        keys(name)
-    } else {
-        Vec::new()
-    };
-    if is_in_allowlist(rules, name.domain(), &keys) {
+    let Some(methods) = section(rules, name) else {
         return Ok(());
-    }
-    let methods = methods(rules, name.domain(), &keys);
-    let is_denied = |member: &&Member| {
-        let named = methods.named(&member.method);
-        let needed = named.unwrap_or_else(|| methods.roles(member.counterpart()));
-        !needed.iter().any(|role| roles.contains(role))
     };
+    let is_denied = |member: &&Member| !verdict(methods, roles, member).is_granted;
     match members.iter().find(is_denied) {
         None => Ok(()),
         Some(it) if it.command == Command::Read => Err(denied(format!(
@@ -56,6 +47,26 @@ pub(super) fn check(
             "User not authorized to access operation: {}",
             it.method
         ))),
+    }
+}
+
+/// The section that decides on an MBean; `None` if the MBean needs no role.
+pub(super) fn section<'a>(rules: &'a RoleAccess, name: &ObjectName) -> Option<&'a Methods> {
+    let keys = if has_keys(rules) {
+        keys(name)
+    } else {
+        Vec::new()
+    };
+    (!is_in_allowlist(rules, name.domain(), &keys)).then(|| methods(rules, name.domain(), &keys))
+}
+
+/// What a section says about a member.
+pub(super) fn verdict(methods: &Methods, roles: &BTreeSet<String>, member: &Member) -> Verdict {
+    let named = methods.named(&member.method);
+    let needed = named.unwrap_or_else(|| methods.roles(member.counterpart()));
+    Verdict {
+        is_granted: needed.iter().any(|role| roles.contains(role)),
+        is_by_name: named.is_some(),
     }
 }
 

@@ -2,7 +2,7 @@
 //! Generates `docs/reference/operations.md` from the declaration of all members, and tests that the committed page is current.
 
 use expect_test::expect_file;
-use hind_model::management::declaration::{Class, Operation, classes, notes_on};
+use hind_model::management::declaration::{Class, Operation, classes, counterpart};
 
 const INTRODUCTION: &str = "\
 # Management operations
@@ -39,10 +39,7 @@ fn row(operation: &Operation) -> String {
         "String" => name.to_owned(),
         _ => format!("{of} {name}"),
     }));
-    let remark = match (
-        operation.notes.refusal,
-        notes_on(operation.name).find_map(|it| it.counterpart),
-    ) {
+    let remark = match (operation.notes.refusal, counterpart(operation.name)) {
         (Some(reason), _) => format!("Refused: {}", reason.replace('<', "&lt;")),
         (None, Some(like)) => format!("Only in Hind. The access rules of `{like}` apply."),
         (None, None) => String::new(),

@@ -19,6 +19,7 @@ use super::report::Report;
 use super::survey::{LISTED_MAX, Survey};
 use super::wording::{Shell, excerpt};
 use crate::cluster::mqtt::ADDRESS;
+use crate::management::access::conceal_findings;
 use crate::management::operation::{Call, Look};
 use crate::management::pending_reply::Content;
 use crate::management::{Managed, Management};
@@ -174,10 +175,12 @@ impl Call<'_, '_> {
         };
         let (units, result) = inquiry.step(self.look(&()));
         self.router.store.spend(units);
-        result.unwrap_or_else(|| {
+        let Some(mut result) = result else {
             self.later = Some(Content::Inquiry(Box::new(inquiry)));
-            Json::Null
-        })
+            return Json::Null;
+        };
+        conceal_findings(&mut self.router, self.from, self.session, &mut result);
+        result
     }
 }
 

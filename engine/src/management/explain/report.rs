@@ -120,7 +120,7 @@ impl Report {
         }
     }
 
-    /// Adds a finding.
+    /// Adds a finding. If it quotes a message's property, [`hind_model::management::reading`] must list its cause.
     pub fn add(&mut self, cause: &str, text: impl Into<String>, remedy: impl Into<String>) {
         debug_assert!(rank(cause).is_some(), "{cause} has no rank");
         self.findings.push(Finding {

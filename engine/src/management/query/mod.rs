@@ -27,8 +27,7 @@ use crate::storage::Position;
 use crate::store::Store;
 
 pub use availability::{Availability, Standby};
-use permission::Permissions;
-pub(super) use permission::is_view;
+use permission::{Permissions, permission_name};
 
 /// The session of a query's operation.
 pub(crate) const SESSION: SessionId = SessionId(0);
@@ -171,6 +170,8 @@ impl Call<'_, '_> {
             api::Query::Invoke(resource, operation, parameters) => {
                 let found = self.find(&resource, availability)?;
                 permissions.require(self.router.store, &resource, &operation)?;
+                self.check_related(&permission_name(&resource), &operation, &parameters)
+                    .map_err(|refusal| permissions.denial(self.router.store, &refusal))?;
                 let outcome =
                     self.invoke_if_available(found, &operation, &parameters, availability);
                 if let Some(outcome) = outcome {

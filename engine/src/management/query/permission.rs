@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The `view` and `edit` permissions of a query, on the addresses that Artemis's `ArtemisRbacMBeanServerBuilder` checks.
 
-use std::sync::Arc;
-
 use hind_model::event::Refusal;
 use hind_model::management::{Caller, Cause, Fault, Kind, Resource};
 use hind_model::security::permissions::Permission;
-use hind_model::settings::MessageRbac;
 
 use super::Availability;
+use crate::management::access::{CHECK, permission_for, report_denial};
 use crate::session::Session;
 use crate::store::Store;
-
-/// The units of work of one check, which builds an address and matches it against the security settings.
-const CHECK: u64 = 2;
 
 /// Checks the permissions of one query.
 #[derive(Debug)]
@@ -22,12 +17,6 @@ pub(super) struct Permissions {
     session: Option<Session>,
     /// Only an active broker sends the notification of a denied permission.
     reports: bool,
-}
-
-/// Whether the `view` permission is enough for a method.
-pub(in crate::management) fn is_view(rbac: &MessageRbac, method: &str) -> bool {
-    // No pattern that was written for Artemis names the explanations.
-    method.starts_with("explain") || rbac.view.iter().any(|begin| method.starts_with(&**begin))
 }
 
 impl Permissions {
@@ -52,19 +41,15 @@ impl Permissions {
         method: &str,
     ) -> Result<(), Fault> {
         self.check(store, resource, Some(method))
-            .map_err(|refusal| {
-                if self.reports
-                    && let Refusal::NotAuthorized {
-                        user,
-                        permission,
-                        address,
-                        ..
-                    } = &refusal
-                {
-                    store.note_denied(Arc::clone(user), *permission, address);
-                }
-                Fault::new(Cause::Denied, refusal.to_string())
-            })
+            .map_err(|refusal| self.denial(store, &refusal))
+    }
+
+    /// Reports a refusal, and returns it as the query's fault.
+    pub fn denial(&self, store: &mut Store, refusal: &Refusal) -> Fault {
+        if self.reports {
+            report_denial(store, refusal);
+        }
+        Fault::new(Cause::Denied, refusal.to_string())
     }
 
     fn check(
@@ -78,20 +63,20 @@ impl Permissions {
         };
         store.spend(CHECK);
         let rbac = &store.settings().management.rbac;
-        let permission = match method.is_none_or(|method| is_view(rbac, method)) {
-            true => Permission::View,
-            false => Permission::Edit,
-        };
-        let name = (resource.kind != Kind::Broker).then_some(&*resource.name);
-        let words = [
-            Some(&*rbac.prefix),
-            Some(component(resource.kind)),
-            name,
-            method,
-        ];
+        let permission = method.map_or(Permission::View, |it| permission_for(rbac, it));
+        let name = permission_name(resource);
+        let words = [Some(&*rbac.prefix), Some(&*name), method];
         let address = Vec::from_iter(words.into_iter().flatten()).join(".");
         // A `::` in a resource's name must not cut the method off, as it would in an FQQN.
         session.check_address(store.settings(), permission, &address)
+    }
+}
+
+/// A resource as the addresses of permissions name it, such as `queue.orders`.
+pub(super) fn permission_name(resource: &Resource) -> String {
+    match resource.kind {
+        Kind::Broker => component(Kind::Broker).to_owned(),
+        kind => format!("{}.{}", component(kind), resource.name),
     }
 }
 

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use hind_model::id::{QueueId, SessionId};
 use hind_model::json::Json;
+use hind_model::management::reading::Reading;
 use hind_model::management::{self as api, Answer, Cause, Fault, Kind, Row};
 
-use super::{Availability, Begun, Permissions};
+use super::{Availability, Begun, Permissions, permission_name};
 use crate::address::registry::Address;
 use crate::management::bulk_operation::Pending;
 use crate::management::handler::Handler;
@@ -29,6 +30,18 @@ const VALUES_PER_UNIT: usize = 4;
 struct Column {
     getter: String,
     source: Source,
+    /// It shows something of a message.
+    is_reading: bool,
+}
+
+impl Column {
+    fn new(getter: String, source: Source) -> Self {
+        Self {
+            is_reading: Reading::of(&getter, &[]).is_some(),
+            getter,
+            source,
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -56,6 +69,9 @@ impl Call<'_, '_> {
         }
         let mut awaited = 0;
         let values = (0..).zip(&columns).map(|(place, column)| {
+            if self.is_concealed(resource, column) {
+                return Json::Null;
+            }
             self.cell(found, column, SessionId(place), &mut awaited, availability)
         });
         let rows = vec![Row {
@@ -87,7 +103,9 @@ impl Call<'_, '_> {
                 if permissions.allows(self.router.store, &resource, None) {
                     let values = (0..).zip(&columns).map(|(place, column)| {
                         let getter = Some(column.getter.as_str());
-                        if !permissions.allows(self.router.store, &resource, getter) {
+                        if !permissions.allows(self.router.store, &resource, getter)
+                            || self.is_concealed(&resource, column)
+                        {
                             return Json::Null;
                         }
                         self.cell(found, column, SessionId(place), &mut awaited, availability)
@@ -106,6 +124,15 @@ impl Call<'_, '_> {
             chunk = self.resources_after(kind, Some(&last));
         }
         Ok(Begun::Read(Answer::Rows { rows, next: None }, 0))
+    }
+
+    /// Whether the attribute shows a message that the caller may not read. It is then `null` and no failure, so that monitoring
+    /// can still read all attributes of a queue at once.
+    fn is_concealed(&mut self, resource: &api::Resource, column: &Column) -> bool {
+        column.is_reading
+            && self
+                .check_related(&permission_name(resource), &column.getter, &[])
+                .is_err()
     }
 
     fn columns(&self, kind: Kind, attributes: &[String]) -> Result<Vec<Column>, Fault> {
@@ -150,13 +177,11 @@ impl Call<'_, '_> {
                 Some(found) => (found.getter, Source::Other),
                 None => {
                     let (getter, _) = self.read(Resource::Broker, asked)?;
-                    let source = Source::Other;
-                    return Some(Column { getter, source });
+                    return Some(Column::new(getter, Source::Other));
                 }
             },
         };
-        let getter = getter.to_owned();
-        Some(Column { getter, source })
+        Some(Column::new(getter.to_owned(), source))
     }
 
     /// The next resources in the order of their names; none at the end.
