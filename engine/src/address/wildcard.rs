@@ -198,8 +198,9 @@ impl<T> AddressTree<T> {
             let mut next = Active::new();
             for at in active {
                 let node = self.node(at);
+                // Its any-words children are active too, and add themselves.
                 if node.is_any {
-                    self.activate(at, &mut next);
+                    next.push(at);
                 }
                 for child in [node.child(Word::Literal(word)), node.single]
                     .into_iter()
@@ -290,6 +291,16 @@ impl<T> AddressTree<T> {
     }
 }
 
+/// Whether a pattern goes on too far after its first any-words wildcard. Matching compares that part anew at each word of a name,
+/// so without a limit one pattern and one name could occupy the broker for minutes.
+pub(crate) fn is_too_costly(syntax: &WildcardSyntax, pattern: &str) -> bool {
+    const WORDS_MAX: usize = 64;
+    const BYTES_MAX: usize = 4_096;
+    let mut words = syntax.words(pattern);
+    words.any(|it| syntax.word(it) == Word::Any)
+        && (words.clone().count() > WORDS_MAX || words.map(str::len).sum::<usize>() > BYTES_MAX)
+}
+
 fn literal<'p>(word: &Word<'p>) -> Option<&'p str> {
     if let Word::Literal(word) = word {
         Some(word)
@@ -310,18 +321,19 @@ fn after_word(words: &[Word<'_>], positions: &[u32], word: &str) -> Positions {
     with_skipped_any(words, next)
 }
 
-/// The positions, and those behind any-words, which may take zero words.
+/// The positions, and those behind any-words, which may take zero words. The given positions must not descend.
 fn with_skipped_any(words: &[Word<'_>], positions: impl IntoIterator<Item = u32>) -> Positions {
     let mut reached = Positions::new();
     for mut position in positions {
+        if reached.last().is_some_and(|last| position <= *last) {
+            continue;
+        }
         reached.push(position);
         while words.get(position as usize) == Some(&Word::Any) {
             position += 1;
             reached.push(position);
         }
     }
-    reached.sort_unstable();
-    reached.dedup();
     reached
 }
 

@@ -14,6 +14,7 @@ use hind_model::event::{Event, Refusal};
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
+use crate::address::wildcard::is_too_costly;
 use crate::bindings::mirror::mirror_deletion;
 use crate::bindings::temporary::delete_temporary_address;
 use crate::clients::Clients;
@@ -330,6 +331,10 @@ pub(crate) fn check_new_binding(store: &Store, name: &str) -> Result<(), Refusal
     if let Some((address, _)) = store.state().stream_in(name) {
         let why = format!("the options after {address} are for consumers of a queue destination");
         return Err(Refusal::InvalidStream(why));
+    }
+    if is_too_costly(&store.settings().wildcard, name) {
+        let why = "more than 64 words or 4,096 bytes follow its first wildcard for any words";
+        return Err(Refusal::InvalidName(why.to_owned()));
     }
     check_name(name)
 }

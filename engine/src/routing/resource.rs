@@ -16,6 +16,7 @@ use hind_model::security::permissions::Permission;
 use super::Router;
 use super::cluster::remote_address::remote_temporary;
 use super::target::is_management_request;
+use crate::address::wildcard::is_too_costly;
 use crate::bindings::delete_address::AddressDeletions;
 use crate::bindings::{check_new_binding, delete_address_of, delete_queue_of, ensure_address};
 use crate::cluster::Cluster;
@@ -191,10 +192,10 @@ fn address_facts(store: &Store, cluster: &Cluster, asked: &Arc<str>) -> AddressF
     let address = store.addresses().named(name);
     let mut queues: OrderedSet<QueueId> = OrderedSet::new();
     queues.extend(address.into_iter().flat_map(|address| &address.queues));
-    if store.settings().wildcard.is_wildcard(name) {
+    let syntax = &store.settings().wildcard;
+    if syntax.is_wildcard(name) && !is_too_costly(syntax, name) {
         let matching = store.addresses().iter();
-        let matching =
-            matching.filter(|one| store.settings().wildcard.matches(name, &one.record.name));
+        let matching = matching.filter(|one| syntax.matches(name, &one.record.name));
         queues.extend(matching.flat_map(|address| &address.queues));
     }
     let queues = queues.iter().filter_map(|id| store.queue(*id));
