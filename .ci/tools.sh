@@ -49,7 +49,7 @@ install_debian() {
 install_packages() {
     install_debian etcd:etcd-server slapd:slapd haproxy:haproxy ip:iproute2 mkfs.ext4:e2fsprogs shellcheck:shellcheck \
         mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go jq:jq curl:curl \
-        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user
+        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user microsocks:microsocks
 }
 
 make_venv() {

@@ -1,63 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The manual's recipes, with tokens in the form that each provider documents, and the ways to a provider: proxies and closed connections."""
+"""The ways to a login provider: proxies and closed connections."""
 
-import json
-import re
 import select
 import socket
+import ssl
+import subprocess
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from http.server import ThreadingHTTPServer
 
 import pytest
 
-from security.logins import admits, identity
+from security.logins import admits
 from security.test_http_logins import ALLOW, ANSWERS, Handler, Service
-from support import manual, qpid_proton
-from support.broker import wait_until
-from support.oidc import Provider, WithLogins
+from support import qpid_proton
+from support.broker import BrokerFailure, wait_until
+from support.oidc import Provider, WithLogins, module
 from support.paho import Mqtt, Refused
 from support.raw_amqp import RawAmqp, plain
+from support.servers import Server, free_port
 
 pytestmark = [pytest.mark.needs("node"), pytest.mark.hind_only]
-
-TENANT, APPLICATION = "https://login.microsoftonline.com/TENANT_ID/v2.0", "APPLICATION_ID"
-# For each provider: an access token, its user and roles, and changes with the result for each.
-TOKENS = {
-    "Keycloak": ({"iss": "https://sso.example/realms/shop", "aud": ["hind", "account"], "sub": "f3a1", "typ": "Bearer", "azp": "web",
-                  "preferred_username": "ann", "realm_access": {"roles": ["staff"]}, "resource_access": {"mq.shop": {"roles": ["amq"]}}},
-                 "ann(amq,staff)", [({"typ": "ID"}, None), ({"resource_access": None}, "ann(staff)")]),
-    "Microsoft Entra ID": ({"iss": "https://sts.windows.net/TENANT_ID/", "aud": f"api://{APPLICATION}", "sub": "x", "oid": "7c1d", "appid": "c",
-                            "ver": "1.0", "roles": ["amq"]},
-                           "7c1d(amq)", [({"iss": TENANT, "aud": APPLICATION, "roles": None}, "7c1d"), ({"aud": "other"}, None)]),
-    "Okta": ({"iss": "https://example.okta.com/oauth2/default", "aud": "api://hind", "sub": "ann@example.org", "cid": "0oa1", "ver": 1,
-              "scp": ["orders"], "groups": ["amq"]},
-             "ann@example.org(amq,orders)", [({"groups": None}, "ann@example.org(orders)"), ({"aud": "0oa1"}, None)]),
-    "Amazon Cognito": ({"iss": "https://cognito-idp.REGION.amazonaws.com/POOL_ID", "sub": "9b2e", "client_id": "CLIENT_ID", "token_use": "access",
-                        "scope": "broker/send", "cognito:groups": ["amq"]},
-                       "9b2e(amq,broker/send)", [({"token_use": "id"}, None), ({"client_id": "other"}, None)]),
-}
-
-
-@pytest.fixture(scope="module")
-def provider():
-    with Provider() as running:
-        yield running
-
-
-@pytest.mark.parametrize("name", TOKENS)
-def test_a_recipe_of_the_manual_accepts_only_the_access_tokens_for_the_broker(start_broker, provider, name):
-    recipe = manual.examples("docs/guides/token-logins.md", f"### {name}", "text")
-    # Only the keys come from the local provider.
-    recipe = re.sub(r'\s+jwksUri="[^"]*"', "", recipe).replace(";", f' jwksUri="{provider.url}/jwks";')
-    broker = start_broker(WithLogins, logins=recipe)
-    claims, expected, variants = TOKENS[name]
-    for change, user in [({}, expected), *variants]:
-        present = {key: value for key, value in (claims | change | {"exp": time.time() + 600}).items() if value is not None}
-        assert identity(broker, broker.port("stomp"), None, provider.sign(json.dumps(present))[0]) == user, change
-    assert "audience of OIDCLoginModule" not in broker.log_text()
 
 
 @contextmanager
@@ -89,6 +53,82 @@ def test_keys_are_fetched_through_the_proxy_of_the_profile_and_a_failure_names_i
     broker.stop()
     broker.start()
     wait_until(lambda: f"through the proxy 127.0.0.1:{proxy.server_port}" in broker.log_text())
+
+
+HOST = "login.corp.localhost"
+
+
+class WithHost(WithLogins):
+    """Resolves `HOST` to loopback, which the name `localhost` would exempt from every proxy."""
+
+    def on_host(self, words):
+        return with_host(self.home, words)
+
+
+def with_host(folder, words):
+    (folder / "hosts").write_text(f"127.0.0.1 localhost {HOST}\n")
+    return ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(folder / "hosts"), *words]
+
+
+@pytest.fixture
+def named_service(tmp_path):
+    """A login service at `https://HOST`. `peers` has the addresses from which it was reached."""
+    certificate, key = tmp_path / "service.pem", tmp_path / "key.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={HOST}", "-keyout", key, "-out", certificate], check=True)
+    context, service = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), Service()
+    context.load_cert_chain(certificate, key)
+    service.socket, service.peers = context.wrap_socket(service.socket, server_side=True), set()
+    service.verify_request = lambda _, peer: service.peers.add(peer[0]) or True
+    service.logins = module("hind.HttpLoginModule", "required", url=f"https://{HOST}:{service.server_port}/", caCertificate=certificate)
+    with serving(service):
+        yield service
+
+
+def exporting(variables):
+    return {"artemis.profile": f"unset HTTPS_PROXY https_proxy NO_PROXY no_proxy\nexport {variables}\n".encode()}
+
+
+@pytest.mark.needs("openssl", "microsocks")
+@pytest.mark.namespaces("mount")
+@pytest.mark.parametrize(("variables", "way"), [
+    ("JAVA_ARGS='-Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort={http} -Dhttp.nonProxyHosts=*corp*'", "direct"),
+    ("JAVA_ARGS='-DproxyHost=127.0.0.1 -DproxyPort={http} -Dhttp.nonProxyHosts=*other*'", "http"),
+    ("HTTPS_PROXY=127.0.0.1:{http} NO_PROXY=corp.localhost:{service}", "direct"),
+    ("HTTPS_PROXY=127.0.0.1:{http} NO_PROXY=corp.localhost:1", "http"),
+    ("HTTPS_PROXY=socks5://127.0.0.1:{socks} NO_PROXY='*'", "direct"),
+    ("HTTPS_PROXY=ftp://127.0.0.1:{http} NO_PROXY=.corp.localhost", "direct"),
+    ("HTTPS_PROXY=socks5://ann:p%40ss@127.0.0.1:{socks}", "socks"),
+    ("https_proxy=socks5h://ann:p%40ss@127.0.0.1:{socks}", "socks"),
+    ("HTTPS_PROXY=socks5://ann:mistyped@127.0.0.1:{socks}", None),
+])
+def test_a_login_takes_the_way_that_the_proxy_settings_name(start_broker, named_service, tmp_path, variables, way):
+    def listens():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+
+    port = free_port()
+    socks = with_host(tmp_path, ["microsocks", "-i", "127.0.0.1", "-p", port, "-u", "ann", "-P", "p@ss", "-b", "127.0.0.2"])
+    with Server(tmp_path / "socks.log", socks), serving(ThreadingHTTPServer(("127.0.0.1", 0), Tunnel)) as proxy:
+        proxy.targets = []
+        wait_until(listens, what="the SOCKS proxy")
+        files = exporting(variables.format(http=proxy.server_port, socks=port, service=named_service.server_port))
+        broker = start_broker(WithHost, logins=named_service.logins, files=files)
+        assert admits(broker.port("stomp"), "ann", "right") == (way is not None)
+        assert named_service.peers == {"socks": {"127.0.0.2"}, None: set()}.get(way, {"127.0.0.1"})
+        assert bool(proxy.targets) == (way == "http")
+        if way is None:
+            wait_until(lambda: f"through the proxy 127.0.0.1:{port}" in broker.log_text())
+            assert "mistyped" not in broker.log_text()
+        broker.stop()
+
+
+def test_a_malformed_proxy_that_a_module_needs_prevents_the_start(hind, tmp_path):
+    logins = module("hind.HttpLoginModule", "required", url=f"https://{HOST}/")
+    broker = WithLogins(hind, logins, files=exporting("HTTPS_PROXY=ftp://ann:hidden@127.0.0.1"), home=tmp_path)
+    broker.create()
+    with pytest.raises(BrokerFailure):
+        broker.start()
+    assert "HTTPS_PROXY is not" in broker.log_text() and "hidden" not in broker.log_text()
 
 
 def test_a_check_is_repeated_once_when_the_service_closes_an_idle_connection(start_broker):

@@ -13,7 +13,7 @@ use ureq::http::Uri;
 use ureq::unversioned::resolver::{self, DefaultResolver, ResolvedSocketAddrs};
 use ureq::unversioned::transport::{
     Buffers, ConnectProxyConnector, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout,
-    TcpConnector, Transport, TransportAdapter,
+    SocksConnector, TcpConnector, Transport, TransportAdapter,
 };
 use ureq::{Agent, Error};
 
@@ -47,7 +47,8 @@ fn with_resolver(
         .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX)
         .proxy(None);
     let connector =
-        ().chain(ConnectProxyConnector::default())
+        ().chain(SocksConnector::default())
+            .chain(ConnectProxyConnector::default())
             .chain(TcpConnector::default())
             .chain(TlsConnector(client));
     Agent::with_parts(config.build(), connector, resolver)

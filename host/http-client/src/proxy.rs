@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Chooses the HTTP proxy of a request, by Java's system properties or else by `HTTPS_PROXY`.
+//! Chooses the proxy of a request, by Java's system properties or else by `HTTPS_PROXY`.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 
+use hind_model::topology::host_and_port;
 use ureq::http::Uri;
 use ureq::{Proxy, ProxyProtocol};
 
 /// What Java adds to `http.nonProxyHosts`, unless that is empty.
-const LOOPBACK: &str = "localhost|127.*|[::1]";
+const LOOPBACK: &str = "localhost|127.*|[::1]|0.0.0.0|[::0]";
 
-/// The proxies for `https` and `http` URLs. Both are used as tunnels (`CONNECT`).
+/// The proxies for `https` and `http` URLs. An HTTP proxy is used as a tunnel (`CONNECT`).
 #[derive(Clone, Default)]
 pub struct Proxies {
     https: Option<Route>,
@@ -18,9 +19,18 @@ pub struct Proxies {
 
 #[derive(Clone)]
 struct Route {
-    proxy: Proxy,
-    /// The hosts that are reached directly: names with `*` at one end, or networks.
-    exceptions: Vec<String>,
+    /// The error names the malformed setting. It matters only to a request that needs the proxy.
+    proxy: Result<Proxy, String>,
+    exceptions: Vec<Exception>,
+}
+
+/// Servers that are reached directly.
+#[derive(Clone)]
+struct Exception {
+    /// A name that may have `*` at each end, or a network.
+    hosts: String,
+    /// `None`: any.
+    port: Option<u16>,
 }
 
 /// A proxy's URL may hold a password.
@@ -33,72 +43,97 @@ impl std::fmt::Debug for Proxies {
 type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Proxies {
-    /// # Errors
-    /// Which setting is malformed, without its value.
-    pub fn from_variables(variables: Variables<'_>) -> Result<Self, String> {
-        let https = match Route::of_java("https", 443, variables)? {
-            Some(route) => Some(route),
-            None => Route::of_environment(variables)?,
-        };
-        let http = Route::of_java("http", 80, variables)?;
-        Ok(Self { https, http })
+    pub fn from_variables(variables: Variables<'_>) -> Self {
+        Self {
+            https: Route::of_java("https", 443, variables)
+                .or_else(|| Route::of_environment(variables)),
+            http: Route::of_java("http", 80, variables),
+        }
     }
 
-    pub fn of(&self, uri: &Uri) -> Option<&Proxy> {
-        let route = match uri.scheme_str()? {
-            "https" => self.https.as_ref()?,
-            _ => self.http.as_ref()?,
+    /// The proxy for a request; `None` if its server is reached directly.
+    ///
+    /// # Errors
+    /// Which setting of that proxy is malformed, without its value.
+    pub fn of(&self, uri: &Uri) -> Result<Option<&Proxy>, String> {
+        let (route, port) = match uri.scheme_str() {
+            Some("https") => (&self.https, 443),
+            _ => (&self.http, 80),
         };
-        let host = uri.host()?.to_ascii_lowercase();
-        let is_direct = route.exceptions.iter().any(|it| covers(it, &host));
-        (!is_direct).then_some(&route.proxy)
+        let host = uri.host().unwrap_or_default().to_ascii_lowercase();
+        let port = uri.port_u16().unwrap_or(port);
+        let applies =
+            |it: &Exception| it.port.is_none_or(|it| it == port) && covers(&it.hosts, &host);
+        let route = route
+            .as_ref()
+            .filter(|it| !it.exceptions.iter().any(applies));
+        route
+            .map(|it| it.proxy.as_ref().map_err(String::clone))
+            .transpose()
     }
 }
 
 impl Route {
-    fn of_java(scheme: &str, port: u16, variables: Variables<'_>) -> Result<Option<Self>, String> {
-        let Some(host) = filled(variables, &format!("{scheme}.proxyHost")) else {
-            return Ok(None);
+    /// As Java's `DefaultProxySelector`. `socksProxyHost` is left out, because the `HttpClient` that Artemis uses ignores it.
+    fn of_java(scheme: &str, port: u16, variables: Variables<'_>) -> Option<Self> {
+        let own = format!("{scheme}.proxy");
+        let prefixes = [own.as_str(), "proxy"];
+        let (prefix, host) = prefixes
+            .into_iter()
+            .find_map(|it| Some((it, filled(variables, &format!("{it}Host"))?)))?;
+        let written = [prefix]
+            .into_iter()
+            .chain(prefixes)
+            .find_map(|it| filled(variables, &format!("{it}Port")));
+        let host = match host.parse::<Ipv6Addr>() {
+            Ok(_) => format!("[{host}]"),
+            Err(_) => host,
         };
-        let port =
-            filled(variables, &format!("{scheme}.proxyPort")).map_or(Ok(port), |it| it.parse());
-        let proxy = port.ok().and_then(|port| {
+        let port = written.map_or(Some(port), |it| it.parse().ok());
+        let proxy = port.and_then(|port| {
             Proxy::builder(ProxyProtocol::Http)
                 .host(&host)
                 .port(port)
                 .build()
                 .ok()
         });
-        let proxy = proxy.ok_or(format!(
-            "{scheme}.proxyHost or {scheme}.proxyPort is malformed"
-        ))?;
+        let proxy = proxy.ok_or_else(|| format!("{prefix}Host or {prefix}Port is malformed; correct it, or list the server in http.nonProxyHosts"));
         let listed = match variables("http.nonProxyHosts") {
             Some(listed) if listed.is_empty() => listed,
             listed => format!("{LOOPBACK}|{}", listed.unwrap_or_default()),
         };
-        let exceptions = items(&listed, '|').collect();
-        Ok(Some(Self { proxy, exceptions }))
+        Some(Self {
+            proxy,
+            exceptions: java_exceptions(&listed),
+        })
     }
 
-    /// As in curl, a name in `NO_PROXY` also covers its subdomains.
-    fn of_environment(variables: Variables<'_>) -> Result<Option<Self>, String> {
+    /// As in curl, a name in `NO_PROXY` also covers its subdomains. As in Python and Go, it may have a port.
+    fn of_environment(variables: Variables<'_>) -> Option<Self> {
         let either = |name: &str| {
             filled(variables, name).or_else(|| filled(variables, &name.to_ascii_lowercase()))
         };
-        let Some(url) = either("HTTPS_PROXY") else {
-            return Ok(None);
-        };
-        let proxy = Proxy::new(&url).ok();
-        let proxy =
-            proxy.filter(|it| matches!(it.protocol(), ProxyProtocol::Http | ProxyProtocol::Https));
-        let proxy = proxy.ok_or("HTTPS_PROXY is not an http:// or https:// URL")?;
-        let mut exceptions = Vec::from_iter(items(LOOPBACK, '|'));
+        let proxy = Proxy::new(either("HTTPS_PROXY")?.trim_end_matches('/'));
+        let malformed = "HTTPS_PROXY is not the URL of an HTTP or SOCKS proxy; correct it, or list the server in NO_PROXY";
+        let proxy = proxy.map_err(|_| malformed.to_owned());
+        let mut exceptions = java_exceptions(LOOPBACK);
         for item in items(&either("NO_PROXY").unwrap_or_default(), ',') {
-            let name = item.trim_start_matches("*.").trim_start_matches('.');
-            exceptions.extend([name.to_owned(), format!("*.{name}")]);
+            // The last group of an IPv6 address without brackets is no port.
+            let with_port = host_and_port(&item).filter(|_| item.parse::<Ipv6Addr>().is_err());
+            let (name, port) = with_port.map_or((&*item, None), |(host, port)| (host, Some(port)));
+            let name = name.trim_start_matches("*.").trim_start_matches('.');
+            exceptions.extend(
+                [name.to_owned(), format!("*.{name}")].map(|hosts| Exception { hosts, port }),
+            );
         }
-        Ok(Some(Self { proxy, exceptions }))
+        Some(Self { proxy, exceptions })
     }
+}
+
+fn java_exceptions(list: &str) -> Vec<Exception> {
+    items(list, '|')
+        .map(|hosts| Exception { hosts, port: None })
+        .collect()
 }
 
 fn filled(variables: Variables<'_>, name: &str) -> Option<String> {
@@ -116,7 +151,8 @@ fn items(list: &str, separator: char) -> impl Iterator<Item = String> {
 
 fn covers(pattern: &str, host: &str) -> bool {
     match (pattern.strip_prefix('*'), pattern.strip_suffix('*')) {
-        (Some(end), _) => host.ends_with(end),
+        (Some(_), Some(_)) => host.contains(pattern.trim_matches('*')),
+        (Some(end), None) => host.ends_with(end),
         (None, Some(start)) => host.starts_with(start),
         (None, None) => pattern == host || is_in_network(pattern, host) == Some(true),
     }
@@ -144,8 +180,8 @@ mod tests {
             let mut pairs = settings.split(' ').filter_map(|it| it.split_once('='));
             pairs.find(|it| it.0 == name).map(|it| it.1.to_owned())
         };
-        let proxies = Proxies::from_variables(&variables)?;
-        let proxy = proxies.of(&url.parse().expect("a URL"));
+        let proxies = Proxies::from_variables(&variables);
+        let proxy = proxies.of(&url.parse().expect("a URL"))?;
         Ok(proxy.map(|it| format!("{}:{}", it.host(), it.port())))
     }
 
@@ -188,9 +224,43 @@ mod tests {
     }
 
     #[test]
+    fn the_forms_that_java_and_python_accept_choose_the_same_proxy() {
+        let inner = "https.proxyHost=j http.nonProxyHosts=*corp*";
+        let ports = "HTTPS_PROXY=e:9 NO_PROXY=id:443,.corp:8443,10.0.0.1:1,[fd00::1]:1,fd00::2:1";
+        for (settings, url, expected) in [
+            (inner, "https://id.corp.example", None),
+            (inner, "https://id.example", Some("j:443")),
+            ("proxyHost=j proxyPort=8", "https://id", Some("j:8")),
+            (
+                "https.proxyHost=::1 proxyPort=8",
+                "https://id",
+                Some("[::1]:8"),
+            ),
+            ("socksProxyHost=j", "https://id", None),
+            (ports, "https://id", None),
+            (ports, "https://id:8443", Some("e:9")),
+            (ports, "https://a.corp:8443", None),
+            (ports, "https://10.0.0.1:1", None),
+            (ports, "https://[fd00::1]:1", None),
+            (ports, "https://[fd00::1]", Some("e:9")),
+            (ports, "https://[fd00::2:1]", None),
+            ("HTTPS_PROXY=u:p@e:9/", "https://id", Some("e:9")),
+            ("HTTPS_PROXY=socks5://e", "https://id", Some("e:1080")),
+            ("HTTPS_PROXY=ftp://e NO_PROXY=id", "https://id", None),
+            ("http.proxyHost=j http.proxyPort=x", "https://id", None),
+        ] {
+            assert_eq!(
+                chosen(settings, url),
+                Ok(expected.map(str::to_owned)),
+                "{settings} {url}"
+            );
+        }
+    }
+
+    #[test]
     fn a_malformed_setting_is_named_without_its_value() {
         for settings in [
-            "HTTPS_PROXY=socks5://u:secret@e",
+            "HTTPS_PROXY=ftp://u:secret@e",
             "https.proxyHost=j https.proxyPort=secret",
         ] {
             let error = chosen(settings, "https://id").expect_err(settings);

@@ -15,8 +15,8 @@ use hind_http_client::agent;
 use hind_http_client::proxy::Proxies;
 use hind_tls::{Client, Options, Pem};
 use serde_json::Value;
-use ureq::Body;
 use ureq::http::{Request, Response, Uri};
+use ureq::{Body, Proxy};
 
 use crate::login_modules::Surroundings;
 
@@ -45,9 +45,15 @@ impl ProviderClient {
             (None, None) => Client::open(&Options::connector(), surroundings.folder)
                 .map_err(|it| it.to_string()),
         };
+        let proxies = Proxies::from_variables(surroundings.variables);
+        if let Ok(uri) = provider.url.parse() {
+            proxies.of(&uri).map_err(|error| {
+                io::Error::other(format!("Cannot reach {}: {error}", shown(&provider.url)))
+            })?;
+        }
         Ok(Self {
             agent: agent::resolving_agent(provider.timeout, tls),
-            proxies: Proxies::from_variables(surroundings.variables).map_err(io::Error::other)?,
+            proxies,
             timeout: provider.timeout,
         })
     }
@@ -63,14 +69,15 @@ impl ProviderClient {
         body: Option<&Value>,
     ) -> Result<(u16, Value), String> {
         let uri = url.parse::<Uri>().map_err(|error| error.to_string())?;
+        let proxy = self.proxies.of(&uri)?;
         let body = body.map(Value::to_string);
         let start = Instant::now();
-        let mut response = self.run(&uri, authorization, body.as_deref(), None);
+        let mut response = self.run(&uri, proxy, authorization, body.as_deref(), None);
         // A server may close an idle connection just as it is used again (RFC 9112, 9.5). A check changes nothing, so it can be
         // repeated.
         if response.as_ref().is_err_and(is_closed) {
             let left = self.timeout.saturating_sub(start.elapsed());
-            response = self.run(&uri, authorization, body.as_deref(), Some(left));
+            response = self.run(&uri, proxy, authorization, body.as_deref(), Some(left));
         }
         let answer = response.and_then(|mut response| {
             let content = response
@@ -84,7 +91,7 @@ impl ProviderClient {
                 serde_json::from_slice(&content).unwrap_or_default(),
             ))
         });
-        answer.map_err(|error| match self.proxies.of(&uri) {
+        answer.map_err(|error| match proxy {
             Some(proxy) => format!(
                 "{} (through the proxy {}:{})",
                 self.describe(&error),
@@ -99,6 +106,7 @@ impl ProviderClient {
     fn run(
         &self,
         uri: &Uri,
+        proxy: Option<&Proxy>,
         authorization: Option<&str>,
         body: Option<&str>,
         retry_limit: Option<Duration>,
@@ -116,7 +124,7 @@ impl ProviderClient {
                 .header("Content-Type", "application/json");
         }
         let config = self.agent.configure_request(request.body(())?);
-        let mut config = config.proxy(self.proxies.of(uri).cloned());
+        let mut config = config.proxy(proxy.cloned());
         if let Some(limit) = retry_limit {
             config = config
                 .timeout_global(Some(limit))
