@@ -13,6 +13,7 @@ use hind_config::broker::core::CriticalAnalyzerPolicy;
 use hind_config::encoding::decode_xml;
 use hind_instance::configuration::{Configuration, Overrides, Remark};
 use hind_instance::definitions::Definitions;
+use hind_instance::guests;
 use hind_instance::instance::Instance;
 use hind_instance::options::broker_options;
 use hind_instance::profile::process_environment;
@@ -101,7 +102,10 @@ impl Config {
             )));
         }
         let options = assembly::secured(&loaded.settings, &folder, Arc::new(Open), &folder);
-        let options = options.map_err(|errors| invalid(&errors))?;
+        let mut options = options.map_err(|errors| invalid(&errors))?;
+        options
+            .start_lines
+            .extend(guests::warning(&loaded.settings, None));
         let notes = loaded.notes.iter().map(Remark::of_note).collect();
         Self::embedded(loaded.settings, options, notes)
     }

@@ -19,6 +19,8 @@ pub mod definitions;
 #[doc(hidden)]
 pub mod failure;
 #[doc(hidden)]
+pub mod guests;
+#[doc(hidden)]
 pub mod instance;
 #[doc(hidden)]
 pub mod launch;

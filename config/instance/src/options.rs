@@ -3,6 +3,7 @@
 
 use crate::configuration::Configuration;
 use crate::failure::Failure;
+use crate::guests;
 use crate::instance::Instance;
 use crate::realms::Realms;
 use crate::user_files;
@@ -34,6 +35,9 @@ pub fn broker_options(
         }
     }
     assembly::warn_of_scram(&mut options, settings);
+    options
+        .start_lines
+        .extend(guests::warning(settings, configuration.realms.as_ref()));
     options.marker_directory = Some(folder.to_path_buf());
     Ok(options)
 }

@@ -30,4 +30,9 @@ subject! {
             clients, and exchanges no messages with other nodes.",
         action: "Set `cluster-user` and `cluster-password` on every node, or `accept-default-cluster-credentials` on this \
             one, and restart.";
+    #[doc(hidden)]
+    GUESTS_ADMITTED = HIND1106, Warn,
+        meaning: "These acceptors are not on loopback, and admit clients without a login. Logged at every start.",
+        action: "Remove `GuestLoginModule` from `login.config` and keep `security-enabled` on. If you want guests, \
+            `check config --production` checks their permissions.";
 }
