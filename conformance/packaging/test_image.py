@@ -112,7 +112,7 @@ def test_variables_and_overrides_shape_the_instance(container: Container, tmp_pa
     ({"AMQ_EXTRA_ARGS": f"{DEV_SERVICES} --require-login --http-host 0.0.0.0"}, "admin", False),
     ({"AMQ_EXTRA_ARGS": "--no-autotune"}, "admin", False),
     ({"AMQ_EXTRA_ARGS": "--no-autotune --allow-anonymous"}, "admin", True),
-    ({"AMQ_EXTRA_ARGS": DEV_SERVICES, "ARTEMIS_USER": "admin", "ARTEMIS_PASSWORD": "own"}, "own", False),
+    ({"AMQ_EXTRA_ARGS": DEV_SERVICES, "ANONYMOUS_LOGIN": "false"}, "admin", False),
 ])
 def test_the_variables_of_dev_services_shape_the_instance(
     container: Container, variables: dict[str, str], password: str, admits_guests: bool
@@ -124,6 +124,7 @@ def test_the_variables_of_dev_services_shape_the_instance(
     assert "HTTP Server started at http://0.0.0.0:8161" in container.log
     assert "extra" in container.artemis("queue", "stat", user="admin", password=password)
     container.artemis(*SEND, "--protocol=AMQP", f"--url=tcp://{address('a')}:5672", user="admin", password=password)
+    assert ("HIND1106" in container.log) == admits_guests
     for login in [[], ["--user=artemis", "--password=artemis"]]:
         assert (container.execute("bin/artemis", *SEND, *login, "--silent").returncode == 0) == admits_guests
 

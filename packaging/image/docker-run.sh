@@ -15,35 +15,77 @@ fail() {
     exit 1
 }
 
-# Translates the variables of ArkMQ's image, which Quarkus's Dev Services set. This image's own win if they differ from their defaults.
-adopt_amq_variables() {
-    local option
-    if [[ ${AMQ_USER:-}${AMQ_PASSWORD:-} && ${ARTEMIS_USER:-}:${ARTEMIS_PASSWORD:-} == artemis:artemis ]]; then
-        ARTEMIS_USER=${AMQ_USER:-artemis} ARTEMIS_PASSWORD=${AMQ_PASSWORD:-artemis}
-        # quarkus-artemis gives the application no login. Only a broker with its public default login and no syncs is opened for it.
-        if [[ $ARTEMIS_USER:$ARTEMIS_PASSWORD == admin:admin && ${AMQ_EXTRA_ARGS:-} == *--no-fsync* &&
-            "$AMQ_EXTRA_ARGS ${EXTRA_ARGS:-}" != *--require-login* ]]; then
-            echo "The AMQ_* variables have the defaults of Dev Services, so clients need no login. Add --require-login to demand one."
-            ANONYMOUS_LOGIN=true
-        fi
+refuse() { fail "Cannot create the instance: $1"; }
+
+# merge OWN OTHER DEFAULT RESULT sets RESULT to this image's variable, or to its counterpart in ArkMQ's image, which Quarkus's
+# Dev Services set. The image sets OWN to DEFAULT, so that value counts as not given.
+merge() {
+    local own=${!1:-} other=${!2:-}
+    if [[ $other && $own && $own != "$3" && $own != "$other" ]]; then refuse "$1 and $2 differ. Set only one of them."; fi
+    printf -v "$4" %s "${other:-$own}"
+}
+
+# merge_credential OWN OTHER RESULT. An empty variable is usually a missing secret, so the public default does not replace it.
+merge_credential() {
+    local own=${!1:-}
+    if [[ ! ${!2:-} ]]; then
+        if [[ ! $own ]]; then refuse "$1 is empty. Give it a value."; fi
+        if [[ $own == artemis && -v $2 ]]; then refuse "$2 is empty. Give it a value."; fi
     fi
-    if [[ ${AMQ_EXTRA_ARGS:-} && ${EXTRA_ARGS:-} == "--http-host 0.0.0.0 --relax-jolokia" ]]; then
-        EXTRA_ARGS=$AMQ_EXTRA_ARGS
-        if [[ $EXTRA_ARGS == *--allow-anonymous* ]]; then ANONYMOUS_LOGIN=true; fi
-        # `create` refuses an option that is given twice.
-        for option in "--http-host 0.0.0.0" --relax-jolokia; do
-            if [[ $EXTRA_ARGS != *"${option% *}"* ]]; then EXTRA_ARGS+=" $option"; fi
-        done
+    merge "$1" "$2" artemis "$3"
+}
+
+# Sets `login` to the option of `create` on which all variables agree.
+choose_login() {
+    local anonymous=${ANONYMOUS_LOGIN:-} required=${AMQ_REQUIRE_LOGIN:-} allows='' requires='' name
+    for name in EXTRA_ARGS AMQ_EXTRA_ARGS; do
+        if [[ ${!name:-} == *--allow-anonymous* ]]; then allows="--allow-anonymous in $name"; fi
+        if [[ ${!name:-} == *--require-login* ]]; then requires="--require-login in $name"; fi
+    done
+    case ${anonymous,,} in
+    '') ;;
+    true) allows=ANONYMOUS_LOGIN=$anonymous ;;
+    *) requires=ANONYMOUS_LOGIN=$anonymous ;;
+    esac
+    case ${required,,} in
+    '') ;;
+    true) requires=AMQ_REQUIRE_LOGIN=$required ;;
+    false) allows=AMQ_REQUIRE_LOGIN=$required ;;
+    *) refuse "AMQ_REQUIRE_LOGIN is $required. Set it to true or false." ;;
+    esac
+    if [[ $allows && $requires ]]; then refuse "$allows contradicts $requires. Remove one of them."; fi
+    login=--require-login
+    if [[ $allows == *" in EXTRA_ARGS" ]]; then
+        echo "As in Artemis's image, $allows has no effect, so clients need a login. To admit guests, set ANONYMOUS_LOGIN=true."
+    elif [[ $allows ]]; then
+        login=--allow-anonymous
+    elif [[ ! $requires ]] && has_defaults_of_dev_services; then
+        echo "The AMQ_* variables have the defaults of Dev Services, so clients need no login. Add --require-login to demand one."
+        login=--allow-anonymous
     fi
+}
+
+# quarkus-artemis gives the application no login. Only a broker with its public default login and no syncs is opened for it.
+has_defaults_of_dev_services() {
+    [[ ${ARTEMIS_USER:-}:${ARTEMIS_PASSWORD:-} == artemis:artemis && ${AMQ_USER:-}:${AMQ_PASSWORD:-} == admin:admin &&
+        ${AMQ_EXTRA_ARGS:-} == *--no-fsync* ]]
 }
 
 # Writes a complete instance into the staging folder, with the paths that it will have in this one.
 stage() {
-    local login=--require-login anonymous=${ANONYMOUS_LOGIN:-} extra file
-    if [[ ${anonymous,,} == true ]]; then login=--allow-anonymous; fi
-    if [[ ${EXTRA_ARGS:-} == *"$login"* ]]; then login=; fi
-    IFS=$' \t\n' read -rd '' -a extra < <(printf %s "${EXTRA_ARGS:-}") || true
-    hind create --user "${ARTEMIS_USER:?}" --password "${ARTEMIS_PASSWORD:?}" --silent ${login:+"$login"} "${extra[@]}" "$PWD/$staging" |
+    local user password login options option extra file web=("--http-host 0.0.0.0" --relax-jolokia)
+    merge_credential ARTEMIS_USER AMQ_USER user
+    merge_credential ARTEMIS_PASSWORD AMQ_PASSWORD password
+    merge EXTRA_ARGS AMQ_EXTRA_ARGS "${web[*]}" options
+    choose_login
+    if [[ ${EXTRA_ARGS:-} != "${web[*]}" ]]; then web=(); fi
+    # `create` refuses an option that is given twice.
+    for option in "$login" "${web[@]}"; do
+        if [[ $options != *"${option% *}"* ]]; then options="$option $options"; fi
+    done
+    if [[ $password == artemis ]]; then echo "The user $user gets the image's public default password. Set ARTEMIS_PASSWORD to choose one."; fi
+    IFS=$' \t\n' read -rd '' -a extra < <(printf %s "$options") || true
+    hind create --user "$user" --password "$password" --silent "${extra[@]}" "$PWD/$staging" |
         sed "s|/$staging||g"
     find "$staging" -type f -exec sed -i "s|/$staging||g" {} +
     for file in etc-override/*; do
@@ -66,9 +108,8 @@ add() {
 
 create() {
     local file
-    [[ -w . ]] || fail "Cannot create the instance: uid $UID may not write to $PWD. Mount a volume there, or change its owner."
+    [[ -w . ]] || refuse "uid $UID may not write to $PWD. Mount a volume there, or change its owner."
     rm -rf "$staging"
-    adopt_amq_variables
     stage
     # A read-only etc is used as it is.
     if [[ -d etc && ! -w etc ]]; then
