@@ -8,7 +8,6 @@ use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::address::stamps::Stamps;
 use hind_model::security::rates::RateSettings;
 use hind_model::security::rights::AccessRules;
-use hind_model::settings::matches::PLACEHOLDERS;
 use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
 
 use hind_model::ha::cluster::Cluster;
@@ -336,20 +335,15 @@ fn patterns(
             let Some(pattern) = setting.attribute("match") else {
                 continue;
             };
-            if let Err(reason) = Matches::new(wildcards, markers).insert(&pattern.value, ()) {
+            let mut matches = Matches::new(wildcards, markers);
+            if let Err(reason) = matches.insert(&pattern.value, ()) {
                 let error = ConfigError::new(&pattern.position, "match", reason.to_string());
                 findings.error(error.expected(format!("nothing after {}", wildcards.any_words)));
             }
-            let is_misplaced = |word: &str| {
-                PLACEHOLDERS
-                    .iter()
-                    .any(|it| word.contains(it) && word != *it)
-            };
-            if one == "security-setting"
-                && pattern.value.split(wildcards.delimiter).any(is_misplaced)
+            if let Some(text) =
+                matches.placeholder_warning(&pattern.value, one == "security-setting")
             {
-                let text = "{user} and {clientId} stand for a name only as a whole word of an address; here they are ordinary text";
-                findings.note(Level::Warn, &pattern.position, "match", text.to_owned());
+                findings.note(Level::Warn, &pattern.position, "match", text);
             }
         }
     }

@@ -141,6 +141,21 @@ def test_permissions_are_previewed_and_removed_for_each_kind_of_match(page: Page
     assert values(broker, match, "Security") is None
 
 
+def test_a_preview_warns_of_what_the_check_for_production_reports(page: Page) -> None:
+    warnings = page.locator("main .notice.warning")
+    go(page, "settings/change", match="pay.eu")
+    page.get_by_label("address-full-policy").select_option("DROP")
+    preview(page, dead_letter_address=MARKUP)
+    expect(warnings).to_contain_text([f"dead-letter address {MARKUP}, which has no queue", "address-full-policy DROP"])
+    go(page, "settings/change", match="pay.eu")
+    preview(page, dead_letter_address="orders.own")
+    expect(page.locator(".effect h2")).to_have_text("1 queue and 1 address change")
+    expect(warnings).to_have_count(0)
+    go(page, "permissions/change", match="home.{username}")
+    preview(page, browse="amq,monitor")
+    expect(warnings).to_contain_text("write {user} or {clientId}")
+
+
 def test_a_stale_preview_saves_nothing_and_then_keeps_the_other_change(page: Page, broker: Broker) -> None:
     go(page, "settings/change", match="shared.a")
     preview(page, redelivery_delay="20")

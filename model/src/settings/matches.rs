@@ -5,6 +5,7 @@
 mod history;
 mod index;
 mod personal;
+mod placeholder_warning;
 mod stamps;
 
 use std::cmp::{Ordering, Reverse};

@@ -9,6 +9,8 @@ mod deployment;
 mod engine;
 mod facts;
 mod journal;
+#[doc(hidden)]
+pub mod losses;
 pub mod matches;
 mod plugins;
 mod uuid_namespace;

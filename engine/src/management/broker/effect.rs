@@ -10,6 +10,7 @@ use hind_model::id::ConnectionId;
 use hind_model::json::Json;
 use hind_model::ordered::OrderedMap;
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::settings::losses::losses;
 use hind_model::settings::matches::{PLACEHOLDERS, Principal};
 use hind_model::site::mirror::is_mirror_queue;
 
@@ -65,6 +66,8 @@ enum Next {
 struct Group {
     changes: Vec<Json>,
     users: Vec<Json>,
+    /// How they discard messages afterwards.
+    losses: Vec<Json>,
     addresses: Names,
     queues: Names,
 }
@@ -90,7 +93,7 @@ impl ListJob for Effect {
         while self.units < look.store.budget() {
             self.units += 1;
             let Some(next) = self.visit_next(look) else {
-                let result = self.result().to_string();
+                let result = self.result(look).to_string();
                 return (self.units, Some(result.into()));
             };
             self.next = next;
@@ -164,7 +167,7 @@ impl Effect {
                     return Some(Next::QueueAfter(None));
                 };
                 let name = &address.record.name;
-                let place = self.group_of(name);
+                let place = self.group_of(name, look);
                 self.addresses += u64::from(place.is_some());
                 if let Some(group) = place.and_then(|it| self.groups.get_mut(it)) {
                     group.addresses.add(name);
@@ -176,8 +179,10 @@ impl Effect {
                 let queue = look.store.queues().by_name_from(after).next()?;
                 let (address, name) = (queue.address_name(), queue.name());
                 let place = match self.kind {
-                    SettingKind::Security => self.group_of(&format!("{address}{QUALIFIER}{name}")),
-                    _ => self.group_of(address),
+                    SettingKind::Security => {
+                        self.group_of(&format!("{address}{QUALIFIER}{name}"), look)
+                    }
+                    _ => self.group_of(address, look),
                 };
                 self.queues += u64::from(place.is_some());
                 if let Some(group) = place.and_then(|it| self.groups.get_mut(it)) {
@@ -188,16 +193,18 @@ impl Effect {
         })
     }
 
-    fn group_of(&mut self, name: &str) -> Option<usize> {
+    fn group_of(&mut self, name: &str, look: Look<'_, ()>) -> Option<usize> {
         let key = self.matches_of(name);
         self.units += MATCHING * key.len() as u64;
         if let Some(known) = self.known.get(&key) {
             return *known;
         }
         self.units += COMPARING + MATCHING * self.users.len() as u64;
-        let group = self.compare(name);
+        let group = self.compare(name, look);
         let place = (!group.changes.is_empty() || !group.users.is_empty()).then(|| {
-            let is_same = |it: &Group| it.changes == group.changes && it.users == group.users;
+            let is_same = |it: &Group| {
+                it.changes == group.changes && it.users == group.users && it.losses == group.losses
+            };
             self.groups
                 .iter()
                 .position(is_same)
@@ -251,7 +258,7 @@ impl Effect {
         self.settings.each_ref().map(|it| rule_on(it, name, who))
     }
 
-    fn compare(&self, name: &str) -> Group {
+    fn compare(&self, name: &str, look: Look<'_, ()>) -> Group {
         let none = Permissions::default();
         let [old, new] = match self.kind {
             SettingKind::Security => self
@@ -266,8 +273,26 @@ impl Effect {
         Group {
             changes: differences(&old, &new),
             users: users.collect(),
+            losses: self.losses_of(name, look),
             ..Group::default()
         }
+    }
+
+    fn losses_of(&self, address: &str, look: Look<'_, ()>) -> Vec<Json> {
+        if self.kind == SettingKind::Security {
+            return Vec::new();
+        }
+        let is_bound = |name: &str| {
+            let address = look.store.addresses().named(name);
+            address.is_some_and(|it| !it.queues.is_empty())
+                || !look.router.own.diverts.of(name).is_empty()
+        };
+        let after = State::merged_settings_of(&self.settings[1], address);
+        Vec::from_iter(
+            losses(&after, &is_bound)
+                .into_iter()
+                .map(|it| it.text.into()),
+        )
     }
 
     fn compare_user(&self, name: &str, user: &str, roles: &BTreeSet<String>) -> Option<Json> {
@@ -292,11 +317,11 @@ impl Effect {
         })
     }
 
-    fn result(&mut self) -> Json {
+    fn result(&mut self, look: Look<'_, ()>) -> Json {
         // The match may be for addresses that are still to come, or for those of the view and edit permissions.
         if self.groups.is_empty() {
             self.known.clear();
-            self.group_of(&Arc::clone(&self.pattern));
+            self.group_of(&Arc::clone(&self.pattern), look);
         }
         let [old, new] = self
             .settings
@@ -306,13 +331,22 @@ impl Effect {
             Json::object([
                 ("changes", Json::List(group.changes)),
                 ("users", Json::List(group.users)),
+                ("losses", Json::List(group.losses)),
                 ("addressCount", group.addresses.count.into()),
                 ("addresses", Json::List(group.addresses.first)),
                 ("queueCount", group.queues.count.into()),
                 ("queues", Json::List(group.queues.first)),
             ])
         });
+        let is_security = self.kind == SettingKind::Security;
+        let warning = self.settings[1]
+            .address_settings
+            .placeholder_warning(&self.pattern, is_security);
         Json::object([
+            (
+                "warnings",
+                Json::List(Vec::from_iter(warning.map(Json::from))),
+            ),
             ("changes", Json::List(differences(&old, &new))),
             ("values", new),
             ("addressCount", self.addresses.into()),

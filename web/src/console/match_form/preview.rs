@@ -26,6 +26,7 @@ struct Group {
     title: String,
     names: Vec<(&'static str, String)>,
     users: Vec<Notice>,
+    losses: Vec<Notice>,
     table: Option<Html>,
 }
 
@@ -49,6 +50,11 @@ pub fn page(cx: &Context<'_>, form: &MatchForm, draft: &Draft, effect: &Record) 
     if !draft.is_stale && !cx.parameters.get("previewed").is_empty() {
         let text = "The effect has changed since the preview. Check it, and save again.";
         page.add(&Notice::new("warning", text).titled("nothing was saved"));
+    }
+    if !draft.is_removal {
+        for warning in effect.words("warnings") {
+            page.add(&Notice::new("warning", format!("{warning}.")));
+        }
     }
     for group in &effect.list("groups") {
         page.add(&Group::of(cx, form, group));
@@ -245,6 +251,7 @@ impl Group {
                 ),
             ));
         }
+        let loss = |text| Notice::new("warning", format!("Afterwards each such address {text}."));
         let table = changes(form, group, "none");
         Self {
             title: if names.is_empty() {
@@ -254,6 +261,7 @@ impl Group {
             },
             names,
             users,
+            losses: group.words("losses").into_iter().map(loss).collect(),
             table: (!table.rows.is_empty()).then(|| Html::of(&table)),
         }
     }
