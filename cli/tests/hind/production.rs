@@ -89,6 +89,21 @@ fn each_unsafe_setting_violates_its_rule_and_no_other() {
         ),
         (&format!("{link};trustAll=true"), "safeguard-off"),
         ("journalDatasync=false", "not-durable"),
+        ("journalSyncTransactional=false", "not-durable"),
+        ("journalSyncNonTransactional=false", "not-durable"),
+        ("largeMessageSync=false", "not-durable"),
+        ("addressSettings.a.deadLetterAddress=DLQ::DLQ", ""),
+        ("addressSettings.a.expiryAddress=lost", "drops-messages"),
+        ("addressSettings.a.expiryAddress=", ""),
+        (
+            "addressSettings.a.addressFullMessagePolicy=DROP",
+            "drops-messages",
+        ),
+        (
+            "addressSettings.a.pageFullMessagePolicy=DROP",
+            "drops-messages",
+        ),
+        ("addressSettings.a.diskFullPolicy=DROP", "drops-messages"),
         ("persistenceEnabled=false", "not-durable"),
         (
             &format!("{link};trustStorePath=absent.p12"),

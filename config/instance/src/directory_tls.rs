@@ -40,6 +40,13 @@ pub fn open(instance: &Instance, remarks: &mut Vec<Remark>) -> Result<Option<Cli
     Ok(client)
 }
 
+/// Both stores that the profile names.
+pub(crate) fn stores(instance: &Instance) -> Options {
+    let mut options = Options::connector();
+    (options.keys, options.trust) = (store(instance, KEY_STORE), store(instance, TRUST_STORE));
+    options
+}
+
 fn store(instance: &Instance, property: &str) -> StoreFile {
     let get = |suffix: &str| {
         let value = instance.definitions.get(&format!("{property}{suffix}"));

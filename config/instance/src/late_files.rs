@@ -50,7 +50,7 @@ pub(crate) fn faults(instance: &Instance, configuration: &Configuration) -> Vec<
             ),
         ));
     }
-    for lock in locks(settings) {
+    for (_, lock) in locks(settings) {
         let consequence = "the broker cannot take its lock";
         match lock {
             LockService::File { locks_folder } => {
@@ -102,7 +102,8 @@ pub(crate) fn amqp_connectors(settings: &Settings) -> impl Iterator<Item = (&str
     })
 }
 
-fn locks(settings: &Settings) -> impl Iterator<Item = &LockService> {
+/// All lock managers, each with the start of its effective values.
+pub(crate) fn locks(settings: &Settings) -> impl Iterator<Item = (String, &LockService)> {
     let of_pair = match &settings.ha_policy {
         HaPolicy::Replication(pair) if let Arbiter::Lock(service) = &pair.arbiter => Some(service),
         _ => None,
@@ -110,8 +111,8 @@ fn locks(settings: &Settings) -> impl Iterator<Item = &LockService> {
     settings
         .lock_coordinators
         .iter()
-        .map(|it| &it.service)
-        .chain(of_pair)
+        .map(|it| (format!("lock-coordinators/{}/", it.name), &it.service))
+        .chain(of_pair.map(|it| ("ha-policy/replication/manager/".to_owned(), it)))
 }
 
 /// Without a server the check runs outside a pod, where the files are not expected.

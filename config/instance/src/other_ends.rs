@@ -22,16 +22,7 @@ pub fn needs(settings: &Settings) -> Vec<Remark> {
         }
     };
     let connections = settings.sites.connections.iter().filter_map(|it| {
-        let (prefix, subject) = match &it.wire {
-            Wire::Amqp => (
-                format!("broker-connections[{}]", it.name),
-                format!("broker connection {}", it.name),
-            ),
-            Wire::Core(stream) => (
-                format!("federations[{}]", stream.federation),
-                format!("federation {}", it.name),
-            ),
-        };
+        let (prefix, subject) = names_of(it);
         let needs = of_connection(it);
         (!needs.is_empty()).then(|| note(prefix, subject, &it.credentials, needs.join("; ")))
     });
@@ -48,6 +39,20 @@ pub fn needs(settings: &Settings) -> Vec<Remark> {
         )
     });
     connections.chain(bridges).collect()
+}
+
+/// The start of a connection's effective values, and its name in a message.
+pub(crate) fn names_of(connection: &BrokerConnection) -> (String, String) {
+    match &connection.wire {
+        Wire::Amqp => (
+            format!("broker-connections[{}]", connection.name),
+            format!("broker connection {}", connection.name),
+        ),
+        Wire::Core(stream) => (
+            format!("federations[{}]", stream.federation),
+            format!("federation {}", connection.name),
+        ),
+    }
 }
 
 fn of_connection(connection: &BrokerConnection) -> Vec<String> {

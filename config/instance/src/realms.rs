@@ -170,11 +170,11 @@ pub fn basic(instance: &Instance) -> Realm {
 }
 
 /// Reads the two files of a login module. A missing one counts as empty, as in Artemis.
-pub(crate) fn user_table(
+pub(crate) fn read_user_files(
     instance: &Instance,
     module: &PropertiesLogin,
     notes: &mut Vec<Remark>,
-) -> Result<UserTable, Vec<Remark>> {
+) -> Result<UserFiles, Vec<Remark>> {
     let (users_path, roles_path) = user_files(instance, module);
     let mut text = |path: &Path| match fs::read(path) {
         Ok(bytes) => Ok(PropertiesFile::decode(&bytes)),
@@ -195,11 +195,10 @@ pub(crate) fn user_table(
                 .collect());
         }
     };
-    let files = UserFiles::parse(&users, &roles).map_err(|(users, roles)| {
+    UserFiles::parse(&users, &roles).map_err(|(users, roles)| {
         let of = |path: &Path, errors: &[FileError]| Remark::of_file_all(path, errors);
         [of(&users_path, &users), of(&roles_path, &roles)].concat()
-    })?;
-    Ok(UserTable::new(&files))
+    })
 }
 
 fn missing(path: &Path, error: &io::Error) -> Remark {
@@ -266,7 +265,7 @@ fn check_users(
 ) -> Result<(), Vec<Remark>> {
     let mut problems = check_provider_files(instance, realm, notes);
     for module in realm.files().chain(realm.scram_logins()) {
-        match user_table(instance, module, notes) {
+        match read_user_files(instance, module, notes).map(|it| UserTable::new(&it)) {
             Ok(table) if realm.properties_logins().any(|it| it == module) => {
                 let (path, _) = user_files(instance, module);
                 notes.extend(table.unusable().map(|user| Remark::unusable(&path, user)));
