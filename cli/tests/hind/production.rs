@@ -79,6 +79,7 @@ fn each_unsafe_setting_violates_its_rule_and_no_other() {
         ),
         ("securityRecheckEnabled=false", "safeguard-off"),
         ("mirrorPermissionsEnabled=false", "safeguard-off"),
+        ("ownershipPolicy=None", "safeguard-off"),
         (
             "acceptorConfigurations.artemis.params.coreReattachWithoutLogin=true",
             "safeguard-off",
@@ -104,6 +105,10 @@ fn each_unsafe_setting_violates_its_rule_and_no_other() {
             "drops-messages",
         ),
         ("addressSettings.a.diskFullPolicy=DROP", "drops-messages"),
+        (
+            "addressSettings.a.diskFullMessagePolicy=DROP",
+            "drops-messages",
+        ),
         ("persistenceEnabled=false", "not-durable"),
         (
             &format!("{link};trustStorePath=absent.p12"),
@@ -113,6 +118,50 @@ fn each_unsafe_setting_violates_its_rule_and_no_other() {
         place.write("i/etc/broker.properties", properties);
         assert_eq!(violated(&place, &[]).join(" "), rule, "{properties}");
     }
+}
+
+#[test]
+fn stricter_ownership_is_recommended_and_a_rule_per_user_requires_it() {
+    const STRICT: [&str; 3] = [
+        "ownershipPolicy=strict",
+        "allowedClientIds={user}",
+        "temporaryQueuesPrivate=true",
+    ];
+    let place = created(SAFE);
+    let recommended = |more: &[&str]| {
+        let done =
+            place.hind(&[&["check", "config", "i", "--production", "--strict"], more].concat());
+        assert_eq!(done.status, 0, "{done:?}");
+        done.out.matches("shared-names").count()
+    };
+    assert_eq!(
+        (recommended(&[]), recommended(&["--except", "shared-names"])),
+        (3, 0)
+    );
+    let all = format!(
+        "securityRoles.\"d.{{user}}\".device.send=true\n{}",
+        STRICT.join("\n")
+    );
+    place.write("i/etc/broker.properties", &all);
+    assert_eq!(recommended(&[]), 0);
+    for setting in STRICT {
+        place.write("i/etc/broker.properties", &all.replace(setting, ""));
+        assert_eq!(violated(&place, &[]), ["shared-names"], "{setting}");
+    }
+}
+
+#[test]
+fn a_misspelled_pattern_of_client_ids_is_an_error() {
+    let place = created(SAFE);
+    place.write(
+        "i/etc/broker.properties",
+        "allowedClientIds={user}, {username}",
+    );
+    let done = place.hind(&["check", "config", "i"]);
+    assert!(
+        done.status == 1 && done.err.contains("invalid pattern \"{username}\""),
+        "{done:?}"
+    );
 }
 
 #[test]

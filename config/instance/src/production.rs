@@ -4,6 +4,7 @@
 mod anonymous;
 mod certificates;
 mod endpoints;
+mod owners;
 mod passwords;
 
 use std::collections::BTreeSet;
@@ -14,6 +15,7 @@ use hind_config::broker::safeguards::PasswordRecipients;
 use hind_config::security::login_chain::{Chain, Link, Module};
 use hind_model::address::settings::AddressSettings;
 use hind_model::ha::cluster::Peers;
+use hind_model::security::rights::OwnershipPolicy;
 use hind_model::settings::losses::{DROPS_MESSAGES, NO_DEAD_LETTER, losses};
 
 use crate::configuration::{Configuration, Remark};
@@ -25,7 +27,7 @@ use crate::realms::Realms;
 type Rule = fn(&Instance, &Configuration) -> Vec<Remark>;
 
 /// The rules, by the names that `--except` takes.
-pub const RULES: [(&str, Rule); 10] = [
+pub const RULES: [(&str, Rule); 11] = [
     ("default-password", passwords::guessable),
     ("anonymous-admin", anonymous::administrators),
     ("no-tls", endpoints::unencrypted),
@@ -44,6 +46,9 @@ pub const RULES: [(&str, Rule); 10] = [
             unsigned_tokens(instance, it),
         ]
         .concat()
+    }),
+    (owners::RULE, |_, it| {
+        owners::violations(&it.loaded.settings)
     }),
     ("not-durable", |_, it| unsynced_journal(&it.loaded.settings)),
     ("unusable-file", late_files::faults),
@@ -72,6 +77,13 @@ pub fn violations(
             }
         }
     }
+    all
+}
+
+/// Stricter settings that do not suit every broker. They do not fail the check.
+pub fn recommendations(settings: &Settings, excepted: &[String]) -> Vec<Remark> {
+    let mut all = owners::recommendations(settings);
+    all.retain(|it| !excepted.contains(&it.element));
     all
 }
 
@@ -170,6 +182,7 @@ fn disabled_safeguards(settings: &Settings) -> Vec<Remark> {
         .any(|it| matches!(it.peers, Peers::Discovered(_)));
     found.extend(switches(settings, [
         (!settings.access.rechecks, "security-recheck-enabled", "is false, so open connections keep withdrawn rights; remove it"),
+        (settings.access.ownership == OwnershipPolicy::None, "ownership-policy", "is none, so any user can end another's MQTT session or take a queue's name; remove it"),
         (!settings.access.checks_mirrors, "mirror-permissions-enabled", "is false, so any producer can delete queues through a mirror link; remove it"),
         (discovers && settings.password_recipients == PasswordRecipients::Any, "cluster-password-sent-to", "is any, so every host that can broadcast gets the cluster password; set it to configured"),
     ]));

@@ -96,6 +96,10 @@ impl Report {
             Configuration::check(&instance, &mut report.notes).map(|it| {
                 if arguments.production {
                     report.errors = production::violations(&instance, &it, &arguments.except);
+                    report.notes.extend(production::recommendations(
+                        &it.loaded.settings,
+                        &arguments.except,
+                    ));
                 }
                 it.loaded
             })
