@@ -39,7 +39,7 @@ class Fleet(Broker):
     """The recipe's instance without its safeguards, on free ports. The administrator of the tests also has plain acceptors."""
 
     def create(self) -> None:
-        values = {"$(openssl rand -hex 12)": PASSWORD, "--user admin": f"--user {USER}", "fleet": self.instance.name,
+        values = {"$(openssl rand -hex 16)": PASSWORD, "--user admin": f"--user {USER}", "fleet": self.instance.name,
                   "--no-amqp-acceptor --no-mqtt-acceptor --no-stomp-acceptor": f"--host {self.host} --port-offset {self.offset} --no-autotune"}
         manual.Terminal(Path(self.program), self.home).run(manual.filled(SET_UP, values))
         file = self.instance / "etc" / "broker.xml"
