@@ -24,7 +24,7 @@ use crate::command::Command;
 use crate::event::Event;
 use crate::id::Ticket;
 use crate::security::exchange::End;
-use crate::security::login::{LoginExpiry, Proof};
+use crate::security::login::{LoginExpiry, LoginStage, Proof};
 use crate::security::rates::PasswordGuard;
 use crate::security::user::Credentials;
 use crate::time::{Instant, Now};
@@ -121,6 +121,12 @@ pub trait Connection: Send + fmt::Debug {
     /// its place.
     #[doc(hidden)]
     fn admit_member(&mut self) {}
+
+    /// How far the connection has come before its first login.
+    #[doc(hidden)]
+    fn login_stage(&self) -> LoginStage {
+        LoginStage::Handshake
+    }
 
     /// The kind of the [`Login`] that the machine has just requested.
     #[doc(hidden)]

@@ -12,7 +12,7 @@ use hind_logging::catalogue::connection_routers::{NOT_FOUND, NOT_ROUTED, ROUTED}
 use hind_model::event::Event;
 use hind_model::protocol::routing::{Arrival, Verdict};
 use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
-use hind_model::security::login::{LoginExpiry, Proof};
+use hind_model::security::login::{LoginExpiry, LoginStage, Proof};
 use hind_model::time::{Instant, Now};
 
 use crate::deployment::{ConnectionRouters, RETRY_PERIOD};
@@ -248,6 +248,10 @@ impl Connection for Routed {
 
     fn unknown(&mut self, now: Now, out: &mut Outbound) {
         self.machine.unknown(now, out);
+    }
+
+    fn login_stage(&self) -> LoginStage {
+        self.machine.login_stage()
     }
 
     fn login_proof(&self) -> Proof {

@@ -15,6 +15,7 @@ import pytest
 
 from support.broker import acceptor_parameters, changes, wait_until
 from support.raw_mqtt import packet, text, variable
+from support.raw_openwire import KEEP_ALIVE, RawOpenWire
 from support.stomp_py import Client
 
 pytestmark = pytest.mark.exclusive
@@ -157,11 +158,15 @@ def test_ordinary_clients_are_served_while_the_budget_is_full(rig):
         assert connection.recv(4) == b"\x20\x02\0\0"
     with Client(rig.broker.port("core"), websocket=True) as client:
         client.send("q", "x" * 50 * KIB)
-    # A Core connection may ping without a login for as long as it likes.
+    # A Core or OpenWire connection may ping without a login for as long as it likes.
     core = rig.connect("tcp", b"ARTEMIS")
     for _ in range(2 * ALLOWANCE // len(CORE_PING)):
         core.sendall(CORE_PING)
         assert core.recv(len(CORE_PING), socket.MSG_WAITALL) == CORE_PING
+    with RawOpenWire(rig.broker.port("core")) as openwire:
+        for _ in range(ALLOWANCE // 4):
+            openwire.write(openwire.command(KEEP_ALIVE, b""))
+            assert openwire.read()
     assert REFUSAL not in rig.broker.log_text()
 
 

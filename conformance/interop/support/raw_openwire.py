@@ -34,15 +34,16 @@ def queue(name: str) -> bytes:
     return nested(100, string(name))
 
 
-def wire_format_info(**options: bool) -> bytes:
-    entries = b"".join(string(name)[1:] + bytes([1, value]) for name, value in options.items())
+def wire_format_info(**options: int) -> bytes:
+    entries = b"".join(string(name)[1:] + (bytes([1, value]) if isinstance(value, bool) else struct.pack(">bq", 6, value))
+                       for name, value in options.items())
     return sized(b"\1ActiveMQ" + struct.pack(">i", 12) + binary(struct.pack(">i", len(options)) + entries))
 
 
 class RawOpenWire:
     """A connection that has negotiated its wire format. It has at most one session, producer and consumer."""
 
-    def __init__(self, port: int, tls: ssl.SSLContext | None = None, name: str = "", **options: bool) -> None:
+    def __init__(self, port: int, tls: ssl.SSLContext | None = None, name: str = "", **options: int) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname="127.0.0.1")

@@ -2,6 +2,7 @@
 //! What a host and a protocol machine exchange about a login, beside its credentials and its result.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::time::{Instant, Now};
 
@@ -17,6 +18,17 @@ pub enum Proof {
     Kerberos,
     /// As [`Proof::Ordinary`], for a connection that opens no session with this login. It takes no session permit.
     WithoutSession,
+}
+
+/// How far a connection has come whose host has not accepted a login. The host sets the login's deadline by it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LoginStage {
+    /// The handshake is not finished, or the protocol logs in as part of it.
+    Handshake,
+    /// The handshake is finished, and the client may log in at its first use. It may be silent for this TTL; `None`: for ever.
+    Deferred(Option<Duration>),
+    /// The peer has shown the cluster password, which needs no login module.
+    Member,
 }
 
 /// What a broker sends in place of the cluster password, after it has proved that it knows it.

@@ -10,7 +10,7 @@ use hind_model::event::{Answer, Event};
 use hind_model::id::Ticket;
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Embedding, Outbound, PeerViolation};
-use hind_model::security::login::{LoginExpiry, Proof};
+use hind_model::security::login::{LoginExpiry, LoginStage, Proof};
 use hind_model::security::rates::PasswordGuard;
 use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
@@ -565,6 +565,15 @@ impl protocol::Connection for Connection {
 
     fn admit_member(&mut self) {
         (self.is_member, self.is_logged_in) = (true, true);
+    }
+
+    fn login_stage(&self) -> LoginStage {
+        // Artemis's client pings as soon as it has connected, also if its heartbeats are off.
+        match (self.is_member, self.has_pinged) {
+            (true, _) => LoginStage::Member,
+            (false, true) => LoginStage::Deferred(self.ttl.before_login()),
+            (false, false) => LoginStage::Handshake,
+        }
     }
 
     fn login_proof(&self) -> Proof {

@@ -13,10 +13,10 @@ pub const DEFAULT_TTL: Duration = Duration::from_secs(60);
 /// The deadline by which a client must send data. Any byte moves it; a PING also sets the TTL.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ConnectionTtl {
-    /// How long the client may be silent; `None`: no limit.
-    ttl: Option<Duration>,
-    /// The broker's `connection-ttl-override` replaces the client's TTL.
-    overridden: bool,
+    /// The TTL that the client has asked for; `None`: no limit.
+    requested: Option<Duration>,
+    /// The broker's `connection-ttl-override`, which replaces the client's TTL.
+    ttl_override: Option<Duration>,
     last_activity: Instant,
     /// The socket is gone, and the client may reattach over another.
     is_detached: bool,
@@ -26,11 +26,8 @@ impl ConnectionTtl {
     /// The TTL of a new connection. `ttl_override` is the broker's `connection-ttl-override`.
     pub const fn new(now: Now, ttl_override: Option<Duration>) -> Self {
         Self {
-            ttl: match ttl_override {
-                Some(_) => ttl_override,
-                None => Some(DEFAULT_TTL),
-            },
-            overridden: ttl_override.is_some(),
+            requested: Some(DEFAULT_TTL),
+            ttl_override,
             last_activity: now.monotonic,
             is_detached: false,
         }
@@ -44,10 +41,8 @@ impl ConnectionTtl {
     /// Records a PING. A negative TTL in it means no limit.
     pub fn ping(&mut self, now: Now, ping: &Ping) {
         self.record_activity(now);
-        if !self.overridden {
-            let millis = u64::try_from(ping.connection_ttl).ok();
-            self.ttl = millis.map(Duration::from_millis);
-        }
+        let millis = u64::try_from(ping.connection_ttl).ok();
+        self.requested = millis.map(Duration::from_millis);
     }
 
     /// The socket is gone. The client has its TTL to reattach, or [`DEFAULT_TTL`] if it has no limit.
@@ -66,9 +61,16 @@ impl ConnectionTtl {
         self.is_detached
     }
 
+    /// The shorter of the two TTLs, so that a very long override does not count as the client's turning off its heartbeats.
+    pub(crate) fn before_login(&self) -> Option<Duration> {
+        self.requested.into_iter().chain(self.ttl_override).min()
+    }
+
     /// The TTL that applies now.
     fn effective_ttl(&self) -> Option<Duration> {
-        self.ttl.or(self.is_detached.then_some(DEFAULT_TTL))
+        self.ttl_override
+            .or(self.requested)
+            .or(self.is_detached.then_some(DEFAULT_TTL))
     }
 
     /// When the connection is closed unless data arrives.

@@ -14,7 +14,7 @@ use hind_model::event::{Answer, Block, Event, Refusal};
 use hind_model::id::Ticket;
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Holdback, HoldsBack, Outbound, PeerViolation};
-use hind_model::security::login::LoginExpiry;
+use hind_model::security::login::{LoginExpiry, LoginStage};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 
@@ -63,6 +63,8 @@ pub struct Connection {
     failover: Failover,
     routing: Routing,
     login_expiry: Option<Box<LoginExpiry>>,
+    /// Before a login, the client has sent a command that needs one. The marshalling cache may hold parts of it.
+    has_skipped_login: bool,
     /// Why the broker blocks producers, if it does.
     block: Option<Block>,
     upload: Option<Box<Upload>>,
@@ -109,6 +111,7 @@ impl Connection {
             failover: Failover::default(),
             routing: Routing::Off,
             login_expiry: None,
+            has_skipped_login: false,
             block: None,
             upload: None,
             download: None,
@@ -181,6 +184,9 @@ impl Connection {
         command: Command,
         out: &mut Outbound,
     ) -> Result<(), PeerViolation> {
+        if matches!(self.state, State::AwaitingConnectionInfo) {
+            self.has_skipped_login |= needs_login(&command);
+        }
         let (state, mut cx) = self.split(now, out);
         match (state, command) {
             (State::AwaitingWireFormat, Command::WireFormatInfo(info)) => {
@@ -511,6 +517,14 @@ impl Connection {
     }
 }
 
+/// A `failover:` client sends a `ConnectionControl` as soon as it has connected.
+fn needs_login(command: &Command) -> bool {
+    !matches!(
+        command,
+        Command::KeepAliveInfo(_) | Command::ConnectionControl(_) | Command::ConnectionInfo(_)
+    )
+}
+
 fn ends_client(command: &Command) -> bool {
     match command {
         Command::RemoveInfo(info) => matches!(info.object_id, Id::Connection(_)),
@@ -585,6 +599,13 @@ impl protocol::Connection for Connection {
         if let Some(inactivity) = &mut self.inactivity {
             inactivity.received(now);
         }
+    }
+
+    fn login_stage(&self) -> LoginStage {
+        if self.has_skipped_login || matches!(self.state, State::AwaitingWireFormat) {
+            return LoginStage::Handshake;
+        }
+        LoginStage::Deferred(self.inactivity.as_ref().map(|it| it.first_silence))
     }
 
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {

@@ -15,6 +15,8 @@ const KEEP_ALIVE_MIN: Duration = Duration::from_millis(20);
 pub(crate) struct InactivityMonitor {
     /// How long either side may be silent.
     pub duration: Duration,
+    /// How long the client may be silent before its first keep-alive.
+    pub first_silence: Duration,
     /// The client starts its keep-alives only after the initial delay, so this lies ahead until then.
     last_received: Instant,
     last_sent: Instant,
@@ -31,6 +33,7 @@ impl InactivityMonitor {
         );
         (!duration.is_zero()).then_some(Self {
             duration,
+            first_silence: delay.saturating_add(duration),
             last_received: now.monotonic.after(delay),
             last_sent: now.monotonic,
         })

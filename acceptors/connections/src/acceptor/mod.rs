@@ -4,6 +4,7 @@
 mod attempts;
 #[doc(hidden)]
 pub mod binding;
+mod capacity;
 mod close_order;
 #[doc(hidden)]
 pub mod descriptors;
@@ -50,6 +51,7 @@ use crate::connection::{Connection, End, Entrance, Handshake, Protocol, SharedCo
 use crate::login::LoginChecker;
 use crate::socket::login_budget::Metered;
 use crate::socket::{Socket, canonical};
+use capacity::ConnectionSlot;
 use close_order::HighestDescriptor;
 use descriptors::ClientPermit;
 use proxy::Origin;
@@ -117,7 +119,7 @@ impl Acceptor {
                 () = closing.cancelled() => break,
             };
             match accepted {
-                Ok((socket, peer)) => match ClientPermit::take() {
+                Ok((socket, peer)) => match self.make_room().await {
                     Some(permit) => {
                         highest.keep_above(&listener, &socket);
                         self.admit(socket, canonical(peer), permit);
@@ -190,15 +192,15 @@ impl Acceptor {
             handshakes,
             disconnect,
         } = self.closing.lock().clone();
-        let account = self.context.login_budget.open();
+        let account = Arc::clone(&slot.account);
         let socket = Metered::new(socket, Arc::clone(&account));
         let acceptor = Arc::clone(self);
         let entering =
             Box::pin(
                 async move { (acceptor.enter(socket, peer, handshakes, Admission::All)).await },
             );
-        self.connections.spawn(async move {
-            let (ConnectionSlot(acceptor), _permit) = (&slot, &permit);
+        let task = self.connections.spawn(async move {
+            let (ConnectionSlot { acceptor, account }, _permit) = (&slot, &permit);
             let mut serving = pin!(async {
                 if let Some((connection, peer)) = entering.await {
                     let end = connection.serve().await;
@@ -216,6 +218,7 @@ impl Acceptor {
             })
             .await;
         });
+        account.candidate.enlist(self.key(), peer, task);
     }
 
     /// Reads the PROXY header if one is required, and starts the connection. Returns it with the client's address.
@@ -410,7 +413,7 @@ impl Acceptor {
         let entrance = Entrance {
             desk: Arc::clone(&self.login),
             certificate: wire.socket().and_then(Socket::certificate).map(Arc::new),
-            handshake: handshake.filter(|_| !protocol.opens_sessions_later()),
+            handshake,
         };
         let mut connection = Connection::begin(context, id, wire, machine, read, facts, entrance);
         connection.set_exchanges(self.scram_checker(protocol));
@@ -441,21 +444,4 @@ pub fn is_clients_fault(error: &io::Error) -> bool {
         error.kind(),
         ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted
     )
-}
-
-/// Counts one connection towards `connectionsAllowed` until it is dropped.
-#[derive(Debug)]
-struct ConnectionSlot(Arc<Acceptor>);
-
-impl ConnectionSlot {
-    fn take(acceptor: &Arc<Acceptor>) -> Self {
-        acceptor.connected.fetch_add(1, Ordering::Relaxed);
-        Self(Arc::clone(acceptor))
-    }
-}
-
-impl Drop for ConnectionSlot {
-    fn drop(&mut self) {
-        self.0.connected.fetch_sub(1, Ordering::Relaxed);
-    }
 }

@@ -12,7 +12,6 @@ use bytes::BytesMut;
 use hind_engine::management::facts::ConnectionFacts;
 use hind_model::protocol::{self, Outbound};
 
-use super::admission::Admission;
 use super::wire::Wire;
 use super::{Connection, End, Entrance, SharedContext};
 use crate::socket::Socket;
@@ -40,7 +39,7 @@ impl Connection {
         let mut connection =
             Self::begin(context, id, wire, machine, BytesMut::new(), facts, entrance);
         connection.is_dialled = true;
-        connection.admission = Admission::Admitted;
+        connection.admission = None;
         connection.outbox.take(&mut first.bytes);
         connection.queue_commands(&mut first.commands);
         connection

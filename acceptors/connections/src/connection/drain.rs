@@ -12,7 +12,6 @@ use std::time::Duration;
 use hind_model::event::Event;
 use hind_model::time::{Instant, Now};
 
-use super::admission::Admission;
 use super::{Connection, End, gone};
 use crate::socket::outbox::Outbox;
 
@@ -95,7 +94,7 @@ impl Connection {
     fn socket_broke(&mut self, error: io::Error, now: Now) -> Result<(), End> {
         // A reset after an orderly shutdown is reported as a broken pipe.
         let has_finished = error.kind() == io::ErrorKind::BrokenPipe;
-        let is_wanted = has_finished || self.admission == Admission::Admitted;
+        let is_wanted = has_finished || self.admission.is_none();
         // A client that can reattach resends what the broker has not confirmed.
         if !is_wanted || self.reattachable.is_some() {
             return Err(gone(error));

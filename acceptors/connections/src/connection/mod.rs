@@ -114,10 +114,9 @@ pub struct Connection {
     entrance: Entrance,
     /// The client's address; behind a proxy, that of the PROXY header.
     source: Option<IpAddr>,
-    admission: Admission,
+    /// `None` once the client has logged in.
+    admission: Option<Box<Admission>>,
     logins: Logins,
-    /// The protocol sets no time limit for the first login.
-    may_stay_anonymous: bool,
     /// This broker has made the connection; see `dialled.rs`.
     is_dialled: bool,
     events: VecDeque<Event>,
@@ -194,6 +193,7 @@ impl Connection {
             .into_iter()
             .find(|it| it.word() == facts.protocol);
         let source = facts.remote.map(|remote| remote.ip());
+        let admission = Admission::new(protocol, context.clock.monotonic());
         context.turn.join(id, Arc::clone(&mailbox), facts);
         Box::new(Self {
             wire,
@@ -206,9 +206,8 @@ impl Connection {
             },
             entrance,
             source,
-            admission: Admission::AwaitingCredentials,
+            admission: Some(Box::new(admission)),
             logins: Logins::default(),
-            may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
             is_dialled: false,
             events: VecDeque::new(),
             input: read,
@@ -318,6 +317,7 @@ impl Connection {
             self.submit();
             handled |= self.handle_events(now)?;
         }
+        self.follow_login_stage(read, now);
         let expired = self.expire(cx, now)?;
         self.submit();
         if is_input_requested && !self.has_unread_input(cx) {
@@ -391,7 +391,7 @@ impl Connection {
     }
 
     fn expire(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
-        let handshake = self.entrance.handshake.map(|handshake| handshake.until);
+        let handshake = self.login_deadline();
         let next = || now.monotonic.after(PROBE);
         self.probe = (self.machine.paused()).then(|| self.probe.unwrap_or_else(next));
         let others = handshake.into_iter().chain(self.probe);
@@ -417,11 +417,7 @@ impl Connection {
         self.drain.check(now)?;
         self.wire
             .set_low_water(self.coalescing.expire(now.monotonic));
-        if let Some(handshake) = self.entrance.handshake
-            && handshake.until <= now.monotonic
-        {
-            return Err(End::HandshakeTimeout(handshake.timeout));
-        }
+        self.check_login_deadline(now)?;
         if self.probe.is_some_and(|probe| probe <= now.monotonic) {
             self.probe = None;
             self.check_socket(now)?;
@@ -469,11 +465,11 @@ impl Connection {
             return;
         }
         self.permits.spend(commands);
-        if self.entrance.handshake.is_some() {
+        if self.admission.is_some() {
             let opens =
                 |it: &Command| matches!(it, Command::Session(_, SessionCommand::Open { .. }));
             if commands.iter().any(opens) {
-                self.entrance.handshake = None;
+                self.admit();
             }
         }
         // The worker's list keeps its memory; this one is as long as it has to be.

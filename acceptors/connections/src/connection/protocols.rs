@@ -41,7 +41,7 @@ impl Protocol {
         }
     }
 
-    /// Whether a client may stay connected without opening a session. The protocol's own TTL then detects a dead one.
+    /// Whether a client logs in with each session, and so stays connected after a refused login.
     pub const fn opens_sessions_later(self) -> bool {
         matches!(self, Self::Core | Self::HornetQ)
     }

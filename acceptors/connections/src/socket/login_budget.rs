@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
+use super::displacement::Candidate;
 use super::held_output::HeldOutput;
 use super::http::Tunnel;
 
@@ -38,6 +39,7 @@ impl LoginBudget {
         Arc::new(Account {
             budget: Arc::clone(self),
             balance: Mutex::default(),
+            candidate: Candidate::default(),
         })
     }
 
@@ -60,6 +62,7 @@ impl LoginBudget {
 pub struct Account {
     budget: Arc<LoginBudget>,
     balance: Mutex<Balance>,
+    pub(crate) candidate: Candidate,
 }
 
 #[derive(Debug, Default)]
@@ -198,12 +201,13 @@ impl Metered {
         }
     }
 
-    /// Returns the connection's share to the budget, and stops counting.
+    /// Returns the connection's share to the budget, and stops counting. The connection can no longer be displaced.
     pub(crate) fn exempt(&mut self) {
         match &mut self.0 {
             Stream::Tcp(_, account) => {
                 if let Some(account) = account.take() {
                     account.clear();
+                    account.candidate.withdraw();
                 }
             }
             Stream::Tunnel(tunnel) => tunnel.socket_mut().exempt(),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The byte streams of connections: TCP, in the clear or under TLS, and HTTP tunnels over either.
 
+pub(crate) mod displacement;
 mod held_output;
 pub(crate) mod http;
 pub mod login_budget;

@@ -60,6 +60,10 @@ subject! {
         meaning: "An address has connected more often than the acceptor's `connectionAttemptsPerMinute` allows, and was \
             disconnected.",
         action: "Let the client keep its connection or retry less often, or raise the limit.";
+    DISPLACED = HIND2011, Warn,
+        meaning: "At `connectionsAllowed` or the limit of open files, a connection that had not logged in was closed to make \
+            room for a new one.",
+        action: "Look for clients that leave connections unused, or raise the limit.";
     IPV6_PORT_IN_USE = HIND2020, Warn,
         meaning: "Another program listens on the same port for IPv6, so a listener on `0.0.0.0` takes only IPv4 clients.",
         action: "Stop that program and restart the broker, or choose another port.";
