@@ -15,6 +15,7 @@ mod ocsp;
 mod options;
 mod pem;
 mod relaxed;
+mod resumption;
 #[doc(hidden)]
 pub mod revocation;
 mod server;

@@ -11,7 +11,6 @@ use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::Ticketer;
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
@@ -20,7 +19,7 @@ use crate::file_stamp::FileStamp;
 use crate::identity::{self, Identity};
 use crate::options::{Options, whole_name_pattern};
 use crate::revocation::Revocation;
-use crate::{store, suites, trust};
+use crate::{resumption, store, suites, trust};
 
 /// The TLS configuration of an acceptor. Its files can be reloaded at any time without affecting open connections.
 #[derive(Debug)]
@@ -36,7 +35,6 @@ pub struct Server {
 #[derive(Debug)]
 struct Configured {
     handshake: Arc<ServerConfig>,
-    clients: Arc<dyn ClientCertVerifier>,
     revocation: Option<Arc<Revocation>>,
 }
 
@@ -77,19 +75,19 @@ impl Server {
         self.loaded.read().config.revocation.clone()
     }
 
-    /// Checks the certificates of a resumed session. The handshake does not, although they may have expired since the first.
-    ///
-    /// # Errors
-    /// A full handshake would refuse them.
+    /// As [`Self::config`]. If there is a [`Revocation`], a session is resumed only if its certificates are known to pass it.
     #[doc(hidden)]
-    pub fn verify_again(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-        let (first, others) = chain
-            .split_first()
-            .ok_or(rustls::Error::NoCertificatesPresented)?;
-        let clients = Arc::clone(&self.loaded.read().config.clients);
-        clients
-            .verify_client_cert(first, others, UnixTime::now())
-            .map(drop)
+    pub fn config_resuming(
+        &self,
+        is_known_to_pass: fn(&Revocation, &[CertificateDer<'_>]) -> bool,
+    ) -> Arc<ServerConfig> {
+        let mut config = self.config();
+        if let Some(revocation) = self.revocation() {
+            resumption::restrict(Arc::make_mut(&mut config), move |chain| {
+                is_known_to_pass(&revocation, chain)
+            });
+        }
+        config
     }
 
     /// Whether clients may ask for this name.
@@ -165,10 +163,19 @@ fn config(options: &Options, folder: &Path) -> Result<(Configured, Vec<String>),
     config.ticketer = Ticketer::new()
         .map_err(|error| Error::new(format!("cannot make a key for session tickets: {error}")))?;
     config.send_tls13_tickets = 1;
+    if clients.offer_client_auth() {
+        // The check of the host looks up names, for which the handshake cannot wait.
+        let verifies_host = options.verify_host;
+        resumption::restrict(&mut config, move |chain| {
+            !verifies_host
+                && clients
+                    .verify_client_cert(&chain[0], &chain[1..], UnixTime::now())
+                    .is_ok()
+        });
+    }
     Ok((
         Configured {
             handshake: Arc::new(config),
-            clients,
             revocation,
         },
         warnings,

@@ -10,7 +10,7 @@ use hind_tls::{Certificate, Client, Options, Server};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConnection, ConnectionCommon, Error, ServerConnection};
+use rustls::{ClientConnection, ConnectionCommon, Error, HandshakeKind, ServerConnection};
 
 fn samples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("src/store/samples")
@@ -57,12 +57,17 @@ fn meet(server: &Server, connector: &str, host: &str) -> Result<Option<String>, 
     )
 }
 
-fn handshake(server: &Server, mut calls: ClientConnection) -> Result<Option<String>, String> {
+fn accepted(server: &Server, mut calls: ClientConnection) -> Result<ServerConnection, String> {
     let mut answers = ServerConnection::new(server.config()).expect("a server");
     while calls.is_handshaking() || answers.is_handshaking() {
         carry(&mut calls, &mut answers).map_err(|error| format!("server: {error}"))?;
         carry(&mut answers, &mut calls).map_err(|error| format!("client: {error}"))?;
     }
+    Ok(answers)
+}
+
+fn handshake(server: &Server, calls: ClientConnection) -> Result<Option<String>, String> {
+    let answers = accepted(server, calls)?;
     let shown = answers.peer_certificates().and_then(|chain| chain.first());
     Ok(shown
         .and_then(Certificate::read)
@@ -344,18 +349,25 @@ fn server_certificates_follow_the_same_rules_and_must_name_the_host() {
 }
 
 #[test]
-fn the_certificate_of_a_resumed_session_is_checked_like_a_new_one() {
-    let chain = |name: &str| {
-        let pem = std::fs::read(samples().join(name)).expect("a sample");
-        Vec::from_iter(CertificateDer::pem_slice_iter(&pem).map(|it| it.expect("PEM")))
-    };
-    let server = acceptor(&format!(
-        "{SERVER} needClientAuth=true trustStorePath=authority.pem"
-    ));
-    assert_eq!(server.verify_again(&chain("client.pem")), Ok(()));
-    assert!(
-        server
-            .verify_again(&chain("server-certificate.pem"))
-            .is_err()
-    );
+fn a_session_with_a_valid_certificate_is_resumed_unless_its_host_must_be_checked() {
+    let connector = format!("{TRUST} keyStorePath=client.pemcfg keyStoreType=PEMCFG");
+    let options = Options::connector()
+        .parse(parameters(&connector))
+        .expect("valid");
+    for (more, expected) in [
+        ("enabledProtocols=TLSv1.2", HandshakeKind::Resumed),
+        ("enabledProtocols=TLSv1.3", HandshakeKind::Resumed),
+        ("verifyHost=true", HandshakeKind::Full),
+    ] {
+        let server = acceptor(&format!(
+            "{SERVER} needClientAuth=true trustStorePath=authority.pem {more}"
+        ));
+        let client = Client::open(&options, &samples()).expect("opens");
+        let kinds = [(); 2].map(|()| {
+            let name = client.server_name("localhost").expect("a name");
+            let calls = ClientConnection::new(client.config(), name).expect("a client");
+            accepted(&server, calls).expect(more).handshake_kind()
+        });
+        assert_eq!(kinds, [Some(HandshakeKind::Full), Some(expected)], "{more}");
+    }
 }

@@ -6,6 +6,7 @@ import contextlib
 import ssl
 import subprocess
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Self
@@ -32,11 +33,12 @@ class Authority:
     def ca(self, *words: str) -> None:
         self.openssl("ca", "-config", "config", "-cert", "authority.pem", "-keyfile", "authority.key", *words)
 
-    def issue(self, name: str, *extensions: str) -> None:
-        """Also writes the key store NAME.p12, whose password is `secret`."""
+    def issue(self, name: str, *extensions: str, until: int | None = None) -> None:
+        """Also writes the key store NAME.p12, whose password is `secret`. `until` is its expiry, in seconds since 1970."""
+        end = ["-enddate", time.strftime("%y%m%d%H%M%SZ", time.gmtime(until))] if until else []
         (self.folder / "extensions").write_text("\n".join(["subjectAltName=IP:127.0.0.1", *extensions]), encoding="utf-8")
         self.openssl("req", "-new", *KEY, "-keyout", f"{name}.key", "-subj", f"/CN={name}", "-out", "request")
-        self.ca("-batch", "-notext", "-in", "request", "-extfile", "extensions", "-out", f"{name}.pem")
+        self.ca("-batch", "-notext", *end, "-in", "request", "-extfile", "extensions", "-out", f"{name}.pem")
         self.openssl("pkcs12", "-export", "-in", f"{name}.pem", "-inkey", f"{name}.key", "-passout", "pass:secret", "-out", f"{name}.p12")
 
     def forget(self, name: str) -> None:

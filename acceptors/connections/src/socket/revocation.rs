@@ -228,6 +228,26 @@ pub(crate) async fn check(
     Ok(())
 }
 
+/// Whether the cached answers let a chain pass. It asks no responder.
+pub(super) fn is_known_to_pass(revocation: &Revocation, chain: &[CertificateDer<'_>]) -> bool {
+    let passes = |query: &Query| {
+        let Some(url) = &query.responder else {
+            return revocation.decide(query, None).is_ok();
+        };
+        let key = (url.clone(), query.request.der().to_vec());
+        let answer = LOOKUPS
+            .lock()
+            .answers
+            .get(&key)
+            .and_then(|it| it.borrow().clone());
+        answer.is_some_and(|(status, until)| {
+            Instant::now() < until && revocation.decide(query, Some(&status)).is_ok()
+        })
+    };
+    let queries = revocation.queries(chain, UnixTime::now());
+    queries.is_ok_and(|it| it.iter().all(passes))
+}
+
 /// Checks a peer's chain on a thread without a runtime, and returns the texts of its soft failures.
 ///
 /// # Errors

@@ -10,7 +10,7 @@ use tokio::net::lookup_host;
 use tokio::time::error::Elapsed;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::server::Acceptor as Hello;
-use tokio_rustls::rustls::{self, HandshakeKind, InvalidMessage, ProtocolVersion};
+use tokio_rustls::rustls::{self, InvalidMessage, ProtocolVersion};
 
 use super::login_budget::Metered;
 use super::{Socket, revocation};
@@ -53,7 +53,8 @@ async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Resul
         )));
     }
     hello.io.hold_output();
-    let mut stream = match hello.into_stream(tls.config()).into_fallible().await {
+    let config = tls.config_resuming(revocation::is_known_to_pass);
+    let mut stream = match hello.into_stream(config).into_fallible().await {
         Ok(stream) => stream,
         Err((error, mut socket)) => {
             // The alert tells the client why; the handshake's error matters more than its loss.
@@ -62,12 +63,6 @@ async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Resul
         }
     };
     let (socket, session) = stream.get_mut();
-    if let Some(chain) = session
-        .peer_certificates()
-        .filter(|_| session.handshake_kind() == Some(HandshakeKind::Resumed))
-    {
-        tls.verify_again(chain).map_err(io::Error::other)?;
-    }
     socket.end_handshake();
     // Before TLS 1.3, the client waits for the server's last message.
     if session.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
