@@ -39,6 +39,8 @@ pub(crate) struct Subject {
     checker: Arc<LoginChecker>,
     /// `None`: a SCRAM exchange, which cannot be repeated.
     applicant: Option<(Applicant, Proof)>,
+    /// The fingerprint of the password that the exchange has proved.
+    password: Option<u64>,
     /// That of the users before the login was checked.
     generation: u64,
 }
@@ -48,14 +50,16 @@ impl Subject {
         Self {
             checker: Arc::clone(checker),
             applicant: Some((applicant, proof)),
+            password: None,
             generation: checker.authenticator().generation(),
         }
     }
 
-    pub fn exchanged(checker: &Arc<LoginChecker>) -> Self {
+    pub fn exchanged(checker: &Arc<LoginChecker>, password: Option<u64>) -> Self {
         Self {
             checker: Arc::clone(checker),
             applicant: None,
+            password,
             generation: 0,
         }
     }
@@ -152,6 +156,40 @@ impl Rechecks {
         identity: &Identity,
         expiry: Option<Expiry>,
     ) -> Watch {
+        let login = (Arc::clone(&identity.user), Arc::clone(&identity.roles));
+        self.join(connection, subject, login, &identity.roles, expiry)
+    }
+
+    /// Bases a login on a new proof, and returns its rights from now on. `None`: the proof is that of another user.
+    pub(crate) fn renew(
+        self: &Arc<Self>,
+        watch: &mut Watch,
+        subject: Subject,
+        proven: Identity,
+    ) -> Option<Rights> {
+        let login = watch.0.login.clone();
+        if login.0 != proven.user {
+            return None;
+        }
+        *watch = self.join(watch.1, subject, login.clone(), &proven.roles, None);
+        // If the password is the same, dropping the old watch has just removed the connection.
+        let mut state = watch.0.state.lock();
+        state.connections.insert(watch.1);
+        Some(Rights {
+            login,
+            roles: state.roles.clone(),
+        })
+    }
+
+    /// Adds a connection to a login that has these roles now.
+    fn join(
+        self: &Arc<Self>,
+        connection: ConnectionId,
+        subject: Subject,
+        login: (Arc<str>, Roles),
+        roles: &Roles,
+        expiry: Option<Expiry>,
+    ) -> Watch {
         let expiry = expiry.filter(|it| it.at != Expiry::UNCACHED.at);
         let sent = subject.applicant.as_ref();
         let sent = sent.map(|(it, proof)| {
@@ -164,8 +202,8 @@ impl Rechecks {
         });
         let parts = (
             sent,
-            &identity.user,
-            &identity.roles,
+            subject.password,
+            &login,
             Arc::as_ptr(&subject.checker),
         );
         let key = (self.keys.0.hash_one(parts), self.keys.1.hash_one(parts));
@@ -173,7 +211,7 @@ impl Rechecks {
         if let Some(watched) = table.shared.get(&key).and_then(Weak::upgrade) {
             let mut state = watched.state.lock();
             let has_same_end = state.expiry.map(|it| it.at) == expiry.map(|it| it.at);
-            if state.roles.as_ref() == Some(&identity.roles) && has_same_end {
+            if state.roles.as_ref() == Some(roles) && has_same_end {
                 state.connections.insert(connection);
                 drop(state);
                 return Watch(watched, connection);
@@ -181,7 +219,7 @@ impl Rechecks {
         }
         let state = State {
             connections: BTreeSet::from([connection]),
-            roles: Some(Arc::clone(&identity.roles)),
+            roles: Some(Arc::clone(roles)),
             is_doubted: false,
             expiry,
             basis: None,
@@ -191,7 +229,7 @@ impl Rechecks {
         };
         let watched = Arc::new(Watched {
             subject,
-            login: (Arc::clone(&identity.user), Arc::clone(&identity.roles)),
+            login,
             state: Mutex::new(state),
         });
         table.all.push(Arc::downgrade(&watched));
@@ -335,10 +373,11 @@ impl Watched {
         let checker = &self.subject.checker;
         let Some((applicant, proof)) = self.subject.applicant.clone() else {
             let (methods, user) = (checker.methods(), Arc::clone(&self.login.0));
+            let password = self.subject.password;
             let found = spawn_blocking(move || {
                 methods
                     .iter()
-                    .filter_map(|it| it.roles_of(&user))
+                    .filter_map(|it| it.roles_of(&user, password))
                     .reduce(Option::or)
             });
             return Some(found.await.ok()??.map(Arc::new));

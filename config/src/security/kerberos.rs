@@ -31,6 +31,8 @@ pub struct KerberosService {
     pub keytab: PathBuf,
     /// How far the clocks of clients, KDC and broker may differ.
     pub clock_skew: Duration,
+    /// `outliveTicket`: a connection stays open after its ticket has expired.
+    pub outlives_ticket: bool,
 }
 
 /// What a service takes from the section `[libdefaults]` of `krb5.conf`.
@@ -105,11 +107,12 @@ impl LoginConfig {
             return Err(FileError::at(1, 1, message));
         };
         let mut options = Options::new(written, warnings);
-        // All but three concern an initiator, or the JDK's prompts.
+        // All but four concern an initiator, or the JDK's prompts.
         options.only(&[
             "principal",
             "useKeyTab",
             "keyTab",
+            "outliveTicket",
             "isInitiator",
             "storeKey",
             "debug",
@@ -141,6 +144,7 @@ impl LoginConfig {
             },
             keytab: paths.next().unwrap_or(&keytab).into(),
             clock_skew: defaults.clock_skew.unwrap_or(DEFAULT_SKEW),
+            outlives_ticket: options.flag("outliveTicket"),
         })
     }
 }

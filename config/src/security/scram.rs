@@ -192,11 +192,22 @@ impl ScramUsers {
         }
     }
 
+    fn entry(&self, hash: Hash, name: &str) -> Option<&String> {
+        let own = self.users.get(&format!("{name}|{}", hash.suffix()));
+        own.or_else(|| self.users.get(name))
+    }
+
+    /// A value that changes with the user's password or keys for `hash`. Without `secret` it tells nothing about them.
+    #[doc(hidden)]
+    pub fn fingerprint(&self, hash: Hash, name: &str, secret: &[u8]) -> Option<u64> {
+        let mac = hash.mac(secret, self.entry(hash, name)?.as_bytes());
+        mac.first_chunk().copied().map(u64::from_be_bytes)
+    }
+
     /// The user's keys for `hash`, or decoy keys for an unknown user. Deriving them from a plain password takes some
     /// milliseconds.
     fn keys(&self, hash: Hash, name: &str, secret: &[u8]) -> Keys {
-        let own = self.users.get(&format!("{name}|{}", hash.suffix()));
-        let found = own.or_else(|| self.users.get(name));
+        let found = self.entry(hash, name);
         let keys = found.and_then(|text| match masked::enclosed(text) {
             Some(inside) => {
                 Keys::read(inside).filter(|keys| keys.stored.len() == keys.server.len())
@@ -207,12 +218,6 @@ impl ScramUsers {
             }
         });
         keys.unwrap_or_else(|| Keys::decoy(hash, name, secret))
-    }
-
-    /// Whether the users file has this user.
-    #[doc(hidden)]
-    pub fn contains(&self, name: &str) -> bool {
-        self.roles.contains_key(name)
     }
 
     pub fn roles(&self, name: &str) -> &[String] {

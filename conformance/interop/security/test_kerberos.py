@@ -11,7 +11,7 @@ from stomp.exception import ConnectFailedException
 from differential.jvm import java_class
 from security.kdc import ENCRYPTION_TYPES, REALM, Initiator, Kdc
 from security.ldap import Directory, with_permissions
-from support.broker import Broker, acceptor_parameters, wait_until
+from support.broker import Broker, acceptor_parameters, core_settings, wait_until
 from support.raw_amqp import CHALLENGE, INIT, OUTCOME, RESPONSE, RawAmqp, binary, encoded, symbol
 from support.stomp_py import Client
 
@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.needs("krb5kdc", "kadmin.local", "kinit", "slapd", "ja
 
 SERVICE, BRIEF, ROTATED = "amqp/localhost", "brief/localhost", "rotated/localhost"
 CLIENTS = ("ann", "bob", "carl")
-ANY, LDAP = 1, 2  # the further ports for every service of the keytab, and with roles from a directory
+ANY, LDAP, LASTING = 1, 2, 3  # the further ports for every service of the keytab, with roles from a directory, and with outliveTicket
 LOGIN = """
 activemq {{
    org.apache.activemq.artemis.spi.core.security.jaas.Krb5LoginModule required;
@@ -37,6 +37,9 @@ directory {{
 }};
 amqp-sasl-gssapi {{
    com.sun.security.auth.module.Krb5LoginModule required isInitiator=false storeKey=true useKeyTab=true principal="amqp/localhost";
+}};
+lasting {{
+   com.sun.security.auth.module.Krb5LoginModule required isInitiator=false storeKey=true useKeyTab=true principal="*" outliveTicket=true;
 }};
 any {{
    com.sun.security.auth.module.Krb5LoginModule required isInitiator=false storeKey=true useKeyTab=true principal="*"
@@ -97,7 +100,7 @@ def kerberised(kdc, directory, defaults=""):
                 profile.write(f'\nJAVA_ARGS="$JAVA_ARGS -Djava.security.krb5.conf={etc}/krb5.conf"\n')
             further = "".join(
                 f'<acceptor name="port{port}">tcp://127.0.0.1:{self.further_port(port)}?protocols=AMQP;saslMechanisms=GSSAPI;{more}</acceptor>'
-                for port, more in [(ANY, "saslLoginConfigScope=any"), (LDAP, "securityDomain=directory")])
+                for port, more in [(ANY, "saslLoginConfigScope=any"), (LDAP, "securityDomain=directory"), (LASTING, "saslLoginConfigScope=lasting")])
             xml = acceptor_parameters("amqp", saslMechanisms="GSSAPI,PLAIN")((etc / "broker.xml").read_text())
             (etc / "broker.xml").write_text(with_permissions(xml).replace("<acceptors>", f"<acceptors>{further}", 1))
 
@@ -240,6 +243,33 @@ def test_another_broker_refuses_a_recorded_login_an_expired_ticket_and_an_old_re
     for initiator, text in [(expired, "the ticket has expired"), (old, "the allowed clock skew is 2 s")]:
         assert not is_let_in(strict.further_port(ANY), initiator)
         assert_logged(strict, against, text)
+
+
+@pytest.mark.hind_only
+@pytest.mark.usefixtures("echo")
+def test_a_connection_ends_with_its_ticket_and_a_failover_client_gets_a_new_one(start_broker, kdc, directory):
+    kind = kerberised(kdc, directory, "clockskew = 3")
+    broker, unchecked = start_broker(kind), start_broker(kind, configure=core_settings(security_recheck_enabled="false"))
+
+    def connect(port, form="{}"):
+        url = f"amqp://localhost:{port}?amqp.saslMechanisms=GSSAPI&sasl.options.configScope=ann&sasl.options.protocol=brief"
+        return jpype.JClass("org.apache.qpid.jms.JmsConnectionFactory")(form.format(url)).createContext()
+
+    def sends(context):
+        try:
+            context.createProducer().send(context.createQueue("sales.long"), "x")
+        except jpype.JException:
+            return False
+        return True
+
+    # The last ticket ends last.
+    with connect(broker.further_port(LASTING)) as lasting, connect(unchecked.further_port(ANY)) as unwatched, \
+            connect(broker.further_port(ANY), "failover:({})") as reconnecting, connect(broker.further_port(ANY)) as plain:
+        clients = [lasting, unwatched, reconnecting, plain]
+        assert all(map(sends, clients))
+        wait_until(lambda: not sends(plain), 30, "the end of the ticket", pause=0.1)
+        wait_until(lambda: broker.log_text().count(f"the Kerberos ticket of user ann@{REALM} has expired") >= 2, what="both lines")
+        assert list(map(sends, clients)) == [True, True, True, False]
 
 
 @pytest.mark.hind_only

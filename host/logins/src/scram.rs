@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_config::security::login_config::PropertiesLogin;
 use hind_config::security::scram::{Challenge, Hash, ScramUsers};
-use hind_model::security::exchange::{Exchange, Method, Step};
+use hind_model::security::exchange::{Exchange, Method, Step, Validity};
 use hind_model::security::user::Identity;
 use hind_system::entropy;
 use parking_lot::Mutex;
@@ -27,6 +27,15 @@ struct Source {
 }
 
 impl Source {
+    /// `None` if the user is gone, or its password has another fingerprint.
+    fn roles_of(&self, hash: Hash, user: &str, password: Option<u64>) -> Option<BTreeSet<String>> {
+        let users = self.users();
+        let current = users.fingerprint(hash, user, &self.secret)?;
+        password
+            .is_none_or(|it| it == current)
+            .then(|| users.roles(user).iter().cloned().collect())
+    }
+
     fn users(&self) -> Arc<ScramUsers> {
         let mut read = self.read.lock();
         if self.module.reload {
@@ -79,20 +88,15 @@ impl Method for Scram {
         self.hash.mechanism()
     }
 
-    fn roles_of(&self, user: &str) -> Option<Option<BTreeSet<String>>> {
-        let users = self.source.users();
-        Some(
-            users
-                .contains(user)
-                .then(|| users.roles(user).iter().cloned().collect()),
-        )
+    fn roles_of(&self, user: &str, password: Option<u64>) -> Option<Option<BTreeSet<String>>> {
+        Some(self.source.roles_of(self.hash, user, password))
     }
 
     fn begin(&self) -> Box<dyn Exchange> {
         Box::new(ScramExchange {
             hash: self.hash,
             users: self.source.users(),
-            secret: self.source.secret,
+            source: Arc::clone(&self.source),
             challenge: None,
         })
     }
@@ -102,26 +106,36 @@ impl Method for Scram {
 #[derive(Debug)]
 struct ScramExchange {
     hash: Hash,
+    /// The users when it began.
     users: Arc<ScramUsers>,
-    secret: [u8; 16],
+    source: Arc<Source>,
     challenge: Option<Challenge>,
 }
 
 impl ScramExchange {
+    /// That of the password which the client is asked to prove.
+    fn fingerprint(&self) -> Option<u64> {
+        let user = &self.challenge.as_ref()?.user;
+        self.users.fingerprint(self.hash, user, &self.source.secret)
+    }
+
     /// Handles the client's next message; `None` if it is invalid.
     fn next(&mut self, data: &[u8]) -> Option<Step> {
         let Some(challenge) = &self.challenge else {
             let nonce = format!("{:032x}", entropy::node_seed().ok()?);
-            let begun = Challenge::begin(self.hash, data, &self.users, &self.secret, &nonce);
+            let begun = Challenge::begin(self.hash, data, &self.users, &self.source.secret, &nonce);
             let (challenge, answer) = begun?;
             self.challenge = Some(challenge);
             return Some(Step::Continue(Bytes::from(answer)));
         };
         let proof = challenge.prove(data)?;
-        let roles = self.users.roles(&challenge.user).iter().cloned();
+        // A client can delay its proof until after a change of the files.
+        let roles = self
+            .source
+            .roles_of(self.hash, &challenge.user, Some(self.fingerprint()?))?;
         let identity = Identity {
             user: challenge.user.as_str().into(),
-            roles: Arc::new(roles.collect()),
+            roles: Arc::new(roles),
             ..Identity::default()
         };
         Some(Step::Accept {
@@ -135,6 +149,11 @@ impl Exchange for ScramExchange {
     fn step(&mut self, data: Option<&[u8]>) -> Step {
         let next = data.and_then(|data| self.next(data));
         next.unwrap_or(Step::Refuse)
+    }
+
+    fn validity(&self) -> Validity {
+        self.fingerprint()
+            .map_or(Validity::Unlimited, Validity::Password)
     }
 
     fn user(&self) -> Option<String> {

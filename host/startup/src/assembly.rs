@@ -457,18 +457,14 @@ fn amqp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
     options.peer_has_tls = pairing::has_tls(settings);
     options.core_subscription_names = settings.core_subscription_names;
     options.product = ("hind".to_owned(), version());
-    // Completed at the first connection, as for MQTT.
-    let complete = OnceLock::new();
+    let shared = Arc::new(options);
     Ok(Arc::new(move |opening: &Opening| {
-        let options = complete.get_or_init(|| {
-            let methods = opening.methods.to_vec();
-            Arc::new(hind_amqp::Options {
-                methods,
-                ..options.clone()
-            })
-        });
+        let mut options = Arc::clone(&shared);
+        if !opening.methods.is_empty() {
+            Arc::make_mut(&mut options).methods = opening.methods.to_vec();
+        }
         let node_id = Arc::clone(&opening.node_id);
-        let connection = hind_amqp::Connection::new(Arc::clone(options), node_id, opening.seed);
+        let connection = hind_amqp::Connection::new(options, node_id, opening.seed);
         Box::new(connection.with_tunnelling(hind_core::tunnelling()))
     }))
 }
@@ -477,18 +473,14 @@ fn mqtt(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
     let mut options = hind_mqtt::Options::parse(parameters(acceptor))
         .map_err(|error| bad_parameter(acceptor, &error))?;
     options.addresses = settings.wildcards;
-    // Completed at the first connection, because only then is the acceptor's realm known.
-    let complete = OnceLock::new();
+    let shared = Arc::new(options);
     Ok(Arc::new(move |opening: &Opening| {
-        let options = complete.get_or_init(|| {
-            let methods = opening.methods.to_vec();
-            Arc::new(hind_mqtt::Options {
-                methods,
-                ..options.clone()
-            })
-        });
+        let mut options = Arc::clone(&shared);
+        if !opening.methods.is_empty() {
+            Arc::make_mut(&mut options).methods = opening.methods.to_vec();
+        }
         Box::new(hind_mqtt::Connection::new(
-            Arc::clone(options),
+            options,
             opening.id,
             opening.seed,
         ))

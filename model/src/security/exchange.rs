@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -16,10 +17,10 @@ pub trait Method: Send + Sync + fmt::Debug {
     /// Begins an exchange with one client.
     fn begin(&self) -> Box<dyn Exchange>;
 
-    /// The roles that an exchange would give this user now. `Some(None)`: the user no longer exists. `None`: the mechanism
-    /// cannot tell.
+    /// The roles that an exchange would give this user now. `Some(None)`: the user no longer exists, or no longer has this
+    /// [`Validity::Password`]. `None`: the mechanism cannot tell.
     #[doc(hidden)]
-    fn roles_of(&self, _user: &str) -> Option<Option<BTreeSet<String>>> {
+    fn roles_of(&self, _user: &str, _password: Option<u64>) -> Option<Option<BTreeSet<String>>> {
         None
     }
 }
@@ -34,6 +35,24 @@ pub trait Exchange: Send + fmt::Debug {
     fn user(&self) -> Option<String> {
         None
     }
+
+    /// For how long the login is valid, after [`Step::Accept`].
+    #[doc(hidden)]
+    fn validity(&self) -> Validity {
+        Validity::Unlimited
+    }
+}
+
+/// What limits the login that an exchange has proved.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Validity {
+    /// Nothing does.
+    Unlimited,
+    /// It lasts while the user's password has this fingerprint, which only its mechanism can compare.
+    Password(u64),
+    /// It lasts until this time since 1970.
+    Until(Duration),
 }
 
 /// The result of a completed exchange.

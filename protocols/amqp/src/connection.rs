@@ -60,6 +60,8 @@ pub struct Connection {
     pub(crate) routing: Routing,
     pub(crate) idle: Option<IdleTimeout>,
     login_expiry: Option<Box<LoginExpiry>>,
+    /// How the client has logged in.
+    pub(crate) proof: Proof,
     /// Whether the broker has sent its open frame.
     pub(crate) has_opened: bool,
     /// The length of the input after the last call. A longer input means that the client is not idle.
@@ -106,6 +108,7 @@ impl Connection {
             routing: Routing::Off,
             idle: None,
             login_expiry: None,
+            proof: Proof::Ordinary,
             has_opened: false,
             unread: 0,
         }
@@ -575,6 +578,7 @@ impl protocol::Connection for Connection {
 
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
         self.login_expiry = expiry;
+        self.proof = self.login_proof();
     }
 
     fn routable(&mut self) -> Option<&mut dyn Routable> {

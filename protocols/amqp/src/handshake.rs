@@ -9,7 +9,7 @@ use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::id::SessionId;
 use hind_model::protocol::{Close as Closing, Login, Outbound, PeerViolation};
-use hind_model::security::login::LoginExpiry;
+use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
@@ -173,21 +173,36 @@ impl Connection {
         }
     }
 
-    /// Closes the connection because its token has expired. The client's close frame is not awaited, so that its
+    /// Closes the connection because its token or ticket has expired. The client's close frame is not awaited, so that its
     /// consumers end at once.
     pub(crate) fn end_login(&mut self, expiry: &LoginExpiry, now: Now, out: &mut Outbound) {
+        let (condition, text, close) = match self.proof {
+            // The client can get a new ticket by itself, but Qpid JMS does not reconnect after `unauthorized-access`.
+            Proof::Kerberos => (
+                condition::FORCED,
+                "The Kerberos ticket has expired. Connect again with a new one.",
+                Closing::Refused(format!(
+                    "the Kerberos ticket of user {} has expired, so the connection is closed; the client must connect with a new ticket",
+                    expiry.user
+                )),
+            ),
+            _ => (
+                condition::UNAUTHORIZED_ACCESS,
+                LoginExpiry::TEXT,
+                expiry.close(),
+            ),
+        };
         match self.state {
             State::Closed | State::CloseSent { .. } => return,
             // No frame may precede the protocol header [AMQP 2.2].
             State::AwaitingSecondHeader(_) => {}
             _ => {
-                let condition = condition::UNAUTHORIZED_ACCESS;
-                let fault = Fault::refused(Scope::Connection, condition, LoginExpiry::TEXT);
+                let fault = Fault::refused(Scope::Connection, condition, text);
                 self.fail(now, &fault, out);
             }
         }
         self.state = State::Closed;
-        out.close = Some(expiry.close());
+        out.close = Some(close);
     }
 
     pub(crate) fn open(

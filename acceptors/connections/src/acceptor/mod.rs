@@ -45,6 +45,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::acceptor::options::{AcceptorOptions, Opening};
 use crate::acceptor::registry::Closing;
+use crate::connection::exchanges::Exchanges;
 use crate::connection::routing::Source;
 use crate::connection::wire::Wire;
 use crate::connection::{Connection, End, Entrance, Handshake, Protocol, SharedContext};
@@ -100,6 +101,7 @@ struct NewMachine {
     id: ConnectionId,
     protocol: Protocol,
     machine: ProtocolMachine,
+    exchanges: Option<Arc<Exchanges>>,
 }
 
 impl Acceptor {
@@ -347,10 +349,14 @@ impl Acceptor {
         let machine = served
             .filter(|served| served.protocol == protocol)
             .find_map(|served| served.machine.as_ref())?;
-        let exchanges = self.scram_checker(protocol);
-        let mut methods = exchanges.unwrap_or(&self.login).methods();
+        let checker = self.scram_checker(protocol).unwrap_or(&self.login);
+        let mut methods = checker.methods();
         if let (Protocol::Amqp, Some(gssapi)) = (protocol, &self.gssapi) {
             methods = methods.iter().chain([gssapi]).cloned().collect();
+        }
+        let exchanges = (!methods.is_empty()).then(|| Exchanges::new(checker));
+        if let Some(exchanges) = &exchanges {
+            methods = methods.iter().map(|it| exchanges.observe(it)).collect();
         }
         let id = self.context.connection_id();
         let opening = Opening {
@@ -370,6 +376,7 @@ impl Acceptor {
             id,
             protocol,
             machine,
+            exchanges,
         })
     }
 
@@ -391,6 +398,7 @@ impl Acceptor {
             id,
             protocol,
             mut machine,
+            exchanges,
         } = new;
         for event in self.context.turn.topology_events() {
             // A machine writes nothing before its first input.
@@ -416,7 +424,7 @@ impl Acceptor {
             handshake,
         };
         let mut connection = Connection::begin(context, id, wire, machine, read, facts, entrance);
-        connection.set_exchanges(self.scram_checker(protocol));
+        connection.set_exchanges(exchanges);
         connection
     }
 }

@@ -205,6 +205,7 @@ pub struct Opening {
     pub now: Now,
     /// The broker's node id.
     pub node_id: Arc<str>,
-    /// The challenge-response mechanisms, such as SCRAM. They are the same for all connections of an acceptor.
+    /// The challenge-response mechanisms, such as SCRAM. They are the same for all connections of an acceptor. A login ends
+    /// with its password or ticket only if its machine uses those of its own opening.
     pub methods: Arc<[Arc<dyn Method>]>,
 }

@@ -8,12 +8,13 @@ use std::time::SystemTime;
 use hind_model::command::Command;
 use hind_model::event::Event;
 use hind_model::protocol::Login;
-use hind_model::security::exchange::End;
+use hind_model::security::exchange::{End, Validity};
 use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::Identity;
 
 use super::Connection;
-use crate::login::{Applicant, LoginChecker};
+use super::exchanges::Exchanges;
+use crate::login::Applicant;
 use crate::login_recheck::{Subject, Watch};
 use crate::login_verdict::Expiry;
 use crate::runtime::mailbox::Mailbox;
@@ -29,8 +30,8 @@ pub(super) struct Logins {
     pending: Option<Box<Pending>>,
     /// The latest one of each identity.
     watched: Vec<Watch>,
-    /// The realm of SCRAM logins, if it is not that of the others.
-    exchanges: Option<Arc<LoginChecker>>,
+    /// `None` if the connection has no exchange to begin or to repeat.
+    exchanges: Option<Arc<Exchanges>>,
     /// The engine has the given name of an earlier login.
     has_given_name: bool,
 }
@@ -39,6 +40,8 @@ pub(super) struct Logins {
 struct Pending {
     /// It is set before [`Event::LoggedIn`] is posted.
     expiry: Arc<OnceLock<Option<Expiry>>>,
+    /// When its Kerberos ticket ends it.
+    ticket_end: Option<SystemTime>,
     subject: Option<Subject>,
     given_name: Option<String>,
 }
@@ -50,8 +53,8 @@ impl Logins {
 }
 
 impl Connection {
-    pub(crate) fn set_exchanges(&mut self, checker: Option<&Arc<LoginChecker>>) {
-        self.logins.exchanges = checker.cloned();
+    pub(crate) fn set_exchanges(&mut self, exchanges: Option<Arc<Exchanges>>) {
+        self.logins.exchanges = exchanges;
     }
 
     /// The function to which the checker of a new login gives its expiry.
@@ -62,13 +65,21 @@ impl Connection {
     ) -> impl FnOnce(&Mailbox, Option<Expiry>) + use<> {
         let is_rechecked =
             self.registration.context.rechecks.is_some() && proof != Proof::WithoutSession;
+        let exchanges = self.logins.exchanges.take();
+        let proven = exchanges.as_ref().and_then(|it| it.take_proven());
+        let is_own = |identity: &Identity| matches!(&login.exchanged, Some(End::Proven(it)) if it == identity);
+        let (password, ticket_end) = match proven.filter(|it| is_rechecked && is_own(&it.0)) {
+            Some((_, Validity::Password(password))) => (Some(password), None),
+            Some((_, Validity::Until(end))) => (None, SystemTime::UNIX_EPOCH.checked_add(end)),
+            Some((_, Validity::Unlimited)) | None => (None, None),
+        };
         let subject = is_rechecked.then(|| match &login.exchanged {
-            Some(End::Proven(_)) if proof != Proof::Kerberos => Subject::exchanged(
-                self.logins
-                    .exchanges
+            Some(End::Proven(_)) if proof != Proof::Kerberos => {
+                let checker = exchanges
                     .as_ref()
-                    .unwrap_or(&self.entrance.desk),
-            ),
+                    .map_or(&self.entrance.desk, |it| &it.checker);
+                Subject::exchanged(checker, password)
+            }
             _ => {
                 let (credentials, certificate) =
                     (login.credentials.clone(), self.entrance.certificate.clone());
@@ -82,9 +93,11 @@ impl Connection {
                 )
             }
         });
+        self.logins.exchanges = exchanges.filter(|_| password.is_some());
         let expiry = Arc::new(OnceLock::new());
         self.logins.pending = Some(Box::new(Pending {
             expiry: Arc::clone(&expiry),
+            ticket_end,
             subject,
             given_name: login.credentials.user.clone(),
         }));
@@ -107,8 +120,10 @@ impl Connection {
         });
         match (pending.expiry.get().copied(), identity) {
             (Some(expiry), Some(identity)) => {
-                let limit = expiry.filter(|it| it.closes).map(|expiry| {
-                    let left = expiry.at.duration_since(SystemTime::now());
+                let token_end = expiry.filter(|it| it.closes).map(|it| it.at);
+                let end = token_end.into_iter().chain(pending.ticket_end).min();
+                let limit = end.map(|end| {
+                    let left = end.duration_since(SystemTime::now());
                     let at = self.now().monotonic.after(left.unwrap_or_default());
                     Box::new(LoginExpiry {
                         at,
@@ -136,6 +151,20 @@ impl Connection {
             // The login was refused.
             (None, _) if is_checked => {}
             _ => self.logins.pending = Some(pending),
+        }
+    }
+
+    /// If an MQTT client has proved its user's password again, its login depends on that password from now on.
+    pub(super) fn follow_reauthentication(&mut self) {
+        if let Some(exchanges) = &self.logins.exchanges
+            && let [watch] = &mut self.logins.watched[..]
+            && let Some((identity, Validity::Password(password))) = exchanges.take_proven()
+            && let Some(rechecks) = &self.registration.context.rechecks
+        {
+            let subject = Subject::exchanged(&exchanges.checker, Some(password));
+            let rights = rechecks.renew(watch, subject, identity);
+            self.commands
+                .extend(rights.map(|it| Command::Rights(Box::new(it))));
         }
     }
 

@@ -120,7 +120,9 @@ impl Connection {
 
     fn receive(&mut self, now: Now, input: &mut BytesMut) -> Result<(), End> {
         self.drive(|machine, out| machine.receive(now, input, out))?
-            .map_err(End::Violation)
+            .map_err(End::Violation)?;
+        self.follow_reauthentication();
+        Ok(())
     }
 }
 

@@ -14,6 +14,7 @@ mod coalescing;
 mod context;
 mod dialled;
 mod drain;
+pub(crate) mod exchanges;
 mod expiry;
 mod intake;
 mod pacer;

@@ -33,6 +33,8 @@ pub(super) struct Acceptor<'a> {
 pub(super) struct Context {
     pub client: Principal,
     pub protection: Protection,
+    /// The first second since 1970 in which its ticket is refused.
+    pub end: u64,
 }
 
 impl Acceptor<'_> {
@@ -64,8 +66,15 @@ impl Acceptor<'_> {
             authenticator.ok_or("the authenticator does not belong to the ticket")?;
         self.check_freshness(&authenticator, cipher)?;
         let (protection, reply) = protect(&authenticator, session_key)?;
-        let client = ticket.client;
-        Ok((Context { client, protection }, reply))
+        let (client, end) = (ticket.client, ticket.end + self.skew + 1);
+        Ok((
+            Context {
+                client,
+                protection,
+                end,
+            },
+            reply,
+        ))
     }
 
     /// Also returns the principal of the key, because the name in a request is not protected.

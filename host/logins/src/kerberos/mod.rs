@@ -19,13 +19,13 @@ mod tests;
 mod wrap;
 
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use hind_config::security::kerberos::KerberosService;
 use hind_logging::catalogue::security;
 use hind_logging::quota::Quota;
-use hind_model::security::exchange::{Exchange, Method, Step};
+use hind_model::security::exchange::{Exchange, Method, Step, Validity};
 use hind_model::security::user::Identity;
 use hind_tls::FileStamp;
 use parking_lot::Mutex;
@@ -141,6 +141,7 @@ impl Method for Gssapi {
         Box::new(GssapiExchange {
             service: Arc::clone(&self.0),
             awaited: Some(Awaited::Ticket),
+            validity: Validity::Unlimited,
         })
     }
 }
@@ -150,6 +151,7 @@ struct GssapiExchange {
     service: Arc<Service>,
     /// `None` after the last step.
     awaited: Option<Awaited>,
+    validity: Validity,
 }
 
 /// The client's next response.
@@ -180,6 +182,9 @@ impl GssapiExchange {
                 let user = context.client.to_string();
                 check_choice(&context, &user, token)
                     .map_err(|why| format!("client {user}: {why}"))?;
+                if !self.service.settings.outlives_ticket {
+                    self.validity = Validity::Until(Duration::from_secs(context.end));
+                }
                 let identity = Identity {
                     user: user.into(),
                     ..Identity::default()
@@ -214,5 +219,9 @@ impl Exchange for GssapiExchange {
             self.service.log_refusal(&why);
             Step::Refuse
         })
+    }
+
+    fn validity(&self) -> Validity {
+        self.validity
     }
 }

@@ -302,6 +302,7 @@ fn a_changed_keytab_is_read_again_and_a_damaged_one_leaves_the_keys() {
         principal: Some(SERVICE.to_owned()),
         keytab: folder.path().join("keytab"),
         clock_skew: Duration::from_secs(SKEW),
+        outlives_ticket: false,
     };
     let service = Service {
         settings: settings.clone(),
