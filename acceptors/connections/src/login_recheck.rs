@@ -165,7 +165,7 @@ impl Rechecks {
         self: &Arc<Self>,
         watch: &mut Watch,
         subject: Subject,
-        proven: Identity,
+        proven: &Identity,
     ) -> Option<Rights> {
         let login = watch.0.login.clone();
         if login.0 != proven.user {

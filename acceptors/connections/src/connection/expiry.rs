@@ -162,7 +162,7 @@ impl Connection {
             && let Some(rechecks) = &self.registration.context.rechecks
         {
             let subject = Subject::exchanged(&exchanges.checker, Some(password));
-            let rights = rechecks.renew(watch, subject, identity);
+            let rights = rechecks.renew(watch, subject, &identity);
             self.commands
                 .extend(rights.map(|it| Command::Rights(Box::new(it))));
         }

@@ -277,6 +277,7 @@ impl Model {
             Key::RemoteBinding(_) => panic!("this model has no remote bindings"),
             Key::Merged => Record::Merged(self.merged.expect("live")),
             Key::History(_) => panic!("this model has no histories"),
+            Key::Owner(_) => panic!("this model has no owners"),
         }
     }
 
