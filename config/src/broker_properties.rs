@@ -47,12 +47,14 @@ const IGNORED: &str = "it is ignored";
 
 /// How the keys begin, in lower case, that must not be ignored: security or stored messages depend on them. Any other
 /// property that cannot be applied is skipped with a warning, as Artemis skips it.
-const CRITICAL: [&str; 10] = [
+const CRITICAL: [&str; 12] = [
     "securityenabled",
     "securityrecheck",
     "securityrole",
     "securitysetting",
     "jaasconfigs",
+    "ownershippolicy",
+    "temporaryqueuesprivate",
     "managementmessagerbac",
     "rejectemptyvalidateduser",
     "persistenceenabled",

@@ -35,6 +35,8 @@ pub(crate) enum Kind {
     Decimal,
     /// One of these words.
     Words(Vec<&'static str>),
+    /// The same in any letter case: `Enum:a|b`.
+    WordsInAnyCase(Vec<&'static str>),
     /// Elements of this type.
     Elements(&'static str),
 }
@@ -52,6 +54,9 @@ impl Value {
     pub fn parse(text: &'static str) -> Option<Self> {
         if let Some(words) = text.strip_prefix("enum:") {
             return Some(Self::of(Kind::Words(words.split('|').collect())));
+        }
+        if let Some(words) = text.strip_prefix("Enum:") {
+            return Some(Self::of(Kind::WordsInAnyCase(words.split('|').collect())));
         }
         if let Some(name) = text.strip_prefix("type:") {
             return Some(Self::of(Kind::Elements(name)));
@@ -104,6 +109,7 @@ impl Value {
                 decimal(text).is_some_and(|factor| self.range.contains_millionths(factor))
             }
             Kind::Words(words) => words.contains(&text),
+            Kind::WordsInAnyCase(words) => words.iter().any(|it| it.eq_ignore_ascii_case(text)),
             Kind::Elements(_) => text.is_empty(),
         };
         (!right).then(|| self.expected())
@@ -128,7 +134,7 @@ impl Value {
     /// The words an unknown word may have been meant as.
     pub fn words(&self) -> &[&'static str] {
         match &self.kind {
-            Kind::Words(words) => words,
+            Kind::Words(words) | Kind::WordsInAnyCase(words) => words,
             Kind::Bool { .. } => &["true", "false"],
             _ => &[],
         }
@@ -148,7 +154,9 @@ impl Value {
             }
             Kind::Bytes => format!("a number of bytes such as 10M{}", self.range.expected()),
             Kind::Decimal => format!("a number{}", self.range.expected()),
-            Kind::Words(words) => format!("one of {}", words.join(", ")),
+            Kind::Words(words) | Kind::WordsInAnyCase(words) => {
+                format!("one of {}", words.join(", "))
+            }
             Kind::Elements(_) => "elements, not text".to_owned(),
         }
     }

@@ -151,17 +151,17 @@ fn stricter_ownership_is_recommended_and_a_rule_per_user_requires_it() {
 }
 
 #[test]
-fn a_misspelled_pattern_of_client_ids_is_an_error() {
+fn a_misspelled_setting_of_ownership_is_an_error() {
     let place = created(SAFE);
-    place.write(
-        "i/etc/broker.properties",
-        "allowedClientIds={user}, {username}",
-    );
-    let done = place.hind(&["check", "config", "i"]);
-    assert!(
-        done.status == 1 && done.err.contains("invalid pattern \"{username}\""),
-        "{done:?}"
-    );
+    for (key, value) in [
+        ("allowedClientIds", "{username}"),
+        ("ownershipPolicy", "strikt"),
+        ("temporaryQueuesPrivate", "ture"),
+    ] {
+        place.write("i/etc/broker.properties", &format!("{key}={value}"));
+        let done = place.hind(&["check", "config", "i"]);
+        assert!(done.status == 1 && done.err.contains(value), "{done:?}");
+    }
 }
 
 #[test]
