@@ -285,14 +285,14 @@ def test_a_resumable_link_is_stolen_only_by_its_user(owner, other, site, name):
     def resumable(link):
         link.source.timeout, link.rcv_settle_mode = 60, Link.RCV_SECOND
 
-    def attach(client):
-        return client.receiver(f"common.{name}", Capability("queue"), Shape(resumable), name="link", credit=1)
+    def first_body(client):
+        return client.receiver(f"common.{name}", Capability("queue"), Shape(resumable), name="link", credit=1).message().body
 
-    site.send(f"common.{name}", "first", "second")
     with owner.amqp(owner.name) as own, other.amqp(owner.name) as foreign, owner.amqp(owner.name) as again:
-        assert [attach(it).message().body for it in (own, foreign)] == [b"first", b"second"]
+        own.send(f"common.{name}", "first", "second", options=[Capability("queue")])
+        assert [first_body(it) for it in (own, foreign)] == ["first", "second"]
         site.await_consumers(f"common.{name}", 2)
-        assert attach(again).message().body == b"first"
+        assert first_body(again) == "first"
         assert qpid_proton.refused(lambda: own.wait(lambda: False, "the detach")) == "amqp:link:stolen"
 
 
