@@ -2,7 +2,7 @@
 //! Prints how the traffic and the memory of a simulated cluster grow with its nodes. It is a program of its own because it
 //! counts allocations, which would slow down every seed.
 
-use hind_conformance::simulator::cluster::growth::{self, QUEUES};
+use hind_conformance::simulator::growth::{self, QUEUES};
 use hind_engine::work::BUDGET;
 
 #[allow(clippy::print_stdout)] // what this program is for

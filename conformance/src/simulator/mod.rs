@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The simulated host: it runs the real broker in virtual time, with disks and networks that fail. A run has one broker
 //! or a replicated pair, which may have spares. The clients of the workload connect to the active broker, and those in
-//! [`hints`] look for it. Runs with several nodes are in [`swarm`], where all features meet, and in [`cluster`].
+//! [`hints`] look for it. Runs with several nodes are in [`swarm`], where all features meet.
 //!
 //! ```text
 //! seed ─▶ plan (what goes wrong when)          workload (what clients do next)
@@ -21,11 +21,13 @@
 pub mod amqp;
 pub mod check;
 pub mod clock;
-pub mod cluster;
+
 pub mod context;
 pub mod core;
 pub mod counters;
 pub mod disk;
+pub mod feature;
+pub mod growth;
 pub mod hints;
 pub mod history;
 mod hosts;

@@ -120,7 +120,7 @@ fn address_settings(limits: Option<&Limits>) -> Matches<AddressSettingsOverrides
     settings
 }
 
-fn security() -> Matches<Permissions> {
+pub(super) fn security() -> Matches<Permissions> {
     let mut everything = Permissions::default();
     for permission in Permission::ALL {
         everything.grant(*permission, ROLE);

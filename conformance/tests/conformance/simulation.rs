@@ -56,32 +56,6 @@ const OF_SETS: [&str; 11] = [
     "set.spare_joins",
     "set.waits_as_spare",
 ];
-/// What has to happen to clusters.
-const OF_CLUSTERS: [&str; 23] = [
-    "cluster.address_blocked",
-    "cluster.commit",
-    "cluster.failover",
-    "cluster.fault_at_source",
-    "cluster.fault_at_target",
-    "cluster.forwarding_queue_paged",
-    "cluster.hand_over",
-    "cluster.isolation",
-    "cluster.kill",
-    "cluster.large_crossed",
-    "cluster.partition",
-    "cluster.power_loss",
-    "cluster.redelivered",
-    "cluster.resent_by_client",
-    "cluster.reset",
-    "cluster.stop",
-    "cluster.unsubscribed",
-    "crossed.by_bridge",
-    "crossed.by_redistribution",
-    "crossed.to_group",
-    "crossed.to_queue",
-    "crossed.to_subscription",
-    "crossed.two_hops",
-];
 /// Seeds within which a planted bug has to be found, and one that shows in pages only.
 const PLANTED_BUDGET: u64 = 200;
 const PLANTED_IN_PAGES_BUDGET: u64 = 500;
@@ -414,56 +388,8 @@ fn spares_and_closed_ports_lose_nothing_and_clients_find_the_active_broker_for_a
 }
 
 #[test]
-fn clusters_under_faults_deliver_each_message_once_and_come_to_rest_for_all_seeds() {
-    let counters = pass_kinds(&[cluster::FIRST_SEED], &OF_CLUSTERS);
-    assert_met(&counters, &OF_CLUSTERS);
-    let least = crate::seed_count(1, long_count(cluster::FIRST_SEED));
-    for aimed in ["cluster.fault_at_source", "cluster.fault_at_target"] {
-        assert!(counters.get(aimed) >= least, "{counters}");
-    }
-}
-
-#[test]
-fn forgotten_nodes_and_roaming_clients_lose_nothing_for_all_seeds() {
-    let kinds = [cluster::FIRST_FORGETTING_SEED, cluster::FIRST_ROAMING_SEED];
-    let expected = [
-        "cluster.rerouted_after_forgetting",
-        "cluster.session_resumed",
-        "check.roaming_promises_kept",
-    ];
-    assert_met(&pass_kinds(&kinds, &expected), &expected);
-}
-
-#[test]
-fn a_scale_down_under_faults_delivers_each_message_once_for_all_seeds() {
-    let expected = [
-        "cluster.fault_in_scale_down",
-        "cluster.moved_by_scale_down",
-        "cluster.redirected_after_scale_down",
-    ];
-    assert_met(
-        &pass_kinds(&[cluster::FIRST_SCALE_DOWN_SEED], &expected),
-        &expected,
-    );
-}
-
-#[test]
-fn federation_and_amqp_bridges_under_faults_lose_nothing_for_all_seeds() {
-    let expected = [
-        "crossed.by_bridge",
-        "crossed.to_queue",
-        "crossed.to_subscription",
-        "cluster.large_crossed",
-    ];
-    assert_met(
-        &pass_kinds(&[cluster::FIRST_FEDERATION_SEED], &expected),
-        &expected,
-    );
-}
-
-#[test]
 fn a_forwarded_message_costs_the_same_bytes_in_a_larger_cluster() {
-    let [small, large] = [2, 4].map(cluster::growth::traffic);
+    let [small, large] = [2, 4].map(growth::traffic);
     assert_eq!(large.connections, 6 * small.connections);
     assert!(large.message < small.message + 50, "{small:?} {large:?}");
 }
@@ -509,7 +435,7 @@ fn a_past_failure_does_not_return_for_all_seeds() {
         if let Err(text) = seeds::run_one(seed, None) {
             panic!("{text}\nit failed before: {why}");
         }
-        if cluster::is_in(seed) || Limits::of(seed % world::PAIRS).is_none() {
+        if Limits::of(seed % world::PAIRS).is_none() {
             continue;
         }
         let options = Options {
@@ -536,10 +462,7 @@ fn the_same_seed_is_the_same_run() {
     };
     assert_eq!(run(11), run(11));
     assert_ne!(run(11), run(12));
-    for seed in [
-        cluster::FIRST_SEED,
-        hind_conformance::simulator::swarm::FIRST_SEED,
-    ] {
+    for seed in [hind_conformance::simulator::swarm::FIRST_SEED] {
         assert_eq!(run(seed), run(seed));
     }
 }
@@ -597,36 +520,6 @@ fn planted_bugs_that_no_client_of_amqp_can_see_are_found() {
     ] {
         assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
             violation(seed, planted).is_some_and(|it| it.what.contains(verdict))
-        });
-    }
-}
-
-#[test]
-fn planted_bugs_in_forwarding_are_found() {
-    for (planted, first, check) in [
-        (
-            Planted::AcknowledgesBeforeConfirmation,
-            cluster::FIRST_SEED,
-            "no_loss",
-        ),
-        (
-            Planted::ChangesDuplicateIdAtFailover,
-            cluster::FIRST_SEED,
-            "duplicates",
-        ),
-        (
-            Planted::MovesSessionWithoutMessages,
-            cluster::FIRST_ROAMING_SEED,
-            "no_loss",
-        ),
-        (
-            Planted::ConfirmsBeforeStoring,
-            cluster::FIRST_FEDERATION_SEED,
-            "no_loss",
-        ),
-    ] {
-        assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
-            violation(seed, planted).is_some_and(|it| it.check == check)
         });
     }
 }

@@ -10,7 +10,7 @@ use hind_model::outgoing::{Dial, Task};
 use super::acceptors::Protocol;
 use super::planted;
 use super::process::protocol_of;
-use super::{Deployment, HostEvent, Hosts, Incarnation};
+use super::{Deployment, HostEvent, Hosts, Incarnation, Logged};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
 use crate::simulator::model::ConnectionNumber;
@@ -56,6 +56,7 @@ struct Wire {
     machines: [usize; 2],
     /// The process at each side, while it has the link open.
     ends: [Option<Incarnation>; 2],
+    is_established: bool,
     is_scale_down: bool,
     protocol: Protocol,
 }
@@ -107,6 +108,7 @@ impl<D: Deployment> Hosts<D> {
             stream,
             machines: [from.machine, to],
             ends: [Some(from), None],
+            is_established: false,
             is_scale_down: matches!(dial.task, Task::ScaleDown(_)),
             protocol: protocol_of(&dial),
         };
@@ -143,6 +145,7 @@ impl<D: Deployment> Hosts<D> {
         if let Some(wire) = self.links.wires.get_mut(&link) {
             wire.machines[Side::Acceptor as usize] = at;
             wire.ends[Side::Acceptor as usize] = Some(acceptor);
+            wire.is_established = true;
         }
         self.signal(link, Side::Dialler, HostEvent::Connected(link));
         let id = Side::Acceptor.connection(link);
@@ -252,6 +255,10 @@ impl<D: Deployment> Hosts<D> {
 
     fn leave(&mut self, link: u64, side: Side) {
         if let Some(wire) = self.links.wires.get_mut(&link) {
+            if wire.is_established {
+                let [own, other] = [side, side.other()].map(|it| wire.machines[it as usize]);
+                self.log.push_back((own, Logged::LinkEnded(other)));
+            }
             wire.ends[side as usize] = None;
             if wire.ends == [None; 2] {
                 self.links.wires.remove(&link);

@@ -8,13 +8,14 @@ use hind_engine::storage::request::Completion;
 use hind_engine::work::BUDGET;
 use hind_ha::Seed;
 use hind_ha::effect::HostCommand;
+use hind_ha::input::DiskUsage;
 use hind_ha::input::{Input, Operation};
 use hind_model::outgoing::Request;
 use hind_model::time::Now;
 
 use super::process::{Action, Process};
 use super::{Broker, is_forwarding};
-use super::{Deployment, HostEvent, Hosts, Incarnation};
+use super::{Deployment, HostEvent, Hosts, Incarnation, Logged};
 use crate::simulator::check::turn_work;
 use crate::simulator::clock::{self, MILLISECOND};
 use crate::simulator::disk::{Crash, Disk};
@@ -35,6 +36,10 @@ pub(in crate::simulator) struct Machine {
     pub downtime: u64,
     /// The broker is not started.
     pub is_switched_off: bool,
+    /// How far the wall clock is ahead of the true time, in milliseconds.
+    pub clock_offset: i64,
+    /// The disk is beyond the broker's usage limit.
+    is_disk_full: bool,
     /// Since when the broker accepts connections.
     pub(super) open_since: Option<u64>,
     /// The time from which the operating system answers, with or without a broker.
@@ -54,6 +59,8 @@ impl Machine {
             actions_left: None,
             downtime: MILLISECOND,
             is_switched_off: false,
+            clock_offset: 0,
+            is_disk_full: false,
             open_since: None,
             answers_from: 0,
             node_id: None,
@@ -73,6 +80,36 @@ impl<D: Deployment> Hosts<D> {
         Incarnation {
             machine,
             number: self.machines[machine].incarnation,
+        }
+    }
+
+    /// The clocks of a machine.
+    pub fn clocks(&self, at: usize) -> Now {
+        let mut now = clock::at(self.now);
+        now.wall = now
+            .wall
+            .saturating_add_signed(self.machines[at].clock_offset);
+        now
+    }
+
+    /// Fills a disk beyond its broker's usage limit, or frees it.
+    pub fn set_disk_full(&mut self, at: usize, is_full: bool) {
+        self.machines[at].is_disk_full = is_full;
+        let usage = DiskUsage {
+            total: 1_000_000,
+            free: if is_full { 10_000 } else { 600_000 },
+        };
+        self.input(self.incarnation(at), Input::DiskUsage(usage));
+    }
+
+    /// `hind activation force`.
+    pub fn force(&mut self, at: usize) {
+        self.input(self.incarnation(at), Input::Operator(Operation::Force));
+    }
+
+    fn stop_serving(&mut self, at: usize) {
+        if self.machines[at].open_since.take().is_some() {
+            self.log.push_back((at, Logged::StopsServing));
         }
     }
 
@@ -177,11 +214,12 @@ impl<D: Deployment> Hosts<D> {
     fn end_process(&mut self, at: usize, crash: Crash) {
         self.note(at, format_args!("ends: {crash:?}"));
         self.counters.hit("cluster.process_ended");
+        self.stop_serving(at);
         let ended = self.incarnation(at);
         let machine = &mut self.machines[at];
         let identity = machine.process.as_ref().and_then(|it| it.node().identity());
         machine.node_id = identity.map(|it| it.node_id.to_string());
-        (machine.process, machine.open_since, machine.wake) = (None, None, None);
+        (machine.process, machine.wake) = (None, None);
         machine.actions_left = None;
         machine.disk.crash(crash);
         let downtime = std::mem::replace(&mut machine.downtime, MILLISECOND);
@@ -201,7 +239,7 @@ impl<D: Deployment> Hosts<D> {
 
     /// Calls a process, if it still runs, and executes what it requests.
     pub(super) fn call(&mut self, of: Incarnation, call: impl FnOnce(&mut Process, Now)) {
-        let now = clock::at(self.now);
+        let now = self.clocks(of.machine);
         if let Some(process) = self.process(of) {
             call(process, now);
             self.execute_actions(of);
@@ -249,7 +287,7 @@ impl<D: Deployment> Hosts<D> {
             }
             self.execute(of, action);
         }
-        let now = clock::at(self.now);
+        let now = self.clocks(of.machine);
         let Some(deadline) = self.process(of).map(|it| it.deadline(now)) else {
             return;
         };
@@ -283,7 +321,10 @@ impl<D: Deployment> Hosts<D> {
             Action::Answer(answer) => self.answers.push_back(answer),
             Action::Host(command) => self.command(of, command),
             Action::Peer(request) => self.ask_peer(of, request),
-            Action::Notice(notice) => self.notice(of.machine, &notice),
+            Action::Notice(notice) => {
+                self.notice(of.machine, &notice);
+                self.log.push_back((of.machine, Logged::Notice(notice)));
+            }
             Action::HaEvent(event) => self.ha_event(of.machine, &event),
         }
     }
@@ -291,16 +332,22 @@ impl<D: Deployment> Hosts<D> {
     fn command(&mut self, of: Incarnation, command: HostCommand) {
         let machine = &mut self.machines[of.machine];
         match command {
-            HostCommand::Open => machine.open_since = Some(self.now),
-            HostCommand::Ajar => machine.open_since = None,
+            HostCommand::Open => {
+                machine.open_since = Some(self.now);
+                self.log.push_back((of.machine, Logged::Serves));
+                if machine.is_disk_full {
+                    self.set_disk_full(of.machine, true);
+                }
+            }
+            HostCommand::Ajar => self.stop_serving(of.machine),
             HostCommand::Close => {
-                machine.open_since = None;
+                self.stop_serving(of.machine);
                 self.later(1_000 * MILLISECOND, HostEvent::Grace(of));
             }
             HostCommand::Outgoing(Request::Dial(dial)) => self.dial(of, dial),
             HostCommand::Outgoing(Request::HangUp(attempt)) => {
                 self.note(of.machine, format_args!("hangs up {attempt:?}"));
-                let now = clock::at(self.now);
+                let now = self.clocks(of.machine);
                 if let Some(process) = self.process(of) {
                     process.hang_up(now, attempt);
                 }
@@ -334,7 +381,7 @@ impl<D: Deployment> Hosts<D> {
                 self.counters.hit("cluster.forwarding_queue_paged");
             }
             // The host closes the acceptors.
-            Notice::ScaleDown(ScaleDownEvent::Began) => self.machines[at].open_since = None,
+            Notice::ScaleDown(ScaleDownEvent::Began) => self.stop_serving(at),
             Notice::ScaleDown(ScaleDownEvent::Done { moved, .. }) => {
                 self.counters.add("cluster.moved_by_scale_down", *moved);
             }

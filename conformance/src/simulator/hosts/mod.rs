@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_engine::management::query::Answered;
+use hind_engine::notice::Notice;
 use hind_ha::Node;
 use hind_ha::input::Input;
 use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
@@ -71,6 +72,18 @@ enum HostEvent {
     Peer(Incarnation, PeerLink, Box<PeerEvent>),
 }
 
+/// What an operator can see of a broker.
+#[derive(Debug)]
+pub(super) enum Logged {
+    /// The broker has opened its acceptors.
+    Serves,
+    /// The broker has closed its acceptors, or its process has ended while they were open.
+    StopsServing,
+    /// The broker's link to or from this other machine has ended.
+    LinkEnded(usize),
+    Notice(Notice),
+}
+
 /// All machines. Clients call it directly, and find the brokers' events in [`Hosts::inbox`].
 #[derive(Debug)]
 pub(super) struct Hosts<D> {
@@ -88,6 +101,8 @@ pub(super) struct Hosts<D> {
     pub handing_over: Option<usize>,
     /// The addresses that have paged or blocked.
     pub filled: BTreeSet<Arc<str>>,
+    /// What has happened at each machine, oldest first.
+    pub log: VecDeque<(usize, Logged)>,
     pub random: Random,
     pub counters: Counters,
     pub trace: Trace,
@@ -116,6 +131,7 @@ impl<D: Deployment> Hosts<D> {
             answers: VecDeque::new(),
             handing_over: None,
             filled: BTreeSet::new(),
+            log: VecDeque::new(),
             random,
             counters: Counters::default(),
             trace,

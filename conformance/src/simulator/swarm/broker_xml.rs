@@ -8,8 +8,8 @@ use std::sync::Arc;
 use hind_model::ha::policy::IsolationPolicy;
 use hind_model::settings::Clustered;
 
-use super::feature::Feature::{self, *};
 use super::scenario::{Address, DIVERTED, RING, Scenario, Site};
+use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::hosts::acceptors::{GUEST, RETRY, TIMEOUTS};
 use crate::simulator::hosts::{Broker, Configuration, Deployment};
 use crate::simulator::settings::{FULL_FROM, LARGE_FROM, ROLE, SEGMENT};

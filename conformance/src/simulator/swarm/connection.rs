@@ -5,9 +5,9 @@ use bytes::BytesMut;
 use hind_model::id::ConnectionId;
 
 use super::Hosts;
-use super::feature::{Feature, Features};
 use super::wire::{self, Login, Reply, Unit, Wire};
 use crate::simulator::check::Violation;
+use crate::simulator::feature::{Feature, Features};
 use crate::simulator::hosts::acceptors::Protocol;
 
 const PROTOCOLS: [(Feature, Protocol); 3] = [

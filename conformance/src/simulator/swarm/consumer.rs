@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 
 use super::Hosts;
 use super::connection::{Connection, draw_protocol};
-use super::feature::Feature::*;
-use super::feature::Features;
 use super::message::COLOURS;
 use super::oracle::{Kind, Oracle, Place, Sent};
 use super::scenario::{Scenario, Site};
 use super::wire::{Login, Purpose, Reply, Unit};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::{self, MILLISECOND};
+use crate::simulator::feature::Feature::*;
+use crate::simulator::feature::Features;
 use crate::simulator::hosts::acceptors::{GUEST, Protocol};
 use crate::simulator::settings::LARGE_FROM;
 

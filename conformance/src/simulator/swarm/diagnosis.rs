@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use hind_model::json::Json;
 use hind_model::management::Resource;
 
-use super::feature::Feature::*;
 use super::inspection;
 use super::message::{COLOURS, Message};
 use super::oracle::{Kind, destinations};
 use super::scenario::{Address, Site};
 use super::world::World;
 use crate::simulator::check::Violation;
+use crate::simulator::feature::Feature::*;
 
 fn report(
     world: &mut World,

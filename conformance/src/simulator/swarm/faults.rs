@@ -2,10 +2,10 @@
 //! What happens to machines and networks.
 
 use super::Hosts;
-use super::feature::Feature::{self, *};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
+use crate::simulator::feature::Feature::{self, *};
 
 pub const FAULTS: [Feature; 8] = [
     Kill, PowerLoss, Stop, Reset, Partition, SlowDisk, SplitBrain, ScaleDown,

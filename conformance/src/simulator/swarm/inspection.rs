@@ -10,12 +10,12 @@ use hind_model::message::Value;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::Hosts;
-use super::feature::Feature;
 use super::message::uid_of;
 use super::oracle::{Kind, Place};
 use super::world::stuck;
 use crate::simulator::check::Violation;
 use crate::simulator::disk::bulk::Name;
+use crate::simulator::feature::Feature;
 use crate::simulator::hosts::is_forwarding;
 
 /// The nodes that are not switched off.

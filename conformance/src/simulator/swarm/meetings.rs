@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use super::feature::{Feature, Features};
+use crate::simulator::feature::{Feature, Features};
 
 /// For each feature, those that it has met.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]

@@ -15,7 +15,7 @@ mod connection;
 mod consumer;
 mod diagnosis;
 mod faults;
-mod feature;
+
 mod inspection;
 mod meetings;
 mod message;
@@ -30,11 +30,11 @@ mod world;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use self::broker_xml::Instances;
-pub use self::feature::Features;
 pub use self::meetings::Meetings;
 use self::scenario::Scenario;
 use self::world::World;
 use super::check::Violation;
+pub use super::feature::Features;
 use super::random::Random;
 use super::world::{Failure, Options, Report, replay_command};
 

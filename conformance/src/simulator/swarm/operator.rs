@@ -9,7 +9,6 @@ use hind_model::management::{self, Resource};
 use hind_model::site::mirror::queue_name;
 
 use super::diagnosis::expect_cause;
-use super::feature::Feature::{self, *};
 use super::inspection;
 use super::message::COLOURS;
 use super::oracle::{Kind, Place};
@@ -17,6 +16,7 @@ use super::scenario::Site;
 use super::world::World;
 use crate::simulator::check::Violation;
 use crate::simulator::disk::Disk;
+use crate::simulator::feature::Feature::{self, *};
 
 pub const OPERATIONS: [Feature; 11] = [
     ChangeFilter,

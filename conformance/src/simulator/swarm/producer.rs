@@ -3,12 +3,12 @@
 
 use super::Hosts;
 use super::connection::{Connection, draw_protocol};
-use super::feature::Feature::{self, *};
 use super::message::{COLOURS, Message};
 use super::oracle::{Oracle, Outcome, Sent};
 use super::wire::{Login, Purpose, Reply, Unit};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::{self, MILLISECOND};
+use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::hosts::acceptors::{GUEST, Protocol};
 use crate::simulator::settings::LARGE_FROM;
 

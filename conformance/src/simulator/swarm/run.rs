@@ -8,8 +8,6 @@ use super::connection::Connection;
 use super::consumer::{Consumer, Duty};
 use super::diagnosis;
 use super::faults::{self, FAULTS};
-use super::feature::Feature::{self, *};
-use super::feature::Features;
 use super::inspection::{self, backlog, leftover, unequal_mirror, unsettled};
 use super::operator::{OPERATIONS, Operator};
 use super::oracle::{Kind, Outcome};
@@ -19,6 +17,8 @@ use super::world::{World, stuck};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
+use crate::simulator::feature::Feature::{self, *};
+use crate::simulator::feature::Features;
 use crate::simulator::hosts::acceptors::Protocol;
 
 /// The rounds with faults and operations. A short one without them follows.

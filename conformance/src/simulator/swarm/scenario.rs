@@ -3,9 +3,9 @@
 
 use std::ops::Range;
 
-use super::feature::Feature::{self, *};
-use super::feature::{Features, Scope};
 use super::message::COLOURS;
+use crate::simulator::feature::Feature::{self, *};
+use crate::simulator::feature::{Features, Scope};
 use crate::simulator::random::Random;
 
 /// The `ring-size` of a ring queue.

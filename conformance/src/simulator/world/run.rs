@@ -7,7 +7,6 @@ use std::fmt;
 use super::machine::Machine;
 use super::{CLIENTS, Phase, World, WorldEvent, histories};
 use crate::simulator::check::{self, Violation};
-use crate::simulator::cluster;
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
@@ -105,8 +104,6 @@ pub fn replay_command(seed: u64, features: Option<Features>) -> String {
 pub fn run(options: &Options) -> Result<Report, Failure> {
     if options.seed >= swarm::FIRST_SEED || options.features.is_some() {
         return swarm::run(options);
-    } else if cluster::is_in(options.seed) {
-        return cluster::run(options);
     }
     let mut world = World::new(options);
     match world.run_phases() {

@@ -10,12 +10,12 @@ mod rules;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::place::{Kind, Place};
-use super::feature::Feature::{self, *};
-use super::feature::Features;
 use super::meetings::Meetings;
 use super::message::{Message, uid_of};
 use super::scenario::{DIVERTED, Scenario};
 use crate::simulator::check::Violation;
+use crate::simulator::feature::Feature::{self, *};
+use crate::simulator::feature::Features;
 
 /// What a producer knows of its message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Where messages end.
 
-use super::super::feature::Feature::*;
 use super::super::scenario::{Address, Scenario, Site};
+use crate::simulator::feature::Feature::*;
 
 /// A queue or a history of an address, on all nodes and sites that have it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! When the manual lets a message go, come twice or lose its position.
 
-use super::super::feature::Feature::{self, *};
 use super::super::scenario::{RING, Scenario};
 use super::{Kind, Oracle, Outcome, Place};
+use crate::simulator::feature::Feature::{self, *};
 
 impl Oracle {
     /// Whether a copy must have a fate.

@@ -16,6 +16,8 @@ pub(super) enum Scope {
     Address,
     /// It happens to brokers now and then.
     Event,
+    /// The runs that examine protocols in depth.
+    Depth,
 }
 
 macro_rules! features {
@@ -99,6 +101,21 @@ features! {
     MirrorFilter: Event, [Mirror], "a mirror's filter that is narrowed and widened";
     LoseSource: Event, [Mirror], "a mirror's source that is wiped or restored";
     TakeOver: Event, [Mirror], "a failover to the mirror's target";
+    Witness: Deployment, [Pair], "one or three witnesses";
+    Suspend: Event, [], "suspended processes";
+    FullDisk: Event, [], "a disk beyond its usage limit";
+    DiskErrors: Event, [], "failed reads, writes and syncs, and torn writes";
+    Exhaustion: Event, [], "requests that find no disk space or file descriptor";
+    LostFiles: Event, [], "files that are damaged or deleted while a broker is down";
+    StompInDepth: Depth, [], "all of STOMP";
+    MqttInDepth: Depth, [StompInDepth], "all of MQTT";
+    CoreInDepth: Depth, [StompInDepth], "all of Core and XA";
+    AmqpInDepth: Depth, [StompInDepth], "all of AMQP";
+    SafeStandby: Depth, [Pair], "the isolation policy safe-standby";
+    Voters: Depth, [Pair], "cluster nodes that vote, join and leave";
+    ClosedPorts: Depth, [Pair], "ports that a passive broker closes";
+    MinInSync: Depth, [Pair], "min-in-sync 2";
+    BitRot: Depth, [], "damage to the only copy of a journal file, page or large body";
 }
 
 /// A set of features. Its text is their names with commas between them.

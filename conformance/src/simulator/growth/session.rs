@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The session of a simulated client that sends engine commands, and the commands that several kinds of client use.
+//! The session of a simulated client that sends engine commands.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId, Ticket};
 use hind_model::message::Message;
 use hind_model::security::user::Credentials;
 
-use super::Hosts;
+use super::deployment::Plain;
+use crate::simulator::hosts::Hosts;
 use crate::simulator::hosts::acceptors;
 
 /// The only session of a connection.
@@ -22,7 +23,7 @@ pub(super) const SESSION: SessionId = SessionId(1);
 pub(super) const CONSUMER: ConsumerId = ConsumerId(1);
 
 /// Connects to a node and opens the session; `None` if the node has no active broker.
-pub(super) fn open(hosts: &mut Hosts, node: usize) -> Option<ConnectionId> {
+pub(super) fn open(hosts: &mut Hosts<Plain>, node: usize) -> Option<ConnectionId> {
     let id = hosts.connect(node)?;
     let open = SessionCommand::Open {
         identity: acceptors::identity(&Credentials::default()),

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Measures how the traffic and the memory of a cluster grow with its nodes, on single brokers with default settings.
 
+mod deployment;
+mod session;
+
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -10,10 +13,9 @@ use hind_model::event::Event;
 use hind_model::id::Ticket;
 use hind_model::message::{Kind, Message};
 
-use super::Hosts;
-use super::layout::Layout;
-use super::{session, view};
+use self::deployment::Plain;
 use crate::simulator::clock::MILLISECOND;
+use crate::simulator::hosts::Hosts;
 use crate::simulator::random::Random;
 use crate::simulator::trace::Trace;
 
@@ -126,7 +128,7 @@ fn queue_name(node: usize, number: usize) -> String {
 /// A cluster without faults.
 #[derive(Debug)]
 struct Cluster {
-    hosts: Hosts,
+    hosts: Hosts<Plain>,
     deliveries: u64,
     longest_event: Duration,
 }
@@ -135,7 +137,7 @@ impl Cluster {
     /// All nodes but the last are running, each with this many queues.
     fn without_last(nodes: usize, queues: usize) -> Self {
         let mut cluster = Self {
-            hosts: Hosts::new(Layout::plain(nodes), Random::new(0), Trace::quiet(), None),
+            hosts: Hosts::new(Plain { nodes }, Random::new(0), Trace::quiet(), None),
             deliveries: 0,
             longest_event: Duration::ZERO,
         };
@@ -185,14 +187,15 @@ impl Cluster {
                 );
                 self.deliveries += u64::from(matches!(event, Some(Event::Deliver(_))));
             }
+            self.hosts.log.clear();
             began = Instant::now();
         }
     }
 
     fn assert_bindings(&self, expected: impl Fn(usize) -> usize) {
-        for node in 0..self.hosts.layout.nodes() {
+        for node in 0..self.hosts.layout.nodes {
             let broker = self.hosts.node(node).expect("the node is active");
-            let bindings = view::bindings(broker).len();
+            let bindings = broker.engine().remote_queues().count();
             assert_eq!(bindings, expected(node), "remote bindings of node {node}");
         }
     }
