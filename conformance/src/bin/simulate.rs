@@ -74,7 +74,11 @@ fn survey(first: u64, end: u64) -> ExitCode {
             quiet: true,
             ..Options::default()
         };
-        if let Err(failure) = world::run(&options) {
+        let r = world::run(&options);
+        if let Ok(r) = &r {
+            println!("ok {seed} {:?}", r.counters.known.keys());
+        }
+        if let Err(failure) = r {
             println!(
                 "{seed} {:?} {}",
                 failure.features.unwrap_or_default(),

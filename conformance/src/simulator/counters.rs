@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::swarm::Meetings;
+use crate::simulator::check::Violation;
 
 /// Event counts by name, in name order. Names are `group.thing`, for example `fault.torn`.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -12,6 +13,8 @@ pub struct Counters {
     events: BTreeMap<&'static str, u64>,
     /// The features that have met.
     pub meetings: Meetings,
+    /// For each known fault: the number of runs that have shown it, and the seed and the violation of one.
+    pub known: BTreeMap<&'static str, (u64, u64, Violation)>,
 }
 
 impl Counters {
@@ -42,6 +45,12 @@ impl Counters {
     /// Adds those of another run.
     pub fn merge(&mut self, other: &Self) {
         self.meetings.merge(&other.meetings);
+        for (name, found) in &other.known {
+            self.known
+                .entry(name)
+                .and_modify(|it| it.0 += found.0)
+                .or_insert_with(|| found.clone());
+        }
         for (name, times) in &other.events {
             self.add(name, *times);
         }
@@ -51,8 +60,16 @@ impl Counters {
 impl fmt::Display for Counters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, times) in &self.events {
-            writeln!(f, "{name:<32} {times:>12}")?;
+            writeln!(f, "{name:<40} {times:>12}")?;
         }
-        self.meetings.fmt(f)
+        self.meetings.fmt(f)?;
+        self.known
+            .iter()
+            .try_for_each(|(name, (runs, seed, violation))| {
+                writeln!(
+                    f,
+                    "known fault {name} in {runs} runs, such as seed {seed}: {violation}"
+                )
+            })
     }
 }

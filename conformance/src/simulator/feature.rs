@@ -21,16 +21,16 @@ pub(super) enum Scope {
 }
 
 macro_rules! features {
-    ($($name:ident: $scope:ident, [$($needed:ident)?], $words:literal;)*) => {
+    ($($name:ident: $scope:ident, [$($needed:ident),*], $words:literal;)*) => {
         /// A feature of the broker, an operator's action or a fault.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub enum Feature {
             $(#[doc = $words] $name),*
         }
 
-        /// Each feature with its scope, the feature that it needs, and its description.
+        /// Each feature with its scope, the features that it needs, and its description.
         const TABLE: &[(Feature, Scope, &[Feature], &str)] =
-            &[$((Feature::$name, Scope::$scope, &[$(Feature::$needed)?], $words)),*];
+            &[$((Feature::$name, Scope::$scope, &[$(Feature::$needed),*], $words)),*];
     };
 }
 
@@ -50,6 +50,15 @@ features! {
     OpenWire: Deployment, [], "OpenWire clients";
     Transactions: Deployment, [], "transactions";
     Xa: Deployment, [], "XA";
+    Witness: Deployment, [Pair], "one or three witnesses";
+    NodeChain: Deployment, [Cluster], "cluster nodes in a chain";
+    GroupingHandler: Deployment, [Cluster, Groups], "a grouping handler";
+    Devices: Deployment, [Cluster], "MQTT devices that resume their exchanges on any node";
+    TwoWayFederation: Deployment, [], "federation in both directions";
+    PullBridge: Deployment, [AmqpBridge], "an AMQP bridge that its target runs";
+    SkewedClocks: Deployment, [], "hosts with wrong clocks";
+    ClientClocks: Deployment, [], "producers with wrong clocks";
+    Notifications: Deployment, [], "a queue for notifications, which expire";
     Topic: Address, [], "a topic";
     StreamOnly: Address, [History], "an address without queues";
     Wildcard: Address, [Topic], "a wildcard subscription";
@@ -86,6 +95,16 @@ features! {
     Recreate: Address, [], "a deleted and recreated queue";
     Move: Address, [], "moved messages";
     Retry: Address, [DeadLetters], "retried dead letters";
+    Priorities: Address, [], "priorities";
+    Exclusive: Address, [], "an exclusive queue";
+    Workers: Address, [], "consumers that send a result in their transaction";
+    ManyFilters: Address, [Topic], "so many filtered queues that they get an index";
+    SameName: Address, [Topic], "a subscription that is named like its topic";
+    SharedSubscription: Address, [Topic], "a shared MQTT subscription";
+    Resubscribe: Address, [Mqtt], "an MQTT session that ends and begins";
+    Retention: Address, [History], "an age limit of a history";
+    RemoteDivert: Address, [], "an exclusive divert at a bridge's target";
+    RemoteFilter: Address, [], "a filter that comes and goes at a link's target";
     Kill: Event, [], "killed brokers";
     PowerLoss: Event, [], "power losses";
     Stop: Event, [], "orderly stops";
@@ -101,7 +120,11 @@ features! {
     MirrorFilter: Event, [Mirror], "a mirror's filter that is narrowed and widened";
     LoseSource: Event, [Mirror], "a mirror's source that is wiped or restored";
     TakeOver: Event, [Mirror], "a failover to the mirror's target";
-    Witness: Deployment, [Pair], "one or three witnesses";
+    EarlyClients: Event, [DualMirror], "clients that are back at a lost site before its links";
+    Force: Event, [Pair], "activation force";
+    ForgetNode: Event, [Cluster], "a node that the others forget while it is down";
+    CrashLoop: Event, [], "a broker that is killed again and again";
+    ClockStep: Event, [], "steps of a wall clock";
     Suspend: Event, [], "suspended processes";
     FullDisk: Event, [], "a disk beyond its usage limit";
     DiskErrors: Event, [], "failed reads, writes and syncs, and torn writes";
@@ -117,6 +140,50 @@ features! {
     MinInSync: Depth, [Pair], "min-in-sync 2";
     BitRot: Depth, [], "damage to the only copy of a journal file, page or large body";
 }
+
+/// Features that have an effect mostly beside others. A run with any of the first, or each run if there are none, gets one of the
+/// last with this probability in percent.
+const COMPANIONS: &[(&[Feature], u64, &[Feature])] = {
+    use Feature::*;
+    &[
+        (&[], 60, &[Kill, PowerLoss, Stop, Reset]),
+        (&[], 50, &[Disable, Disable, Pause, Move, Retry]),
+        (&[], 50, &[Amqp, Amqp, Stomp, OpenWire, Mqtt]),
+        (&[Mirror], 35, &[DualMirror, EarlyClients, SyncMirror]),
+        (&[Mirror], 30, &[TakeOver, LoseSource]),
+        (&[EarlyClients], 100, &[TakeOver, LoseSource]),
+        (
+            &[CoreFederation, RemoteCluster, TwoWayFederation],
+            100,
+            &[QueueFederation, AddressFederation],
+        ),
+        (
+            &[RemoteDivert, RemoteFilter],
+            100,
+            &[CoreBridge, AmqpBridge],
+        ),
+    ]
+};
+
+/// Each feature with those that rule it out.
+const CONFLICTS: &[(Feature, &[Feature])] = {
+    use Feature::*;
+    &[
+        // Sessions and the queues of a leaving node move only between neighbours.
+        (
+            NodeChain,
+            &[Mqtt, SharedSubscription, Devices, ScaleDown, ForgetNode],
+        ),
+        // Devices rely on packet ids, which are neither merged nor mirrored.
+        (
+            Devices,
+            &[
+                SplitBrain, Force, ForgetNode, TakeOver, LoseSource, WipeTarget,
+            ],
+        ),
+        (Witness, &[SplitBrain, Force]),
+    ]
+};
 
 /// A set of features. Its text is their names with commas between them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -148,30 +215,37 @@ impl Features {
 
     /// Mostly a few, because a feature can hide the faults of others.
     pub(super) fn drawn(random: &mut Random) -> Self {
-        use Feature::*;
-        let count = random.pick(&[3, 5, 7, 7, 10, 14]);
-        let mut drawn = Self::from_iter((0..count).map(|_| TABLE[random.index(TABLE.len())].0));
-        if random.chance(60) {
-            drawn |= random.pick(&[Kill, PowerLoss, Stop, Reset]);
+        let all = Vec::from_iter(Self::ALL.iter().filter(|it| it.scope() != Scope::Depth));
+        let count = random.pick(&[3, 5, 7, 10, 14, 18]);
+        let mut drawn = Self::from_iter((0..count).map(|_| random.pick(&all))).completed();
+        for (condition, percent, choices) in COMPANIONS {
+            if (condition.is_empty() || drawn.any(condition)) && random.chance(*percent) {
+                drawn = (drawn | random.pick(choices)).completed();
+            }
         }
-        if random.chance(50) {
-            drawn |= random.pick(&[Disable, Disable, Pause, Move, Retry]);
+        while let Some(both) = drawn.conflict() {
+            drawn = drawn.without(random.pick(&both));
         }
-        if drawn.any(&[CoreFederation, RemoteCluster]) {
-            drawn |= random.pick(&[QueueFederation, AddressFederation]);
-        }
-        drawn = drawn.completed();
         // Features that no address can have together meet on the way from one address to the next.
         if !drawn.fits_one_address() && random.chance(60) {
-            drawn |= Divert;
+            drawn |= Feature::Divert;
         }
         drawn
     }
 
+    /// Two of these that no run can have together.
+    pub(super) fn conflict(self) -> Option<[Feature; 2]> {
+        CONFLICTS
+            .iter()
+            .filter(|it| self.has(it.0))
+            .find_map(|(one, others)| Some([*one, *others.iter().find(|it| self.has(**it))?]))
+    }
+
     /// With those that they need.
     pub(super) fn completed(self) -> Self {
-        self.iter()
-            .fold(self, |all, it| all | Self::of(TABLE[it as usize].2))
+        self.iter().fold(self, |all, it| {
+            all | Self::of(TABLE[it as usize].2).completed()
+        })
     }
 
     /// Without this one, and those that need it.
@@ -206,6 +280,8 @@ impl Features {
             Purge,
             Recreate,
             Move,
+            Workers,
+            Exclusive,
         ];
         at_most_one(&[Paging, Block, Fail, Drop])
             && at_most_one(&[CoreBridge, AmqpBridge, QueueFederation])

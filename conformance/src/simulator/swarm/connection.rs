@@ -19,6 +19,7 @@ const PROTOCOLS: [(Feature, Protocol); 3] = [
 #[derive(Debug)]
 pub struct Connection {
     pub id: ConnectionId,
+    pub machine: usize,
     pub protocol: Protocol,
     pub unit: Unit,
     pub is_ready: bool,
@@ -36,9 +37,7 @@ pub fn draw_protocol(hosts: &mut Hosts) -> (Protocol, Unit) {
     let protocol = hosts
         .random
         .weighted(&Vec::from_iter(others.chain([(1, Protocol::Core)])));
-    let transacts = scenario.has(Feature::Transactions)
-        && protocol != Protocol::Amqp
-        && hosts.random.chance(60);
+    let transacts = scenario.has(Feature::Transactions) && hosts.random.chance(60);
     (
         protocol,
         if transacts {
@@ -68,6 +67,7 @@ impl Connection {
         hosts.write(id, &out);
         Some(Self {
             id,
+            machine,
             protocol,
             unit,
             is_ready: false,

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use super::Hosts;
 use super::connection::{Connection, draw_protocol};
-use super::message::COLOURS;
-use super::oracle::{Kind, Oracle, Place, Sent};
+use super::message::{COLOURS, Message, Received};
+use super::oracle::{Event, Kind, OPEN, Oracle, Place, Sent, Visit};
 use super::scenario::{Scenario, Site};
 use super::wire::{Login, Purpose, Reply, Unit};
 use crate::simulator::check::Violation;
-use crate::simulator::clock::{self, MILLISECOND};
+use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::*;
 use crate::simulator::feature::Features;
 use crate::simulator::hosts::acceptors::{GUEST, Protocol};
@@ -36,6 +36,12 @@ pub struct Consumer {
     pub reader: &'static str,
     /// Why its last connection was of no use.
     pub failure: String,
+    /// Its MQTT session subscribes at each connection.
+    pub renews: bool,
+    /// It is the member that keeps a shared subscription in existence.
+    pub is_anchor: bool,
+    /// The number of its connection among the oracle's visits.
+    visit: usize,
     /// It is denied the first queue.
     is_guest: bool,
     /// It acknowledges nothing on this connection.
@@ -54,9 +60,13 @@ impl Consumer {
                 for node in serving.clone().chain(scenario.nodes_of(Site::Remote)) {
                     let count = match place.kind {
                         Kind::Session => usize::from(node == serving.start),
-                        Kind::Stream => usize::from(serving.contains(&node)),
+                        Kind::Stream | Kind::Shared => usize::from(serving.contains(&node)),
                         _ if place.queue(node, scenario).is_none() => 0,
-                        kind => 1 + usize::from(kind == Kind::First && address.has(Groups)),
+                        kind => {
+                            1 + usize::from(
+                                kind == Kind::First && address.features.any(&[Groups, Exclusive]),
+                            )
+                        }
                     };
                     all.extend((0..count).map(|_| Self {
                         connection: None,
@@ -65,6 +75,9 @@ impl Consumer {
                         duty: Duty::Leave,
                         reader,
                         failure: String::new(),
+                        renews: false,
+                        is_anchor: place.kind == Kind::Shared && node == serving.start,
+                        visit: 0,
                         is_guest: false,
                         is_stalled: false,
                         colour: None,
@@ -84,12 +97,17 @@ impl Consumer {
         self.acknowledged.is_empty() && (is_ready || may_be_missing || self.duty != Duty::Drain)
     }
 
+    /// The uids whose acknowledgement has no reply yet.
+    pub fn unconfirmed(&self) -> impl Iterator<Item = usize> {
+        self.acknowledged.values().copied()
+    }
+
     /// Connects or leaves. Returns the nanoseconds until its next step.
-    pub fn step(&mut self, hosts: &mut Hosts) -> u64 {
+    pub fn step(&mut self, hosts: &mut Hosts, oracle: &mut Oracle) -> u64 {
         match (&self.connection, self.duty) {
-            (Some(_), Duty::Roam) => self.disconnect(hosts),
+            (Some(_), Duty::Roam) => self.disconnect(hosts, oracle),
             (None, Duty::Roam) if hosts.random.chance(50) => {}
-            (None, Duty::Roam | Duty::Drain) => self.connect(hosts),
+            (None, Duty::Roam | Duty::Drain) => self.connect(hosts, oracle),
             _ => {}
         }
         match self.duty {
@@ -98,7 +116,7 @@ impl Consumer {
         }
     }
 
-    fn connect(&mut self, hosts: &mut Hosts) {
+    fn connect(&mut self, hosts: &mut Hosts, oracle: &mut Oracle) {
         let (mut protocol, mut unit) = draw_protocol(hosts);
         let (scenario, random) = (&hosts.layout.scenario, &mut hosts.random);
         let (address, kind) = (&scenario.addresses[self.place.address], self.place.kind);
@@ -113,6 +131,17 @@ impl Consumer {
             is_roaming && random.chance(if address.has(DeadLetters) { 45 } else { 15 });
         self.colour = (is_roaming && kind == Kind::First && address.has(Selectors))
             .then(|| random.pick(&COLOURS));
+        let is_worker = is_roaming && kind == Kind::First && address.has(Workers);
+        if is_worker {
+            (protocol, unit) = (
+                if protocol == Protocol::Stomp {
+                    protocol
+                } else {
+                    Protocol::Core
+                },
+                Unit::Transaction,
+            );
+        }
         let mut client_id = format!("consumer{}", random.number());
         let queue = self.place.queue(self.node, scenario).unwrap_or_default();
         let (name, is_topic) = match kind {
@@ -121,6 +150,19 @@ impl Consumer {
                     (Protocol::Mqtt, Unit::Single, address.part("device"));
                 self.node = serving.start + random.index(serving.len());
                 (address.name(), true)
+            }
+            Kind::Shared => {
+                (protocol, unit) = (Protocol::Mqtt, Unit::Single);
+                (
+                    format!("$share/{}/{}", address.part("team"), address.name()),
+                    true,
+                )
+            }
+            // The application takes the subscription for an anycast queue.
+            Kind::First
+                if is_roaming && !is_remote && address.has(SameName) && random.chance(15) =>
+            {
+                (queue, false)
             }
             Kind::Stream if self.is_guest => {
                 (format!("{};x-stream-offset=first", address.name()), false)
@@ -133,7 +175,7 @@ impl Consumer {
                 ),
                 false,
             ),
-            Kind::Wild => (format!("{}::{queue}", address.wildcard()), true),
+            Kind::Wild | Kind::FarWild => (format!("{}::{queue}", address.wildcard()), true),
             _ if kind.is_side() || !address.is_topic() || kind == Kind::First && is_remote => {
                 (queue, false)
             }
@@ -144,6 +186,7 @@ impl Consumer {
             name,
             selector,
             is_topic,
+            renews: self.renews,
             window: random.pick(&[1, 5, 50]),
         };
         let login = Login {
@@ -153,11 +196,30 @@ impl Consumer {
             purpose,
         };
         self.connection = Connection::open(hosts, self.node, protocol, login);
+        if let Some(connection) = &self.connection {
+            self.visit = oracle.visits.len();
+            oracle.visits.push(Visit {
+                place: self.place,
+                node: self.node,
+                machine: connection.machine,
+                from: hosts.now,
+                until: OPEN,
+                colour: self.colour,
+                is_worker,
+                shows_ids: protocol == Protocol::Core,
+            });
+        }
     }
 
-    pub fn disconnect(&mut self, hosts: &mut Hosts) {
+    pub fn disconnect(&mut self, hosts: &mut Hosts, oracle: &mut Oracle) {
         if let Some(connection) = self.connection.take() {
             connection.close(hosts);
+            oracle.visits[self.visit].until = hosts.now;
+            if self.is_anchor {
+                oracle
+                    .incidents
+                    .begin(hosts.now, self.node, Event::Unsubscribed(self.place));
+            }
         }
         self.acknowledged.clear();
     }
@@ -169,18 +231,16 @@ impl Consumer {
         oracle: &mut Oracle,
     ) -> Result<(), Violation> {
         match reply {
-            Reply::Delivery(tag, body) => {
-                self.receive(tag, oracle.identify(&body)?, hosts, oracle)?
-            }
+            Reply::Delivery(tag, message) => self.receive(tag, message, hosts, oracle)?,
             Reply::Done(tag) if let Some(uid) = self.acknowledged.remove(&tag) => {
-                oracle.consume(uid, self.place)
+                oracle.consume(hosts.now, uid, self.visit, tag)
             }
             Reply::Refused(_, why) | Reply::Failed(why) => {
                 if self.is_guest {
                     oracle.note(self.place.address, Permissions);
                 }
                 self.failure = why;
-                self.disconnect(hosts);
+                self.disconnect(hosts, oracle);
             }
             _ => {}
         }
@@ -190,10 +250,11 @@ impl Consumer {
     fn receive(
         &mut self,
         tag: u64,
-        uid: usize,
+        received: Received,
         hosts: &mut Hosts,
         oracle: &mut Oracle,
     ) -> Result<(), Violation> {
+        let uid = oracle.identify(&received.body)?;
         let features = self.effective(&hosts.layout.scenario, &oracle.sent[uid]);
         let Some(connection) = &mut self.connection else {
             return Ok(());
@@ -221,22 +282,28 @@ impl Consumer {
             }
             connection.write(hosts, |wire, out| wire.acknowledge(tag, out));
             return Ok(());
-        } else if self.colour.is_some() && self.colour != message.colour {
-            return Err(oracle.violation(
-                "routing",
-                uid,
-                place,
-                "passed a selector that rejects it",
-            ));
         }
-        oracle.deliver(scenario, uid, place, self.node, clock::wall(hosts.now))?;
+        let result = oracle.visits[self.visit].is_worker.then(|| Message {
+            destination: scenario.addresses[place.address].part("done"),
+            is_topic: false,
+            has_duplicate_id: false,
+            expires: None,
+            due: None,
+            ..message.clone()
+        });
+        oracle.deliver(hosts.now, self.visit, tag, received)?;
         oracle.note(place.address, features | connection.features());
-        if !self.is_stalled {
-            oracle.acknowledge(uid, place);
-            if place.kind != Kind::Session || tag != 0 {
+        // MQTT's QoS 0 has no packet id and no acknowledgement.
+        let is_settled = connection.protocol == Protocol::Mqtt && tag == 0;
+        if !self.is_stalled || is_settled {
+            oracle.acknowledge(uid, self.visit, tag);
+            if !is_settled && place.kind != Kind::Shared {
                 self.acknowledged.insert(tag, uid);
             }
-            connection.write(hosts, |wire, out| wire.acknowledge(tag, out));
+            connection.write(hosts, |wire, out| match &result {
+                Some(result) => wire.process(tag, result, out),
+                None => wire.acknowledge(tag, out),
+            });
         }
         Ok(())
     }
@@ -254,14 +321,22 @@ impl Consumer {
             !is_remote && node.index != sent.producer % scenario.nodes_of(Site::Main).len();
         let is_diverted = sent.address != address.number;
         let of_address = match kind {
-            Kind::First if is_remote => {
-                &[Filter, AutoCreate, CoreBridge, AmqpBridge, QueueFederation][..]
-            }
-            Kind::First => &[Filter, AutoCreate],
+            Kind::First if is_remote => &[
+                Filter,
+                AutoCreate,
+                CoreBridge,
+                AmqpBridge,
+                QueueFederation,
+                RemoteDivert,
+            ][..],
+            Kind::First => &[Filter, AutoCreate, Exclusive, SameName],
+            Kind::Filtered(_) => &[ManyFilters],
+            Kind::Shared => &[SharedSubscription],
+            Kind::Done => &[Workers],
             Kind::Second => &[Topic],
             Kind::Wild => &[Wildcard],
-            Kind::Session => &[Mqtt],
-            Kind::Far(_) => &[AddressFederation],
+            Kind::Session => &[Mqtt, Resubscribe],
+            Kind::Far(_) | Kind::FarWild => &[AddressFederation],
             Kind::Stream => &[History, StreamOnly],
             Kind::Dead => &[DeadLetters],
             Kind::Expired => &[Expiry],
@@ -269,6 +344,11 @@ impl Consumer {
         };
         let others = [
             (Cluster, has_crossed),
+            (NodeChain, has_crossed),
+            (GroupingHandler, has_crossed && message.group.is_some()),
+            (Priorities, message.priority % 2 == 1),
+            (PullBridge, is_remote && address.has(AmqpBridge)),
+            (TwoWayFederation, is_remote),
             (Redistribution, has_crossed && address.has(Redistribution)),
             (RemoteCluster, is_remote && node.index > 0),
             (

@@ -9,7 +9,7 @@ use hind_model::management::Resource;
 use super::inspection;
 use super::message::{COLOURS, Message};
 use super::oracle::{Kind, destinations};
-use super::scenario::{Address, Site};
+use super::scenario::Address;
 use super::world::World;
 use crate::simulator::check::Violation;
 use crate::simulator::feature::Feature::*;
@@ -49,11 +49,11 @@ pub fn expect_cause(
     }
 }
 
-/// Asks one node of the main site about one address.
+/// Asks one node of the serving site about one address.
 pub fn check(world: &mut World) -> Result<(), Violation> {
     let (scenario, random) = (&world.hosts.layout.scenario, &mut world.hosts.random);
     let (node, address) = (
-        random.index(scenario.nodes_of(Site::Main).len()),
+        scenario.serving_node(random.index(30)),
         random.pick(&scenario.addresses),
     );
     let queue = address.first_queue();

@@ -10,6 +10,7 @@ use hind_model::message::Value;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::Hosts;
+use super::broker_xml::AUDIT;
 use super::message::uid_of;
 use super::oracle::{Kind, Place};
 use super::world::stuck;
@@ -49,8 +50,10 @@ pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
     });
     let unhealthy = unhealthy.map(|node| stuck(format!("node {node} has not recovered")));
     unhealthy.or_else(|| {
+        let is_alone =
+            hosts.layout.scenario.has(Feature::DualMirror) && hosts.machines[0].is_switched_off;
         backlog(hosts, |_, name| {
-            is_forwarding(name) || is_mirror_queue(name)
+            is_forwarding(name) || is_mirror_queue(name) && !is_alone
         })
     })
 }
@@ -59,10 +62,11 @@ pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
 pub fn backlog(hosts: &Hosts, selects: impl Fn(usize, &str) -> bool) -> Option<Violation> {
     nodes(hosts).find_map(|node| {
         let state = state(hosts, node)?;
-        let queue = state
-            .queues
-            .iter()
-            .find(|it| selects(node, it.name()) && state.message_count(it.id()) > 0)?;
+        let queue = state.queues.iter().find(|it| {
+            selects(node, it.name())
+                && !AUDIT.contains(&&**it.name())
+                && state.message_count(it.id()) > 0
+        })?;
         let (name, delivering) = (queue.name(), queue.delivering.all.messages);
         Some(Violation::new(
             "stuck",
@@ -76,10 +80,13 @@ pub fn backlog(hosts: &Hosts, selects: impl Fn(usize, &str) -> bool) -> Option<V
 
 /// The number of a queue's messages, and the sorted uids of those in memory.
 #[derive(PartialEq, Eq, Debug, Default)]
-struct Content(u64, Vec<usize>);
+pub struct Content {
+    pub count: u64,
+    pub uids: Vec<usize>,
+}
 
 impl Content {
-    fn of(state: &State, queue: &str) -> Self {
+    pub fn of(state: &State, queue: &str) -> Self {
         let Some(queue) = state.queues.named(queue) else {
             return Self::default();
         };
@@ -91,30 +98,59 @@ impl Content {
             });
         let mut uids = Vec::from_iter(uids);
         uids.sort_unstable();
-        Self(state.message_count(queue.id()), uids)
+        Self {
+            count: state.message_count(queue.id()),
+            uids,
+        }
+    }
+
+    pub fn is_partial(&self) -> bool {
+        self.count > self.uids.len() as u64
+    }
+
+    pub fn may_have(&self, uid: usize) -> bool {
+        self.is_partial() || self.uids.contains(&uid)
     }
 
     /// Whether it may have all messages of another. Only the drain of the queue shows which ones are in its pages.
     fn includes(&self, other: &Self) -> bool {
         let lacking = other
-            .1
+            .uids
             .iter()
-            .filter(|it| self.1.binary_search(it).is_err());
-        self.0 >= other.0 && lacking.count() as u64 <= self.0 - self.1.len() as u64
+            .filter(|it| self.uids.binary_search(it).is_err());
+        self.count >= other.count && lacking.count() as u64 <= self.count - self.uids.len() as u64
     }
 }
 
 /// A queue that has other messages at a mirror's target than at its source.
 pub fn unequal_mirror(hosts: &Hosts) -> Option<Violation> {
-    hosts.layout.scenario.mirrors().find_map(|(source, target)| {
-        let states = [state(hosts, source)?, state(hosts, target)?];
-        let names = states.iter().flat_map(|it| it.queues.iter()).map(|it| it.name());
-        BTreeSet::from_iter(names.filter(|it| !it.starts_with('$'))).into_iter().find_map(|name| {
-            let [one, other] = states.map(|it| Content::of(it, name));
-            let is_equal = one.includes(&other) && other.includes(&one);
-            (!is_equal).then(|| Violation::new("mirror", format!("{name} has {one:?} on node {source}, and {other:?} on node {target}")))
+    hosts
+        .layout
+        .scenario
+        .mirrors()
+        .find_map(|(source, target)| {
+            let states = [state(hosts, source)?, state(hosts, target)?];
+            let names = states
+                .iter()
+                .flat_map(|it| it.queues.iter())
+                .map(|it| it.name());
+            BTreeSet::from_iter(names.filter(|it| {
+                !it.starts_with('$') && !AUDIT.contains(&&***it) && !it.contains("-team")
+            }))
+            .into_iter()
+            .find_map(|name| {
+                let [one, other] = states.map(|it| Content::of(it, name));
+                let is_equal = one.includes(&other) && other.includes(&one);
+                (!is_equal).then(|| {
+                    Violation::new(
+                        "mirror",
+                        format!(
+                            "{name} has {one:?} on node {source}, and {other:?} on node {target}"
+                        ),
+                    )
+                })
+            })
         })
-    })
 }
 
 /// A queue, a table entry or a file that outlives all messages.
@@ -180,9 +216,13 @@ fn is_lasting(hosts: &Hosts, node: usize, queue: &str) -> bool {
     let scenario = &hosts.layout.scenario;
     let is_of_address = scenario.addresses.iter().any(|address| {
         Place::all_of(address, scenario).any(|place| match place.kind {
-            Kind::Session => queue.starts_with(&address.part("device")),
+            Kind::Session => address.has_session && queue.starts_with(&address.part("device")),
+            Kind::Filtered(_) => queue.starts_with(&address.part("filtered")),
+            Kind::First if queue == address.part("bridged") => true,
             Kind::Moved => queue == address.part("moved"),
-            Kind::Far(_) if queue.starts_with("federat") => queue.contains(&address.name()),
+            Kind::Far(_) if queue.starts_with("federat") => {
+                queue.contains(&format!("a{}.", address.number))
+            }
             // A queue that was never used is not auto-deleted, and neither is one that a link consumes from or fills.
             Kind::First
                 if address.has(Feature::AutoCreate)
@@ -194,5 +234,5 @@ fn is_lasting(hosts: &Hosts, node: usize, queue: &str) -> bool {
             _ => place.queue(node, scenario).is_some_and(|it| it == queue),
         })
     });
-    is_of_address || is_forwarding(queue) || is_mirror_queue(queue)
+    is_of_address || AUDIT.contains(&queue) || is_forwarding(queue) || is_mirror_queue(queue)
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A message as its producer makes it, in any protocol.
+//! A message as its producer makes it and as its consumer gets it, in any protocol.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 /// The values of the property `colour`, on which filters and selectors decide.
 pub const COLOURS: [&str; 3] = ["red", "green", "blue"];
@@ -12,6 +15,7 @@ pub struct Message {
     pub is_topic: bool,
     pub is_durable: bool,
     pub size: usize,
+    pub priority: u8,
     pub colour: Option<&'static str>,
     pub group: Option<usize>,
     /// Its key on a last-value queue.
@@ -23,7 +27,42 @@ pub struct Message {
     pub due: Option<u64>,
 }
 
+/// The property with which a stream tells a reader how many messages retention has deleted before it.
+pub const GAP: &str = "x-stream-gap";
+
+/// A message as its consumer gets it.
+#[derive(Debug)]
+pub struct Received {
+    pub body: Vec<u8>,
+    /// `None` over MQTT.
+    pub headers: Option<Headers>,
+}
+
+#[derive(Debug)]
+pub struct Headers {
+    pub is_durable: bool,
+    pub priority: u8,
+    pub group: Option<String>,
+    pub expires: Option<u64>,
+    /// The earlier deliveries that the broker has counted. STOMP tells only whether there were any.
+    pub attempts: RangeInclusive<u32>,
+    pub properties: BTreeMap<&'static str, String>,
+}
+
+/// The properties that the oracle looks at, by a function that reads one.
+pub fn properties(read: impl Fn(&'static str) -> Option<String>) -> BTreeMap<&'static str, String> {
+    ["uid", "colour", "item", GAP]
+        .into_iter()
+        .filter_map(|name| Some((name, read(name)?)))
+        .collect()
+}
+
 impl Message {
+    /// Whether its producer uses MQTT, which sends no properties and has the lowest priority.
+    pub fn is_mqtt(&self) -> bool {
+        self.colour.is_none()
+    }
+
     pub fn body(&self) -> Vec<u8> {
         let mut bytes = format!("{} ", self.uid)
             .repeat(self.size / 2 + 1)

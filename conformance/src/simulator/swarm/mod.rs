@@ -13,8 +13,15 @@
 mod broker_xml;
 mod connection;
 mod consumer;
+mod devices;
 mod diagnosis;
+mod disaster;
+mod drain;
 mod faults;
+mod jobs;
+mod monitor;
+mod purposes;
+mod traffic;
 
 mod inspection;
 mod meetings;
@@ -31,6 +38,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use self::broker_xml::Instances;
 pub use self::meetings::Meetings;
+pub use self::oracle::{KNOWN_FAULTS, KnownFault, table as guarantees};
 use self::scenario::Scenario;
 use self::world::World;
 use super::check::Violation;
@@ -65,14 +73,13 @@ pub(super) fn run(options: &Options) -> Result<Report, Failure> {
         trace,
         options.planted,
     ));
-    let result =
-        catch_unwind(AssertUnwindSafe(|| run::phases(&mut world))).unwrap_or_else(|panic| {
-            let text = panic
-                .downcast_ref::<String>()
-                .map(String::as_str)
-                .or(panic.downcast_ref::<&str>().copied());
-            Err(Violation::new("panic", text.unwrap_or_default().to_owned()))
-        });
+    let result = catch_unwind(AssertUnwindSafe(|| run::play(&mut world))).unwrap_or_else(|panic| {
+        let text = panic
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or(panic.downcast_ref::<&str>().copied());
+        Err(Violation::new("panic", text.unwrap_or_default().to_owned()))
+    });
     world
         .hosts
         .report(options, result.map(|()| world.oracle.sent.len() as u64))

@@ -11,15 +11,16 @@ use hind_model::site::mirror::queue_name;
 use super::diagnosis::expect_cause;
 use super::inspection;
 use super::message::COLOURS;
-use super::oracle::{Kind, Place};
+use super::oracle::{Event, Failure, Kind, Place};
 use super::scenario::Site;
 use super::world::World;
 use crate::simulator::check::Violation;
 use crate::simulator::disk::Disk;
 use crate::simulator::feature::Feature::{self, *};
 
-pub const OPERATIONS: [Feature; 11] = [
+pub const OPERATIONS: [Feature; 12] = [
     ChangeFilter,
+    RemoteFilter,
     Disable,
     Pause,
     Purge,
@@ -48,6 +49,7 @@ pub struct Operator {
     calls: Vec<Call>,
     /// Copies of each node's disks.
     backups: BTreeMap<usize, Vec<Disk>>,
+    backed_up_at: u64,
 }
 
 fn queue(name: &str) -> Resource {
@@ -80,6 +82,12 @@ impl Operator {
             _ => return self.act_on_queue(feature, world),
         }
         world.oracle.effective |= feature;
+        if feature != Reload {
+            world
+                .oracle
+                .incidents
+                .begin(world.hosts.now, 0, Event::Divergence);
+        }
     }
 
     fn act_on_queue(&mut self, feature: Feature, world: &mut World) {
@@ -101,17 +109,27 @@ impl Operator {
             address: address.number,
             kind,
         };
-        if feature == ChangeFilter {
-            scenario.addresses[address.number].rejected =
-                Some(COLOURS[usize::from(address.rejected == Some(COLOURS[0]))]);
-            world.oracle.change_filter(place);
+        let (now, event) = (world.hosts.now, Event::Operation(feature, place));
+        if matches!(feature, ChangeFilter | RemoteFilter) {
+            let changed = &mut scenario.addresses[address.number];
+            let rejected = if feature == ChangeFilter {
+                &mut changed.rejected
+            } else {
+                &mut changed.rejected_remotely
+            };
+            *rejected = Some(COLOURS[usize::from(*rejected == Some(COLOURS[0]))]);
+            world.oracle.incidents.begin(now, 0, event);
             world.oracle.note(address.number, feature);
             return world.hosts.reload();
         }
         let is_remote = matches!(feature, Disable | Pause | Retry)
             && address.remote_queue().is_some()
             && random.chance(70);
-        let nodes = scenario.nodes_of(if is_remote { Site::Remote } else { Site::Main });
+        let nodes = scenario.nodes_of(if is_remote {
+            Site::Remote
+        } else {
+            scenario.serving
+        });
         let node = nodes.start + random.index(nodes.len());
         let name = place
             .queue(node, scenario)
@@ -137,6 +155,15 @@ impl Operator {
             _ => unreachable!("{feature:?} is no operation"),
         };
         let ticket = world.hosts.invoke(node, resource, operation, parameters);
+        if let Some(ticket) = ticket {
+            if matches!(feature, Purge | Move | Retry) {
+                world
+                    .monitor
+                    .operations
+                    .insert(ticket, world.oracle.incidents.all.len());
+            }
+            world.oracle.incidents.begin(now, node, event);
+        }
         self.calls.push(Call {
             feature,
             place,
@@ -146,23 +173,20 @@ impl Operator {
         });
     }
 
-    /// Undoes the operations of a round once the brokers have settled, and tells the oracle what they may have destroyed.
+    /// Undoes the operations of a round once the brokers have settled.
     pub fn conclude(&mut self, world: &mut World) -> Result<(), Violation> {
         let mut must_reload =
             !std::mem::take(&mut world.hosts.layout.scenario.mirror_filter).is_empty();
-        for call in std::mem::take(&mut self.calls) {
+        for address in &mut world.hosts.layout.scenario.addresses {
+            must_reload |= address.rejected_remotely.take().is_some();
+        }
+        for mut call in std::mem::take(&mut self.calls) {
+            if !world.scenario().is_remote(call.node) {
+                call.node = world.scenario().serving_node(call.node);
+            }
             let answer = call.ticket.and_then(|it| world.answers.remove(&it)?.ok());
             if answer.is_some_and(|it| it.as_number() != Some(0)) {
                 world.oracle.note(call.place.address, call.feature);
-            }
-            // A link keeps the messages for a disabled queue at its source.
-            let is_remote = world.scenario().nodes[call.node].site == Site::Remote;
-            match call.feature {
-                Purge | Recreate => world.oracle.excuse(0, |it| it == call.place),
-                Disable if !is_remote => world
-                    .oracle
-                    .excuse(world.oracle.round, |it| it == call.place),
-                _ => {}
             }
             let (again, cause, undo) = match call.feature {
                 Disable => ("disable", "disabled", "enable"),
@@ -195,15 +219,56 @@ impl Operator {
         Ok(())
     }
 
+    /// Retries all dead letters that their queue has no reason to refuse, and checks that they leave.
+    pub fn retry_all(world: &mut World) -> Result<(), Violation> {
+        let node = world.scenario().serving_node(0);
+        let may_refuse = world.scenario().features.any(&[
+            Block,
+            Fail,
+            Drop,
+            ChangeFilter,
+            AutoCreate,
+            Mqtt,
+            SharedSubscription,
+            AddressFederation,
+            ScaleDown,
+            ForgetNode,
+        ]);
+        for address in world
+            .scenario()
+            .addresses
+            .clone()
+            .into_iter()
+            .filter(|it| it.has(Retry) && !may_refuse)
+        {
+            let (name, place) = (
+                address.part("dead"),
+                Place {
+                    address: address.number,
+                    kind: Kind::Dead,
+                },
+            );
+            world
+                .oracle
+                .incidents
+                .begin(world.hosts.now, node, Event::Operation(Retry, place));
+            let answer = world.call(node, queue(&name), "retryMessages", Vec::new())?;
+            let left = inspection::count(&world.hosts, node, &name).filter(|it| *it > 0);
+            world.report(left.map(|it| Violation::new("retry", format!("{name} of node {node} keeps {it} messages after a retry with the result {answer:?}"))));
+        }
+        Ok(())
+    }
+
     /// Copies the disks of all nodes.
     pub fn back_up(&mut self, world: &World) {
+        self.backed_up_at = world.hosts.now;
         self.backups = (0..world.scenario().nodes.len())
             .map(|it| (it, world.hosts.copy_disks(it)))
             .collect();
     }
 
-    /// A site loses its data, and starts with its copy if it has one. Returns whether it has.
-    pub fn lose(&mut self, site: Site, world: &mut World) -> bool {
+    /// A site loses its data, and starts with its copy if it has one.
+    pub fn lose(&mut self, site: Site, world: &mut World) {
         let nodes = world.scenario().nodes_of(site);
         let is_restored = self.backups.contains_key(&nodes.start);
         let counter = match (site, is_restored) {
@@ -213,13 +278,25 @@ impl Operator {
             (_, true) => "mirror.target_restored",
         };
         world.hosts.counters.hit(counter);
+        if is_restored
+            && (site == Site::Main || site == Site::Standby && world.scenario().has(DualMirror))
+        {
+            world
+                .oracle
+                .incidents
+                .begin(
+                    world.hosts.now,
+                    nodes.start,
+                    Event::Failure(Failure::Restore),
+                )
+                .settled = self.backed_up_at;
+        }
         world.note(format_args!("{counter}"));
         for node in nodes {
             world
                 .hosts
                 .replace_disks(node, self.backups.remove(&node).unwrap_or_default());
         }
-        is_restored
     }
 }
 

@@ -3,8 +3,9 @@
 
 use super::Hosts;
 use super::connection::{Connection, draw_protocol};
+use super::faults::draw_clock_error;
 use super::message::{COLOURS, Message};
-use super::oracle::{Oracle, Outcome, Sent};
+use super::oracle::{OPEN, Oracle, Outcome, Sent};
 use super::wire::{Login, Purpose, Reply, Unit};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::{self, MILLISECOND};
@@ -26,15 +27,14 @@ pub struct Producer {
     pending: Vec<usize>,
     /// The uids to send again.
     repeats: Vec<usize>,
-    /// How many messages its broker had dropped before the pending ones.
-    dropped_before: Option<u64>,
+    /// How far its wall clock is ahead, in milliseconds.
+    clock_offset: i64,
 }
 
 impl Producer {
-    pub fn new(number: usize, node: usize) -> Self {
+    pub fn new(number: usize) -> Self {
         Self {
             number,
-            node,
             ..Self::default()
         }
     }
@@ -57,7 +57,7 @@ impl Producer {
 
     fn connect(&mut self, hosts: &mut Hosts, oracle: &Oracle) {
         self.repeats
-            .retain(|it| oracle.sent[*it].round == oracle.round);
+            .retain(|it| oracle.sent[*it].at >= oracle.incidents.settled_before(hosts.now));
         let usual = draw_protocol(hosts);
         let (scenario, random) = (&hosts.layout.scenario, &mut hosts.random);
         let (protocol, unit) = match () {
@@ -72,6 +72,14 @@ impl Producer {
             && protocol != Protocol::Mqtt
             && self.repeats.is_empty()
             && random.chance(10);
+        self.node = scenario.serving_node(self.number);
+        if scenario.has(ClientClocks) {
+            self.clock_offset = if random.chance(50) {
+                0
+            } else {
+                draw_clock_error(random)
+            };
+        }
         let login = Login {
             user: if self.is_guest { GUEST } else { "client" },
             client_id: format!("producer{}-{}", self.number, hosts.now),
@@ -87,10 +95,13 @@ impl Producer {
         };
         let commits = connection.unit == Unit::Single || hosts.random.chance(85);
         self.pending = std::mem::take(&mut self.repeats);
+        self.pending
+            .iter()
+            .for_each(|it| oracle.sent[*it].repeated_on = Some(self.node));
         let count = self.quota.min(1 + hosts.random.index(4));
         self.quota -= count;
         for uid in (oracle.sent.len()..).take(count) {
-            let (address, message) = draw(uid, connection, hosts);
+            let (address, message) = draw(uid, connection, self.clock_offset, hosts);
             let outcome = if commits && !self.is_guest {
                 Outcome::InDoubt
             } else {
@@ -100,10 +111,12 @@ impl Producer {
                 message,
                 address,
                 producer: self.number,
-                round: oracle.round,
+                node: self.node,
+                at: hosts.now,
+                confirmed_at: OPEN,
                 outcome,
                 is_late: false,
-                may_be_dropped: false,
+                repeated_on: None,
             };
             oracle.send(&hosts.layout.scenario, sent);
             self.pending.push(uid);
@@ -116,10 +129,10 @@ impl Producer {
         for it in &messages {
             connection.note(
                 hosts,
-                format_args!("sends {} to {}", it.uid, it.destination),
+                format_args!("sends {} to {}: {it:?}", it.uid, it.destination),
             );
         }
-        self.dropped_before = hosts.dropped(Some(connection.id));
+
         connection.write(hosts, |wire, out| wire.send(&messages, commits, out));
     }
 
@@ -133,7 +146,7 @@ impl Producer {
             return Ok(());
         };
         let is_single = connection.unit == Unit::Single;
-        let has_dropped = hosts.dropped(Some(connection.id)) != self.dropped_before;
+
         let scenario = &hosts.layout.scenario;
         let mut answered = |id: u64| {
             Vec::from_iter(
@@ -153,23 +166,19 @@ impl Producer {
                         continue;
                     }
                     sent.outcome = Outcome::Confirmed;
-                    sent.may_be_dropped |= has_dropped;
+                    sent.confirmed_at = sent.confirmed_at.min(hosts.now);
+                    // The repetition of a message that was dropped would arrive late.
+                    let may_be_dropped = scenario.features.any(&[Drop, FullDisk]);
                     if sent.message.has_duplicate_id
                         && !is_repeated
-                        && !has_dropped
+                        && !may_be_dropped
                         && hosts.random.chance(30)
                     {
                         self.repeats.push(uid);
                     }
                     oracle.note(address, connection.features());
-                    for feature in [
-                        has_dropped.then_some(Drop),
-                        is_repeated.then_some(DuplicateIds),
-                    ]
-                    .into_iter()
-                    .flatten()
-                    {
-                        oracle.note_on_path(scenario, uid, feature);
+                    if is_repeated {
+                        oracle.note_on_path(scenario, uid, DuplicateIds);
                     }
                 }
             }
@@ -206,7 +215,7 @@ impl Producer {
         }
         for uid in std::mem::take(&mut self.pending) {
             let sent = &mut oracle.sent[uid];
-            (sent.is_late, sent.may_be_dropped) = (true, true);
+            sent.is_late = true;
             if sent.message.has_duplicate_id && sent.outcome == Outcome::InDoubt {
                 self.repeats.push(uid);
             }
@@ -215,7 +224,12 @@ impl Producer {
 }
 
 /// A new message and the number of its address.
-fn draw(uid: usize, connection: &Connection, hosts: &mut Hosts) -> (usize, Message) {
+fn draw(
+    uid: usize,
+    connection: &Connection,
+    clock_offset: i64,
+    hosts: &mut Hosts,
+) -> (usize, Message) {
     let (scenario, random) = (&hosts.layout.scenario, &mut hosts.random);
     let is_mqtt = connection.protocol == Protocol::Mqtt;
     let addresses = scenario
@@ -229,7 +243,7 @@ fn draw(uid: usize, connection: &Connection, hosts: &mut Hosts) -> (usize, Messa
     let mut uses = |feature: Feature, percent| {
         chances.chance(percent) && address.has(feature) && (!is_mqtt || feature == Large)
     };
-    let timestamp = clock::wall(hosts.now);
+    let timestamp = clock::wall(hosts.now).saturating_add_signed(clock_offset);
     let is_durable = !uses(NonDurable, 30);
     let message = Message {
         uid,
@@ -244,13 +258,23 @@ fn draw(uid: usize, connection: &Connection, hosts: &mut Hosts) -> (usize, Messa
         } else {
             random.between(8, 300)
         } as usize,
+        priority: if uses(Priorities, 50) {
+            random.pick(&[1, 7, 9])
+        } else if is_mqtt {
+            0
+        } else {
+            4
+        },
         colour: (!is_mqtt).then(|| random.pick(&COLOURS)),
-        group: uses(Groups, 70).then(|| random.index(3)),
+        group: uses(Groups, 70).then(|| uid / 40 + random.index(3)),
         key: uses(LastValue, 40).then(|| uid / 30 + random.index(3)),
         has_duplicate_id: uses(DuplicateIds, 60) && is_durable && connection.unit == Unit::Single,
         timestamp,
         expires: uses(Expiry, 35).then(|| timestamp + random.pick(&[1, 50, 500, 3_000])),
-        due: uses(Delay, 35).then(|| timestamp + random.pick(&[1, 50, 500, 2_000])),
+
+        // A run could not wait for a time from a clock that is far ahead.
+        due: uses(Delay, 35)
+            .then(|| timestamp.min(clock::wall(hosts.now)) + random.pick(&[1, 50, 500, 2_000])),
     };
     (address.number, message)
 }

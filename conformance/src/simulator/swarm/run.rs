@@ -1,72 +1,162 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The phases of a run: rounds of traffic with faults and operations, perhaps the loss of a site, the drain, and rest.
 
-use hind_model::management::Resource;
-
-use super::broker_xml::COMPARE_PERIOD;
-use super::connection::Connection;
-use super::consumer::{Consumer, Duty};
-use super::diagnosis;
+use super::consumer::Duty;
 use super::faults::{self, FAULTS};
-use super::inspection::{self, backlog, leftover, unequal_mirror, unsettled};
+use super::inspection::{self, unequal_mirror, unsettled};
 use super::operator::{OPERATIONS, Operator};
-use super::oracle::{Kind, Outcome};
-use super::scenario::{Scenario, Site};
+use super::oracle::{self, Event, Failure, Kind, OPEN, Outcome, Place};
+use super::traffic::{QUOTA, busy_consumer, roaming, send_until};
 use super::wire::{Login, Purpose, Unit};
 use super::world::{World, stuck};
+use super::{diagnosis, disaster, drain, purposes};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
-use crate::simulator::disk::Crash;
 use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::feature::Features;
 use crate::simulator::hosts::acceptors::Protocol;
+use crate::simulator::random::Random;
 
 /// The rounds with faults and operations. A short one without them follows.
 const ROUNDS: usize = 3;
-/// The messages of each producer in such a round.
-const QUOTA: usize = 12;
 /// The milliseconds in which brokers notice a silent link, and replace it.
-const RECONNECT_MS: u64 = 2_500;
-/// The features after which a comparison has something to repair.
-const DIVERGING: [Feature; 5] = [
+pub const RECONNECT_MS: u64 = 2_500;
+/// After these, a mirror's target lacks data until the brokers have settled. To lose the source then would be a double fault.
+const DIVERGING: [Feature; 6] = [
     WipeTarget,
     PurgeMirror,
     MirrorFilter,
-    LoseSource,
     SplitBrain,
+    Force,
+    ForgetNode,
 ];
 
-pub fn phases(world: &mut World) -> Result<(), Violation> {
-    let mut operator = Operator::default();
-    start(world)?;
-    for _ in 0..ROUNDS {
-        if world.scenario().features.any(&[WipeTarget, LoseSource]) && world.hosts.random.chance(30)
-        {
-            operator.back_up(world);
-        }
-        disturbed_traffic(world, &mut operator)?;
-        settle(world, &mut operator)?;
-    }
-    last_round(world, &mut operator)?;
-    drain(world)?;
-    let scenario = &world.hosts.layout.scenario;
-    let promises = world.oracle.check_fates(scenario)?;
-    world.oracle.check_order(scenario)?;
-    world.hosts.counters.add("check.promises_kept", promises);
-    rest(world)?;
+/// Plays a run, and judges it.
+pub fn play(world: &mut World) -> Result<(), Violation> {
+    let ended = phases(world);
+    world.report(ended.err());
+    let hosts = &mut world.hosts;
+    oracle::judge(
+        &world.oracle,
+        &hosts.layout.scenario,
+        world.drained_at,
+        &mut hosts.counters,
+    )?;
     count_meetings(world);
     Ok(())
 }
 
-/// Starts the brokers, and waits until each subscription is known everywhere.
+fn phases(world: &mut World) -> Result<(), Violation> {
+    let (mut operator, features) = (Operator::default(), world.scenario().features);
+    start(world)?;
+    for round in 1..=ROUNDS {
+        if features.any(&[WipeTarget, LoseSource]) && world.hosts.random.chance(30) {
+            operator.back_up(world);
+        }
+        subscribe(world)?;
+        disturbed_traffic(
+            world,
+            &mut operator,
+            round == ROUNDS && features.any(&[TakeOver, LoseSource]),
+        )?;
+        let may_be_silent = features.any(&[
+            PowerLoss, Reset, Partition, SplitBrain, Suspend, DiskErrors, Exhaustion,
+        ]);
+        settle(
+            world,
+            &mut operator,
+            if may_be_silent { RECONNECT_MS } else { 500 },
+        )?;
+    }
+    quiet_traffic(world)?;
+    settle(world, &mut operator, 500)?;
+    world.report(unexplained_repair(world));
+    Operator::retry_all(world)?;
+    drain::drain(world)?;
+    drain::rest(world)
+}
+
 fn start(world: &mut World) -> Result<(), Violation> {
+    faults::reset_clocks(world);
     for machine in 0..world.hosts.machines.len() {
         let after = world.hosts.random.below(20 * MILLISECOND);
         world.hosts.start_after(machine, after);
     }
-    world.wait("the brokers have started", 600, |it| unsettled(&it.hosts))?;
+    for consumer in world
+        .consumers
+        .iter()
+        .filter(|it| it.is_anchor || it.place.kind == Kind::Session)
+    {
+        world
+            .oracle
+            .incidents
+            .begin(0, consumer.node, Event::Unsubscribed(consumer.place));
+    }
+    world.wait("the brokers have started", 1_000, |it| unsettled(&it.hosts))?;
+    if world.scenario().has(Devices) {
+        world.devices.add(&mut world.hosts);
+        world.assign(0, |_, _| Duty::Leave);
+        world.wait("the devices have subscribed", 200, busy_consumer)?;
+    }
+    Ok(())
+}
+
+/// Begins and ends MQTT sessions, and waits until each subscription is known everywhere.
+fn subscribe(world: &mut World) -> Result<(), Violation> {
+    for address in world
+        .scenario()
+        .addresses
+        .clone()
+        .into_iter()
+        .filter(|it| it.has(Resubscribe))
+    {
+        let has_session = world.hosts.random.chance(60);
+        world.hosts.layout.scenario.addresses[address.number].has_session = has_session;
+        if address.has_session && !has_session {
+            let any = world.hosts.random.index(6);
+            let node = world.scenario().serving_node(any);
+            world.oracle.incidents.begin(
+                world.hosts.now,
+                node,
+                Event::Unsubscribed(Place {
+                    address: address.number,
+                    kind: Kind::Session,
+                }),
+            );
+            world.run_client(
+                node,
+                Protocol::Mqtt,
+                Login {
+                    user: "client",
+                    client_id: address.part("device"),
+                    unit: Unit::Single,
+                    purpose: Purpose::Unsubscribe,
+                },
+            )?;
+        }
+    }
+    let lacking =
+        Vec::from_iter(
+            world
+                .oracle
+                .incidents
+                .during(OPEN, OPEN)
+                .filter_map(|it| match it.event {
+                    Event::Unsubscribed(place)
+                        if place.kind == Kind::Shared
+                            || world.scenario().addresses[place.address].has_session =>
+                    {
+                        Some(place)
+                    }
+                    _ => None,
+                }),
+        );
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    world.consumers.iter_mut().for_each(|it| it.renews = true);
     world.assign(0, |_, it| {
-        if it.place.kind == Kind::Session {
+        if it.place.kind == Kind::Session && lacking.contains(&it.place) {
             Duty::Drain
         } else {
             Duty::Leave
@@ -74,55 +164,47 @@ fn start(world: &mut World) -> Result<(), Violation> {
     });
     world.wait("the sessions have subscribed", 600, |it| {
         unsettled(&it.hosts).or_else(|| busy_consumer(it))
-    })
-}
-
-/// A bridge is the only consumer of its queue, and side queues keep their messages for the operator.
-fn roaming(scenario: &Scenario, consumer: &Consumer) -> Duty {
-    let is_bridged = scenario.addresses[consumer.place.address]
-        .features
-        .any(&[CoreBridge, AmqpBridge]);
-    match consumer.place.kind {
-        Kind::First if is_bridged && scenario.nodes[consumer.node].site != Site::Remote => {
-            Duty::Leave
-        }
-        kind if kind.is_side() => Duty::Leave,
-        _ => Duty::Roam,
-    }
-}
-
-/// Runs until this many messages were sent, all producers have their replies, or the time has come.
-fn send_until(world: &mut World, sent: usize, limit: u64) -> Result<(), Violation> {
-    while world.oracle.sent.len() < sent
-        && world.hosts.now < limit
-        && !world.producers.iter().all(|it| it.is_done())
-    {
-        world.step(limit)?;
-    }
+    })?;
+    world.consumers.iter_mut().for_each(|it| it.renews = false);
+    world.oracle.incidents.end(
+        world.hosts.now,
+        |it| matches!(it.event, Event::Unsubscribed(place) if lacking.contains(&place)),
+    );
     Ok(())
 }
 
-fn disturbed_traffic(world: &mut World, operator: &mut Operator) -> Result<(), Violation> {
-    let (mut planned, features) = (Vec::new(), world.scenario().features);
+/// The faults and operations of a round, each with the number of messages after which it comes.
+fn plan(world: &mut World, loses_site: bool) -> Vec<(usize, Feature)> {
+    let (mut planned, features, random) = (
+        Vec::new(),
+        world.hosts.layout.scenario.features,
+        &mut world.hosts.random,
+    );
+    let moment = |random: &mut Random| {
+        world.oracle.sent.len() + 1 + random.index(QUOTA * world.producers.len())
+    };
     for feature in FAULTS
         .into_iter()
         .chain(OPERATIONS)
-        .filter(|it| features.has(*it))
+        .filter(|it| features.has(*it) && !(loses_site && DIVERGING.contains(it)))
     {
-        let random = &mut world.hosts.random;
-        for _ in 0..random.pick(if feature == SplitBrain {
-            &[0, 1]
-        } else {
-            &[0, 1, 1, 2][..]
-        }) {
-            planned.push((
-                world.oracle.sent.len() + 1 + random.index(QUOTA * world.producers.len()),
-                feature,
-            ));
+        let is_long = matches!(feature, SplitBrain | Force | CrashLoop | ForgetNode);
+        for _ in 0..random.pick(if is_long { &[0, 1] } else { &[0, 1, 1, 2][..] }) {
+            planned.push((moment(random), feature));
         }
     }
+    planned.extend(loses_site.then(|| (moment(random), TakeOver)));
     planned.sort_by_key(|it| it.0);
-    if features.has(WipeBackup) && world.hosts.random.chance(50) {
+    planned
+}
+
+fn disturbed_traffic(
+    world: &mut World,
+    operator: &mut Operator,
+    loses_site: bool,
+) -> Result<(), Violation> {
+    let mut planned = plan(world, loses_site);
+    if world.scenario().has(WipeBackup) && !loses_site && world.hosts.random.chance(50) {
         // A fault of the only broker with the data would need an operator's decision.
         planned.retain(|it| !FAULTS.contains(&it.1));
         world.hosts.wipe_passive(0);
@@ -130,72 +212,78 @@ fn disturbed_traffic(world: &mut World, operator: &mut Operator) -> Result<(), V
     }
     world.assign(QUOTA, roaming);
     for (sent, feature) in planned {
-        send_until(world, sent, world.hosts.now + 2_000 * MILLISECOND)?;
+        send_until(world, sent, 2_000)?;
         let delay = world.hosts.random.below(2 * MILLISECOND);
         world.run_for(delay)?;
-        if !FAULTS.contains(&feature) {
-            operator.act(feature, world);
-            continue;
-        }
-        faults::inject(feature, &mut world.hosts);
-        world.oracle.effective |=
-            Features::from(feature) & Features::of(&[Stop, Reset, Partition, SlowDisk]);
-        if feature == SplitBrain {
-            world.run_for(100 * MILLISECOND)?;
-            world.assign(0, |_, _| Duty::Leave);
-            world.run_for(5_500 * MILLISECOND)?;
-            world.assign(QUOTA, roaming);
+        match feature {
+            TakeOver => return disaster::strike(world, operator),
+            _ if FAULTS.contains(&feature) => faults::inject(feature, world)?,
+            _ => operator.act(feature, world),
         }
     }
-    send_until(world, usize::MAX, world.hosts.now + 4_000 * MILLISECOND)
+    send_until(world, usize::MAX, 4_000)
+}
+
+/// Every send must succeed now.
+fn quiet_traffic(world: &mut World) -> Result<(), Violation> {
+    world
+        .producers
+        .iter_mut()
+        .for_each(|it| it.is_undisturbed = true);
+    world.assign(2, roaming);
+    send_until(world, usize::MAX, 4_000)?;
+    world.wait("the producers are done", 0, |it| {
+        it.producers
+            .iter()
+            .find(|producer| !producer.is_done() && !it.scenario().has(Block))
+            .map(|it| stuck(format!("producer {} waits", it.number)))
+    })
 }
 
 /// Ends a round: the clients leave, and the brokers must recover and bring their mirrors up to date.
-fn settle(world: &mut World, operator: &mut Operator) -> Result<(), Violation> {
+fn settle(world: &mut World, operator: &mut Operator, quiet_ms: u64) -> Result<(), Violation> {
     faults::stop(&mut world.hosts);
+    faults::reset_clocks(world);
     world.assign(0, |_, _| Duty::Leave);
-    let is_disturbed = world.oracle.round < ROUNDS
-        && world
-            .scenario()
-            .features
-            .any(&[PowerLoss, Reset, Partition, SplitBrain]);
-    world.wait(
-        "the brokers have settled",
-        if is_disturbed { RECONNECT_MS } else { 500 },
-        |it| unsettled(&it.hosts),
-    )?;
+    world.wait("the brokers have settled", quiet_ms, |it| {
+        unsettled(&it.hosts)
+    })?;
     recover_branches(world)?;
     operator.conclude(world)?;
-    world.wait("the mirrors are equal", 200, |it| {
+    world.wait("the operations are undone", 200, |it| unsettled(&it.hosts))?;
+    world.expect("the mirrors are equal", 10_000, |it| {
         unsettled(&it.hosts).or_else(|| unequal_mirror(&it.hosts))
     })?;
+    for check in [
+        purposes::doubled_name,
+        purposes::overlong_ring,
+        purposes::unreplaced_value,
+        purposes::unused_queue,
+        purposes::oversized_backup,
+    ] {
+        world.expect("the features have had their effect", 1_000, check)?;
+    }
     diagnosis::check(world)?;
-    world.oracle.round += 1;
-    Ok(())
+    world.monitor.settle(&world.hosts, &mut world.oracle);
+    world.run_for(MILLISECOND)
 }
 
-/// Commits the prepared XA branches of the main site.
+/// Commits the prepared XA branches.
 fn recover_branches(world: &mut World) -> Result<(), Violation> {
     if !world.scenario().has(Xa) {
         return Ok(());
     }
-    for node in world.scenario().nodes_of(Site::Main) {
-        let login = Login {
-            user: "client",
-            client_id: format!("recovery{}", world.hosts.now),
-            unit: Unit::Xa,
-            purpose: Purpose::Recover,
-        };
-        world.recovery = Connection::open(&mut world.hosts, node, Protocol::Core, login);
-        world.wait("the branches are committed", 0, |it| {
-            it.recovery
-                .as_ref()
-                .is_none_or(|it| !it.is_ready)
-                .then(|| stuck("XA recovery has no answer"))
-        })?;
-        if let Some(connection) = world.recovery.take() {
-            connection.close(&mut world.hosts);
-        }
+    for node in Vec::from_iter(inspection::nodes(&world.hosts)) {
+        world.run_client(
+            node,
+            Protocol::Core,
+            Login {
+                user: "client",
+                client_id: format!("recovery{}", world.hosts.now),
+                unit: Unit::Xa,
+                purpose: Purpose::Recover,
+            },
+        )?;
     }
     for sent in world
         .oracle
@@ -203,227 +291,40 @@ fn recover_branches(world: &mut World) -> Result<(), Violation> {
         .iter_mut()
         .filter(|it| it.outcome == Outcome::Prepared)
     {
-        sent.outcome = Outcome::Confirmed;
+        (sent.outcome, sent.confirmed_at) = (Outcome::Confirmed, world.hosts.now);
     }
     Ok(())
 }
 
-/// Every send must succeed now. The main site is lost afterwards or, with a synchronous mirror, meanwhile.
-fn last_round(world: &mut World, operator: &mut Operator) -> Result<(), Violation> {
-    let features = world.scenario().features;
-    let is_sudden = features.has(SyncMirror) && features.has(TakeOver) && !features.has(LoseSource);
-    world
-        .producers
-        .iter_mut()
-        .for_each(|it| it.is_undisturbed = true);
-    world.assign(if is_sudden { QUOTA } else { 2 }, roaming);
-    if is_sudden {
-        let sent = world.oracle.sent.len() + 1 + world.hosts.random.index(2 * QUOTA);
-        send_until(world, sent, world.hosts.now + 2_000 * MILLISECOND)?;
-        let delay = world.hosts.random.below(4 * MILLISECOND);
-        world.run_for(delay)?;
-        world.assign(0, |_, _| Duty::Leave);
-        // `sync` does not wait for a scheduled message that is meant for another node.
-        for sent in world.oracle.sent.iter_mut().filter(|it| {
-            it.message.due.is_some() && features.has(Cluster) && it.outcome == Outcome::Confirmed
-        }) {
-            sent.outcome = Outcome::InDoubt;
-        }
-        world.oracle.is_rewound = true;
-        return take_over(world);
-    }
-    send_until(world, usize::MAX, world.hosts.now + 4_000 * MILLISECOND)?;
-    if !features.has(Block) {
-        world.wait("the producers are done", 0, |it| {
-            it.producers
-                .iter()
-                .find(|it| !it.is_done())
-                .map(|it| stuck(format!("producer {} waits", it.number)))
-        })?;
-    }
-    settle(world, operator)?;
+/// A comparison that has found a difference without a cause would hide a fault of the mirror.
+fn unexplained_repair(world: &World) -> Option<Violation> {
+    let (features, incidents) = (world.scenario().features, &world.oracle.incidents);
     let repairs = [
         "mirror.sent_by_repair",
         "mirror.removed_by_repair",
         "mirror.differs",
     ]
     .map(|it| world.hosts.counters.get(it));
+    let has_restarted = incidents.has_failed(0, &[Failure::Restart]);
     // A power loss can take an unconfirmed acknowledgement from the source that the target has.
-    let unexplained = &repairs[usize::from(features.has(PowerLoss))..];
+    let unexplained = &repairs
+        [usize::from(has_restarted && features.any(&[PowerLoss, DiskErrors, Exhaustion]))..];
     // A restart loses the removals that wait for another node, and half of a dual mirror keeps a deleted queue that is in use.
-    let is_left_to_comparison = features.has(NonDurable)
-        || features.has(SyncMirror) && features.has(Cluster) && features.any(&FAULTS)
+    let has_cause = incidents.has(0, Event::Divergence)
+        || incidents.has_failed(
+            0,
+            &[Failure::SplitBrain, Failure::SiteOutage, Failure::SiteLoss],
+        )
+        || has_restarted
+            && (features.any(&[NonDurable, Notifications, SharedSubscription])
+                || features.has(SyncMirror) && features.has(Cluster))
         || features.has(AutoCreate) && features.has(Recreate);
-    if unexplained.iter().any(|it| *it > 0) && !features.any(&DIVERGING) && !is_left_to_comparison {
-        return Err(Violation::new(
+    (unexplained.iter().any(|it| *it > 0) && !has_cause).then(|| {
+        Violation::new(
             "mirror",
             format!("without a cause, comparisons have sent, removed and reported {repairs:?}"),
-        ));
-    }
-    if features.has(LoseSource) {
-        lose_source(world, operator)?;
-    }
-    if features.has(TakeOver) || features.has(LoseSource) && !features.has(DualMirror) {
-        take_over(world)?;
-    }
-    Ok(())
-}
-
-/// The main site loses its data. Its target must keep every message, and in a dual mirror give them back.
-fn lose_source(world: &mut World, operator: &mut Operator) -> Result<(), Violation> {
-    world.oracle.is_rewound |= operator.lose(Site::Main, world);
-    world.oracle.effective |= LoseSource;
-    world.wait("the source is back", 4 * COMPARE_PERIOD, |it| {
-        unsettled(&it.hosts)
-    })?;
-    if world.scenario().has(DualMirror) {
-        world.wait("the source is refilled", 200, |it| {
-            unsettled(&it.hosts).or_else(|| unequal_mirror(&it.hosts))
-        })?;
-    }
-    Ok(())
-}
-
-/// The manual's failover to the other site. Only the main site of a dual mirror returns.
-fn take_over(world: &mut World) -> Result<(), Violation> {
-    let main = Vec::from_iter(
-        world
-            .scenario()
-            .nodes_of(Site::Main)
-            .flat_map(|it| world.hosts.machines_of(it)),
-    );
-    for &machine in &main {
-        world.hosts.machines[machine].is_switched_off = true;
-        world.hosts.crash(machine, Crash::PowerLoss);
-    }
-    world.run_for(RECONNECT_MS * MILLISECOND)?;
-    for node in world.scenario().nodes_of(Site::Standby) {
-        let answer = world.call(node, Resource::broker(), "takeOverMirrors", Vec::new())?;
-        answer.map_err(|why| Violation::new("refusal", why))?;
-    }
-    let scenario = &mut world.hosts.layout.scenario;
-    (scenario.serving, scenario.upstream) = (Site::Standby, Site::Standby);
-    world.hosts.reload();
-    world.oracle.effective |= TakeOver;
-    if world.scenario().has(DualMirror) {
-        for machine in main {
-            world.hosts.machines[machine].is_switched_off = false;
-            world.hosts.start_after(machine, 500 * MILLISECOND);
-        }
-        world.wait("the main site is back", 500, |it| unsettled(&it.hosts))?;
-        recover_branches(world)?;
-        // The standby leaves the links to the main site again.
-        world.hosts.layout.scenario.upstream = Site::Main;
-        world.hosts.reload();
-    }
-    Ok(())
-}
-
-fn busy_consumer(world: &World) -> Option<Violation> {
-    let busy = world.consumers.iter().find(|it| !it.is_idle(&world.hosts));
-    let busy = busy.map(|it| {
-        stuck(format!(
-            "the consumer of {:?} on node {} waits: {}",
-            it.place, it.node, it.failure
-        ))
-    });
-    busy.or_else(|| {
-        (world.hosts.now < world.delivered_at + 100 * MILLISECOND)
-            .then(|| stuck("deliveries never end"))
+        )
     })
-}
-
-/// Empties all queues, and reads all histories.
-fn drain(world: &mut World) -> Result<(), Violation> {
-    let scenario = world.scenario().clone();
-    // Stored offsets are neither mirrored nor merged, and a comparison does not repair a history.
-    if scenario.features.any(&[TakeOver, LoseSource, SplitBrain]) {
-        world.consumers = Consumer::all(&scenario, "successor");
-        world.oracle.rewind_streams();
-        let has_gaps = match scenario.serving {
-            Site::Main => scenario.has(LoseSource),
-            _ => scenario.features.without(LoseSource).any(&DIVERGING),
-        };
-        world
-            .oracle
-            .excuse(0, |it| has_gaps && it.kind == Kind::Stream);
-    }
-    // Links and redistribution must first empty their queues by themselves.
-    let (serving, mut moving) = (scenario.nodes_of(scenario.serving), Vec::new());
-    let is_standing_by = scenario.has(DualMirror) && scenario.features.any(&[TakeOver, LoseSource]);
-    for address in scenario.addresses.iter().filter(|_| !is_standing_by) {
-        let moves = |node: &usize| match address.remote_queue() {
-            Some(_) => *node == serving.start || !address.has(QueueFederation),
-            None => {
-                *node != serving.start
-                    && address.has(Redistribution)
-                    && !scenario.features.any(&[Groups, ChangeFilter, AutoCreate])
-            }
-        };
-        moving.extend(
-            serving
-                .clone()
-                .filter(moves)
-                .map(|node| (node, address.first_queue())),
-        );
-    }
-    let is_moving = |node, queue: &str| moving.iter().any(|it| it.0 == node && it.1 == queue);
-    if !moving.is_empty() {
-        world.assign(0, |scenario, it| match it.place.queue(it.node, scenario) {
-            Some(queue) if is_moving(it.node, &queue) => Duty::Leave,
-            _ => Duty::Drain,
-        });
-        world.wait("links have emptied their queues", 0, |it| {
-            backlog(&it.hosts, is_moving).or_else(|| busy_consumer(it))
-        })?;
-    }
-    world.assign(0, |_, _| Duty::Drain);
-    world.wait("all queues are empty", 300, |it| {
-        backlog(&it.hosts, |_, _| true).or_else(|| busy_consumer(it))
-    })
-}
-
-/// Without clients the brokers must be idle and keep nothing, also after all have lost power.
-fn rest(world: &mut World) -> Result<(), Violation> {
-    const IDLE_STEPS_MAX: u64 = 2_000;
-    let remains = |it: &World| {
-        unsettled(&it.hosts)
-            .or_else(|| backlog(&it.hosts, |_, _| true))
-            .or_else(|| leftover(&it.hosts))
-    };
-    world.assign(0, |_, _| Duty::Leave);
-    world.wait("nothing is left", 0, remains)?;
-    let before = world.steps;
-    world.run_for(500 * MILLISECOND)?;
-    if world.steps - before > IDLE_STEPS_MAX * world.hosts.machines.len() as u64 {
-        return Err(Violation::new(
-            "idle",
-            format!("{} events in half a second at rest", world.steps - before),
-        ));
-    }
-    for (counter, feature) in [
-        ("cluster.kill", Kill),
-        ("cluster.power_loss", PowerLoss),
-        ("cluster.merged", SplitBrain),
-        ("cluster.moved_by_scale_down", ScaleDown),
-    ] {
-        world.oracle.effective |=
-            Features::from_iter((world.hosts.counters.get(counter) > 0).then_some(feature));
-    }
-    // A link's acknowledgements need no sync, because its target recognises a repetition.
-    let crash = if world.scenario().features.has_link() {
-        Crash::Kill
-    } else {
-        Crash::PowerLoss
-    };
-    for machine in 0..world.hosts.machines.len() {
-        world.hosts.crash(machine, crash);
-    }
-    world.wait("the brokers have restarted", 100, remains)?;
-    inspection::nodes(&world.hosts)
-        .filter_map(|it| inspection::state(&world.hosts, it))
-        .for_each(|it| it.check());
-    Ok(())
 }
 
 fn count_meetings(world: &mut World) {
@@ -437,8 +338,26 @@ fn count_meetings(world: &mut World) {
         SyncMirror,
         ChainedMirror,
         SmallBudget,
+        Witness,
+        Devices,
+        SkewedClocks,
+        ClientClocks,
+        Notifications,
     ]);
+    let discards = [
+        ("excuse.lost.ring", Ring),
+        ("excuse.lost.last_value", LastValue),
+        ("excuse.lost.dropped_at_full_address", Drop),
+        ("excuse.lost.retention", Retention),
+    ];
+    let discards = Features::from_iter(
+        discards
+            .into_iter()
+            .filter(|it| hosts.counters.get(it.0) > 0)
+            .map(|it| it.1),
+    );
     for address in &hosts.layout.scenario.addresses {
+        oracle.note(address.number, address.features & discards);
         if [address.name(), address.part("bridged")]
             .iter()
             .any(|it| hosts.filled.contains(it.as_str()))

@@ -12,6 +12,8 @@ use crate::simulator::random::Random;
 pub const RING: usize = 8;
 /// The colour that an exclusive divert takes.
 pub const DIVERTED: &str = COLOURS[2];
+/// The `history-max-age` of a history with retention, in milliseconds.
+pub const HISTORY_AGE: u64 = 3_000;
 const ADDRESSES: usize = 3;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -41,6 +43,10 @@ pub struct Address {
     pub features: Features,
     /// The colour that its first queue's filter rejects.
     pub rejected: Option<&'static str>,
+    /// The same for its queue at the remote site.
+    pub rejected_remotely: Option<&'static str>,
+    /// Its MQTT client wants its session.
+    pub has_session: bool,
 }
 
 impl Address {
@@ -67,7 +73,7 @@ impl Address {
 
     /// The queue that has its features, and on which operators act.
     pub fn first_queue(&self) -> String {
-        if self.is_topic() {
+        if self.is_topic() && !self.has(SameName) {
             self.part("first")
         } else {
             self.name()
@@ -78,11 +84,18 @@ impl Address {
     pub fn remote_queue(&self) -> Option<String> {
         match self.has(QueueFederation) {
             true => Some(self.name()),
-            false => self
-                .features
-                .any(&[CoreBridge, AmqpBridge])
-                .then(|| self.part("bridged")),
+            false => self.is_bridged().then(|| {
+                self.part(if self.has(RemoteDivert) {
+                    "behind"
+                } else {
+                    "bridged"
+                })
+            }),
         }
+    }
+
+    pub fn is_bridged(&self) -> bool {
+        self.features.any(&[CoreBridge, AmqpBridge])
     }
 }
 
@@ -93,9 +106,9 @@ pub struct Scenario {
     pub features: Features,
     pub nodes: Vec<Node>,
     pub addresses: Vec<Address>,
-    /// The site that clients use, and the one that the remote site federates.
+    /// The site that clients use, and that the remote site federates.
     pub serving: Site,
-    pub upstream: Site,
+
     /// How often the settings of links and pages were changed.
     pub revision: u64,
     /// The main site's `address-filter`.
@@ -110,7 +123,7 @@ impl Scenario {
             nodes: Vec::new(),
             addresses: Vec::new(),
             serving: Site::Main,
-            upstream: Site::Main,
+
             revision: 0,
             mirror_filter: "",
         };
@@ -139,21 +152,71 @@ impl Scenario {
         main.zip(standby.clone()).chain(standby.zip(chained))
     }
 
+    /// The node of the serving site that has the role of this node of the main site.
+    pub fn serving_node(&self, index: usize) -> usize {
+        let nodes = self.nodes_of(self.serving);
+        nodes.start + index % nodes.len()
+    }
+
+    pub fn is_remote(&self, node: usize) -> bool {
+        self.nodes[node].site == Site::Remote
+    }
+
+    pub fn is_cluster(&self, site: Site) -> bool {
+        self.has(if site == Site::Remote {
+            RemoteCluster
+        } else {
+            Cluster
+        })
+    }
+
+    pub fn is_chain(&self, site: Site) -> bool {
+        self.has(NodeChain) && site != Site::Remote
+    }
+
+    /// Whether a node forwards to another of its cluster. Some chains lead only one way.
+    pub fn reaches(&self, from: usize, to: usize) -> bool {
+        from < to
+            || !self.is_chain(self.nodes[from].site)
+            || self.features.any(&[GroupingHandler, AddressFederation])
+            || self.choices(NodeChain).chance(60)
+    }
+
+    /// Whether the two nodes of the remote site are sites of their own, which also federate each other.
+    pub fn is_mesh(&self) -> bool {
+        self.has(TwoWayFederation)
+            && !self.features.any(&[RemoteCluster, CoreFederation])
+            && self.choices(TwoWayFederation).chance(40)
+    }
+
+    /// The `max-delivery-attempts` of an address with dead letters.
+    pub fn attempts_max(&self) -> usize {
+        1 + self.choices(DeadLetters).index(2)
+    }
+
+    pub fn disk_full_policy(&self) -> &'static str {
+        self.choices(FullDisk).pick(&["BLOCK", "FAIL", "DROP"])
+    }
+
     pub fn balancing(&self) -> &'static str {
-        let all = [
-            "ON_DEMAND",
-            "ON_DEMAND",
-            "OFF_WITH_REDISTRIBUTION",
-            "STRICT",
-        ];
-        self.choices(Cluster)
-            .fork()
-            .pick(&all[..if self.has(Redistribution) { 3 } else { 4 }])
+        let (moves, spreads) = (self.has(Redistribution), self.has(GroupingHandler));
+        self.choices(Cluster).fork().weighted(&[
+            (4, "ON_DEMAND"),
+            (2 * u64::from(!spreads), "OFF_WITH_REDISTRIBUTION"),
+            (2 * u64::from(!moves), "STRICT"),
+            (u64::from(!moves && !spreads), "OFF"),
+        ])
     }
 
     fn draw_nodes(&self) -> Vec<Node> {
-        let main = if self.has(Cluster) {
-            self.choices(Cluster).pick(&[2, 2, 3])
+        let main = if self.has(NodeChain) {
+            3
+        } else if self.has(Cluster) {
+            self.choices(Cluster).pick(if self.has(Mirror) {
+                &[2, 2, 2, 3]
+            } else {
+                &[2, 2, 2, 3, 3, 5][..]
+            })
         } else {
             1
         };
@@ -164,7 +227,7 @@ impl Scenario {
             (
                 Site::Remote,
                 self.features.has_link(),
-                1 + usize::from(self.has(RemoteCluster)),
+                1 + usize::from(self.has(RemoteCluster) || self.is_mesh()),
             ),
         ];
         let (mut nodes, mut random) = (Vec::new(), self.choices(Pair));
@@ -174,7 +237,7 @@ impl Scenario {
                 let brokers = match nodes.len() {
                     _ if !self.has(Pair) => 1,
                     0 => 2 + usize::from(self.has(Spare)),
-                    1 if self.has(ScaleDown) => 1,
+                    1 if self.features.any(&[ScaleDown, ForgetNode]) => 1,
                     _ => random.pick(&[1, 1, 2]),
                 };
                 nodes.push(Node {
@@ -199,7 +262,10 @@ impl Scenario {
         for feature in features {
             let (mut random, mut is_placed) = (self.choices(feature).fork().fork(), false);
             // These destroy no earlier message, so they hide no loss.
-            let percent = if matches!(feature, Disable | Pause | Move) {
+            let percent = if matches!(
+                feature,
+                Disable | Pause | Move | RemoteDivert | RemoteFilter
+            ) {
                 80
             } else {
                 35
@@ -208,6 +274,7 @@ impl Scenario {
                 let with = (*address | feature).completed();
                 if (random.chance(percent) || !is_placed)
                     && with.fits_one_address()
+                    && !(with.has(RemoteDivert) && self.has(PullBridge))
                     && !(with.has(Divert) && number + 1 == ADDRESSES)
                 {
                     (*address, is_placed) = (with, true);
@@ -218,6 +285,8 @@ impl Scenario {
             number,
             features,
             rejected: features.has(Filter).then_some(COLOURS[0]),
+            rejected_remotely: None,
+            has_session: features.has(Mqtt) && !features.has(Resubscribe),
         };
         all.into_iter().enumerate().map(address).collect()
     }

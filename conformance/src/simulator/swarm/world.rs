@@ -10,15 +10,21 @@ use hind_model::management::{Answer, Resource};
 use super::Hosts;
 use super::connection::Connection;
 use super::consumer::{Consumer, Duty};
-use super::oracle::Oracle;
+use super::devices::Devices;
+use super::jobs::Jobs;
+use super::monitor::Monitor;
+use super::oracle::{Finding, Kind, Oracle};
 use super::producer::Producer;
-use super::scenario::{Scenario, Site};
-use super::wire::Reply;
+use super::purposes;
+use super::scenario::Scenario;
+use super::wire::{Login, Reply};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
+use crate::simulator::feature::Feature;
+use crate::simulator::hosts::acceptors::Protocol;
 
 /// A wait that takes longer in virtual time is stuck.
-const WAIT_MAX: u64 = 90_000 * MILLISECOND;
+const WAIT_MAX: u64 = 45_000 * MILLISECOND;
 /// A run with more steps is in a busy loop.
 const STEPS_MAX: u64 = 1_500_000;
 /// How often a wait looks at the brokers.
@@ -29,6 +35,7 @@ const PRODUCERS: usize = 3;
 enum Client {
     Producer(usize),
     Consumer(usize),
+    Device(usize),
 }
 
 #[derive(Debug)]
@@ -37,8 +44,13 @@ pub struct World {
     pub oracle: Oracle,
     pub producers: Vec<Producer>,
     pub consumers: Vec<Consumer>,
-    /// The connection of the XA transaction manager.
-    pub recovery: Option<Connection>,
+    pub devices: Devices,
+    pub monitor: Monitor,
+    jobs: Jobs,
+    /// The connection of [`World::run_client`].
+    task: Option<Connection>,
+    /// When all queues were found empty.
+    pub drained_at: Option<u64>,
     /// The results of management operations.
     pub answers: BTreeMap<Ticket, Result<Json, String>>,
     /// When a consumer has last got a message.
@@ -54,14 +66,16 @@ pub fn stuck(what: impl Into<String>) -> Violation {
 impl World {
     pub fn new(hosts: Hosts) -> Self {
         let scenario = &hosts.layout.scenario;
-        let nodes = scenario.nodes_of(Site::Main).len();
+
         Self {
-            oracle: Oracle::new(scenario),
-            producers: (0..PRODUCERS)
-                .map(|it| Producer::new(it, it % nodes))
-                .collect(),
+            oracle: Oracle::default(),
+            producers: (0..PRODUCERS).map(Producer::new).collect(),
             consumers: Consumer::all(scenario, "reader"),
-            recovery: None,
+            devices: Devices::default(),
+            monitor: Monitor::default(),
+            jobs: Jobs::default(),
+            task: None,
+            drained_at: None,
             answers: BTreeMap::new(),
             delivered_at: 0,
             steps: 0,
@@ -80,10 +94,59 @@ impl World {
             .line(self.hosts.now, format_args!("world"), what);
     }
 
-    /// Disconnects all clients. Each producer is to send `quota` messages, and each consumer gets a new duty.
+    /// Records a violation after which the run can go on.
+    pub fn report(&mut self, violation: Option<Violation>) {
+        if let Some(violation) = violation {
+            self.note(format_args!("finds {violation}"));
+            self.oracle.findings.push(Finding {
+                violation,
+                at: self.hosts.now,
+                copy: None,
+            });
+        }
+    }
+
+    /// Disconnects all consumers, and makes new ones for the serving site. They read streams under this name.
+    pub fn replace_consumers(&mut self, reader: &'static str) {
+        self.timers
+            .retain(|it| !matches!(it.1, Client::Consumer(_)));
+        for consumer in &mut self.consumers {
+            consumer.disconnect(&mut self.hosts, &mut self.oracle);
+        }
+        self.consumers = Consumer::all(self.scenario(), reader);
+    }
+
+    /// Connects a client that has one task, and waits until it has done that.
+    pub fn run_client(
+        &mut self,
+        node: usize,
+        protocol: Protocol,
+        login: Login,
+    ) -> Result<(), Violation> {
+        let goal = format!("node {node} has answered {:?}", login.purpose);
+        self.task = Connection::open(&mut self.hosts, node, protocol, login);
+        self.wait(&goal, 0, |it| {
+            it.task
+                .as_ref()
+                .is_none_or(|it| !it.is_ready)
+                .then(|| stuck("a client waits"))
+        })?;
+        if let Some(connection) = self.task.take() {
+            connection.close(&mut self.hosts);
+        }
+        Ok(())
+    }
+
+    /// Disconnects the clients. Each producer is to send `quota` messages, and each consumer gets a new duty.
     pub fn assign(&mut self, quota: usize, duty: impl Fn(&Scenario, &Consumer) -> Duty) {
         self.timers.clear();
         let now = self.hosts.now;
+        self.timers
+            .extend((0..self.devices.all.len()).map(|it| (now, Client::Device(it))));
+        if self.drained_at.is_none() {
+            self.devices
+                .assign(if quota > 0 { Duty::Roam } else { Duty::Drain });
+        }
         for (index, producer) in self.producers.iter_mut().enumerate() {
             producer.disconnect(&mut self.hosts, &mut self.oracle);
             producer.quota = quota;
@@ -91,8 +154,18 @@ impl World {
                 .extend((quota > 0).then_some((now, Client::Producer(index))));
         }
         for (index, consumer) in self.consumers.iter_mut().enumerate() {
-            consumer.disconnect(&mut self.hosts);
-            consumer.duty = duty(&self.hosts.layout.scenario, consumer);
+            let stays = consumer.is_anchor && self.drained_at.is_none();
+            if !stays {
+                consumer.disconnect(&mut self.hosts, &mut self.oracle);
+            }
+            let scenario = &self.hosts.layout.scenario;
+            consumer.duty = match consumer.place.kind {
+                _ if stays => Duty::Drain,
+                Kind::Session if !scenario.addresses[consumer.place.address].has_session => {
+                    Duty::Leave
+                }
+                _ => duty(scenario, consumer),
+            };
             self.timers
                 .extend((consumer.duty != Duty::Leave).then_some((now, Client::Consumer(index))));
         }
@@ -126,21 +199,44 @@ impl World {
         quiet_ms: u64,
         obstacle: impl Fn(&Self) -> Option<Violation>,
     ) -> Result<(), Violation> {
+        self.wait_at_most(WAIT_MAX, goal, quiet_ms, obstacle)?
+            .map_or(Ok(()), Err)
+    }
+
+    /// Like [`World::wait`], but the run goes on if the obstacle stays for `limit_ms`.
+    pub fn expect(
+        &mut self,
+        goal: &str,
+        limit_ms: u64,
+        obstacle: impl Fn(&Self) -> Option<Violation>,
+    ) -> Result<(), Violation> {
+        let violation = self.wait_at_most(limit_ms * MILLISECOND, goal, 0, obstacle)?;
+        self.report(violation);
+        Ok(())
+    }
+
+    fn wait_at_most(
+        &mut self,
+        nanoseconds: u64,
+        goal: &str,
+        quiet_ms: u64,
+        obstacle: impl Fn(&Self) -> Option<Violation>,
+    ) -> Result<Option<Violation>, Violation> {
         self.note(format_args!("waits until {goal}"));
-        let (limit, mut since) = (self.hosts.now + WAIT_MAX, None);
+        let (limit, mut since) = (self.hosts.now + nanoseconds, None);
         loop {
             match obstacle(self) {
                 Some(it) if self.hosts.now > limit => {
-                    return Err(Violation::new(
+                    return Ok(Some(Violation::new(
                         it.check,
                         format!("{}, in the wait until {goal}", it.what),
-                    ));
+                    )));
                 }
                 Some(_) => since = None,
                 None if self.hosts.now
                     >= *since.get_or_insert(self.hosts.now) + quiet_ms * MILLISECOND =>
                 {
-                    return Ok(());
+                    return Ok(None);
                 }
                 None => {}
             }
@@ -172,15 +268,23 @@ impl World {
         {
             let after = match client {
                 Client::Producer(it) => self.producers[it].step(&mut self.hosts, &mut self.oracle),
-                Client::Consumer(it) => self.consumers[it].step(&mut self.hosts),
+                Client::Consumer(it) => self.consumers[it].step(&mut self.hosts, &mut self.oracle),
+                Client::Device(it) => self.devices.all[it].step(&mut self.hosts),
             };
             self.timers.insert((self.hosts.now + after, client));
+            if self.scenario().has(Feature::SameName) {
+                purposes::doubled_name(self).map_or(Ok(()), Err)?;
+            }
         }
-        self.pass_output()
+        self.pass_output()?;
+        self.jobs
+            .check(&self.hosts, &self.consumers, &mut self.oracle);
+        Ok(())
     }
 
     fn pass_output(&mut self) -> Result<(), Violation> {
         loop {
+            self.monitor.read_log(&mut self.hosts, &mut self.oracle);
             if let Some((id, bytes)) = self.hosts.packets.pop_front() {
                 self.pass(id, Some(&bytes))?;
             } else if let Some((id, event)) = self.hosts.inbox.pop_front() {
@@ -190,13 +294,13 @@ impl World {
                 }
             } else if let Some((ticket, answer)) = self.hosts.answers.pop_front() {
                 self.note(format_args!("gets the answer {answer:?}"));
-                self.answers.insert(
-                    ticket,
-                    match answer {
-                        Ok(Answer::Value(value)) => Ok(value),
-                        other => Err(format!("{other:?}")),
-                    },
-                );
+                let answer = match answer {
+                    Ok(Answer::Value(value)) => Ok(value),
+                    other => Err(format!("{other:?}")),
+                };
+                self.monitor
+                    .answered(ticket, answer.as_ref().ok(), &self.hosts, &mut self.oracle);
+                self.answers.insert(ticket, answer);
             } else {
                 return Ok(());
             }
@@ -227,10 +331,11 @@ impl World {
                 consumer.handle(reply, hosts, oracle)?;
             }
         }
-        match read(&mut self.recovery, hosts)?.pop() {
+        self.devices.pass(id, bytes, hosts)?;
+        match read(&mut self.task, hosts)?.pop() {
             Some(Reply::Failed(why)) => Err(Violation::new(
                 "refusal",
-                format!("XA recovery fails: {why}"),
+                format!("a client fails although the brokers have settled: {why}"),
             )),
             _ => Ok(()),
         }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Where messages end.
 
-use super::super::scenario::{Address, Scenario, Site};
+use super::super::scenario::{Address, DIVERTED, Scenario, Site};
 use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::message::{COLOURS, Message};
 
 /// A queue or a history of an address, on all nodes and sites that have it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -18,6 +19,12 @@ pub enum Kind {
     /// A plain subscription.
     Second,
     Wild,
+    /// One of many subscriptions with a filter. It takes the colour with this number.
+    Filtered(usize),
+    /// The subscription that MQTT clients on all nodes share.
+    Shared,
+    /// The wildcard subscription of the remote site's first node.
+    FarWild,
     /// The subscription of an MQTT session.
     Session,
     /// The subscription of this node of the remote site.
@@ -26,14 +33,18 @@ pub enum Kind {
     Dead,
     Expired,
     Moved,
+    /// The results of workers.
+    Done,
 }
 
 impl Kind {
-    /// Those that get a message in place of a queue.
-    pub const SIDES: [Self; 3] = [Self::Dead, Self::Expired, Self::Moved];
-
+    /// Whether it gets a message in place of another queue.
     pub fn is_side(self) -> bool {
-        Self::SIDES.contains(&self)
+        matches!(self, Self::Dead | Self::Expired | Self::Moved | Self::Done)
+    }
+
+    pub fn is_far(self) -> bool {
+        matches!(self, Self::Far(_) | Self::FarWild)
     }
 }
 
@@ -50,10 +61,19 @@ impl Place {
             (DeadLetters, Kind::Dead),
             (Expiry, Kind::Expired),
             (Move, Kind::Moved),
+            (Workers, Kind::Done),
+            (SharedSubscription, Kind::Shared),
+            (ManyFilters, Kind::Filtered(0)),
+            (ManyFilters, Kind::Filtered(1)),
         ];
         let others = others
             .into_iter()
             .chain(far)
+            .chain(
+                address
+                    .has(Wildcard)
+                    .then_some((AddressFederation, Kind::FarWild)),
+            )
             .filter(move |it| address.has(it.0));
         let first = (!address.has(StreamOnly)).then_some(Kind::First);
         first
@@ -63,6 +83,12 @@ impl Place {
                 address: address.number,
                 kind,
             })
+    }
+
+    /// Whether a link to the remote site carries its messages.
+    pub fn is_linked(self, scenario: &Scenario) -> bool {
+        self.kind.is_far()
+            || self.kind == Kind::First && scenario.addresses[self.address].remote_queue().is_some()
     }
 
     /// Its queue on a node.
@@ -75,13 +101,57 @@ impl Place {
             Kind::Far(index) if is_remote && index == node.index => {
                 address.part(&format!("far{index}"))
             }
+            Kind::Done => address.part("done"),
+            Kind::FarWild if is_remote && node.index == 0 => address.part("farwild"),
             Kind::First if is_remote => address.remote_queue()?,
             _ if is_remote => return None,
             Kind::First => address.first_queue(),
             Kind::Second => address.part("second"),
             Kind::Wild => address.part("wild"),
             Kind::Moved => address.part("moved"),
-            Kind::Far(_) | Kind::Session | Kind::Stream => return None,
+            Kind::Filtered(it) => address.part(&format!("filtered{it}")),
+            Kind::FarWild | Kind::Shared | Kind::Far(_) | Kind::Session | Kind::Stream => {
+                return None;
+            }
         })
     }
+}
+
+/// The addresses that a message passes, each with whether it stays there.
+pub(super) fn path(scenario: &Scenario, first: usize, message: &Message) -> Vec<(usize, bool)> {
+    let mut path = Vec::new();
+    for address in &scenario.addresses[first..] {
+        let is_taken = address.has(ExclusiveDivert) && message.colour == Some(DIVERTED);
+        path.push((address.number, !is_taken));
+        if !address.has(Divert) || address.has(ExclusiveDivert) && !is_taken {
+            break;
+        }
+    }
+    path
+}
+
+/// The places that a message reaches, each with whether its filter rejects it.
+pub fn destinations(scenario: &Scenario, first: usize, message: &Message) -> Vec<(Place, bool)> {
+    let mut all = Vec::new();
+    for (number, _) in path(scenario, first, message).into_iter().filter(|it| it.1) {
+        let address = &scenario.addresses[number];
+        let is_for_queue = number == first && message.destination.contains("::");
+        let is_rejected = address.rejected.is_some() && address.rejected == message.colour;
+        for place in Place::all_of(address, scenario) {
+            if !is_for_queue
+                || matches!(place.kind, Kind::First | Kind::Stream)
+                || place.kind.is_side()
+            {
+                all.push((
+                    place,
+                    match place.kind {
+                        Kind::First => is_rejected,
+                        Kind::Filtered(it) => message.colour != Some(COLOURS[it]),
+                        _ => false,
+                    },
+                ));
+            }
+        }
+    }
+    all
 }

@@ -15,7 +15,7 @@ use hind_core::codec::{
     channel, message_kind,
 };
 
-use super::{Login, Message, Purpose, Reply, Unit, Wire, text};
+use super::{Headers, Login, Message, Purpose, Received, Reply, Unit, Wire, properties, text};
 use crate::simulator::settings::LARGE_FROM;
 
 const CHANNEL: i64 = 10;
@@ -33,8 +33,8 @@ enum Awaited {
 pub struct Core {
     login: Login,
     awaited: VecDeque<Awaited>,
-    /// The id and the body so far of a large message.
-    incoming: (i64, Vec<u8>),
+    /// The tag of a large message, and what has arrived of it.
+    incoming: Option<(u64, Received)>,
     /// The credit that the acknowledgement of each delivery returns.
     credits: BTreeMap<u64, i32>,
 }
@@ -82,7 +82,7 @@ fn head(message: &Message) -> Head {
         durable: message.is_durable,
         expiration: message.expires.unwrap_or(0).cast_signed(),
         timestamp: message.timestamp.cast_signed(),
-        priority: 4,
+        priority: message.priority.cast_signed(),
         properties,
     };
     head.finish()
@@ -120,6 +120,26 @@ fn send(message: &Message, requires_response: bool, out: &mut BytesMut) {
     );
 }
 
+fn received(head: &Head, delivery_count: i32, body: Vec<u8>) -> Received {
+    let property = |name| match head.properties().get(name)? {
+        Value::Text(it) => it.to_text(),
+        other => Some(text(other)),
+    };
+    let attempts = (delivery_count - 1).max(0).cast_unsigned();
+    let headers = Headers {
+        is_durable: head.is_durable(),
+        priority: head.priority().cast_unsigned(),
+        group: property("_AMQ_GROUP_ID"),
+        expires: Some(head.expiration().cast_unsigned()).filter(|it| *it > 0),
+        attempts: attempts..=attempts,
+        properties: properties(property),
+    };
+    Received {
+        body,
+        headers: Some(headers),
+    }
+}
+
 impl Core {
     pub fn open(login: Login, out: &mut BytesMut) -> Self {
         out.extend_from_slice(b"ARTEMIS");
@@ -142,7 +162,7 @@ impl Core {
         Self {
             login,
             awaited: VecDeque::new(),
-            incoming: (0, Vec::new()),
+            incoming: None,
             credits: BTreeMap::new(),
         }
     }
@@ -203,7 +223,7 @@ impl Core {
 
     fn session_created(&self, out: &mut BytesMut) -> Option<Reply> {
         match &self.login.purpose {
-            Purpose::Produce => return Some(Reply::Ready),
+            Purpose::Produce | Purpose::Unsubscribe => return Some(Reply::Ready),
             Purpose::Recover => write(&Packet::XaInDoubt(()), out),
             Purpose::Consume {
                 name,
@@ -264,18 +284,28 @@ impl Core {
             Packet::Receive(it) => {
                 let tag = it.message.head.id.cast_unsigned();
                 self.credits.insert(tag, size);
-                Some(Reply::Delivery(tag, it.message.body.to_vec()))
+                Some(Reply::Delivery(
+                    tag,
+                    received(
+                        &it.message.head,
+                        it.delivery_count,
+                        it.message.body.to_vec(),
+                    ),
+                ))
             }
             Packet::ReceiveLarge(it) => {
-                self.incoming = (it.head.id, Vec::new());
+                self.incoming = Some((
+                    it.head.id.cast_unsigned(),
+                    received(&it.head, it.delivery_count, Vec::new()),
+                ));
                 grant(size, out);
                 None
             }
             Packet::ReceiveContinuation(it) => {
-                let (id, body) = &mut self.incoming;
-                body.extend_from_slice(&it.body);
+                self.incoming.as_mut()?.1.body.extend_from_slice(&it.body);
                 grant(size, out);
-                (!it.continues).then(|| Reply::Delivery(id.cast_unsigned(), std::mem::take(body)))
+                let (tag, message) = self.incoming.take_if(|_| !it.continues)?;
+                Some(Reply::Delivery(tag, message))
             }
             Packet::Ping(_) | Packet::ClusterTopology(_) => None,
             other => Some(Reply::Failed(text(other))),
@@ -309,6 +339,11 @@ impl Wire for Core {
         if let Some(credits) = self.credits.remove(&tag) {
             grant(credits, out);
         }
+    }
+
+    fn process(&mut self, tag: u64, result: &Message, out: &mut BytesMut) {
+        send(result, false, out);
+        self.acknowledge(tag, out);
     }
 
     fn read(&mut self, input: &mut BytesMut, out: &mut BytesMut) -> Result<Vec<Reply>, String> {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A small client of each protocol, behind one interface. It does only what an ordinary application does; the seeds of a single
-//! broker cover the rest of each protocol.
+//! A small client of each protocol, behind one interface. It does only what an ordinary application does; the runs in
+//! depth cover the rest of each protocol.
 
 mod amqp;
 mod core;
@@ -12,7 +12,7 @@ use std::fmt::Debug;
 
 use bytes::BytesMut;
 
-use super::message::Message;
+use super::message::{Headers, Message, Received, properties};
 use crate::simulator::hosts::acceptors::Protocol;
 
 /// How a connection groups its sends or acknowledgements.
@@ -33,9 +33,13 @@ pub enum Purpose {
         selector: Option<String>,
         is_topic: bool,
         window: u16,
+        /// An MQTT client subscribes even if its session is present.
+        renews: bool,
     },
     /// It commits all prepared XA branches.
     Recover,
+    /// It ends an MQTT session.
+    Unsubscribe,
 }
 
 #[derive(Clone, Debug)]
@@ -55,8 +59,8 @@ pub enum Reply {
     Refused(u64, String),
     /// An XA branch is prepared, and its commit was sent.
     Prepared,
-    /// A tag and a body.
-    Delivery(u64, Vec<u8>),
+    /// A tag and a message.
+    Delivery(u64, Received),
     /// The connection is of no more use.
     Failed(String),
 }
@@ -67,6 +71,11 @@ pub trait Wire: Debug {
     fn send(&mut self, messages: &[Message], commits: bool, out: &mut BytesMut);
 
     fn acknowledge(&mut self, tag: u64, out: &mut BytesMut);
+
+    /// Acknowledges a delivery and sends its result, in one transaction.
+    fn process(&mut self, _: u64, _: &Message, _: &mut BytesMut) {
+        unreachable!("workers use Core or STOMP")
+    }
 
     /// Consumes the whole frames of `input`. Fails if one is malformed.
     fn read(&mut self, input: &mut BytesMut, out: &mut BytesMut) -> Result<Vec<Reply>, String>;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An MQTT 5 client. It uses QoS 2, at which PUBREL confirms a subscriber's acknowledgement.
+//!
+//! A member of a shared subscription has a clean session. It uses QoS 1, because only then may another member get what it leaves.
 
 use bytes::BytesMut;
 
-use super::{Login, Message, Purpose, Reply, Wire};
+use super::{Login, Message, Purpose, Received, Reply, Wire};
 use crate::simulator::mqtt::packet::{
     Connect, Decoder, Packet, Publish, Step, Subscribe, Version::V5, step,
 };
@@ -14,6 +16,7 @@ const QUOTA_EXCEEDED: u8 = 0x97;
 pub struct Mqtt {
     login: Login,
     decoder: Decoder,
+    qos: u8,
 }
 
 impl Mqtt {
@@ -22,12 +25,15 @@ impl Mqtt {
             Purpose::Consume { window, .. } => Some(window),
             _ => None,
         };
+        let is_member =
+            matches!(&login.purpose, Purpose::Consume { name, .. } if name.starts_with("$share"));
+        let clean = window.is_none() || is_member;
         let connect = Connect {
             client: login.client_id.clone(),
-            clean: window.is_none(),
+            clean,
             keep_alive: 0,
             will: None,
-            expiry: window.map_or(0, |_| 3_600),
+            expiry: if clean { 0 } else { 3_600 },
             receive_maximum: window.unwrap_or(1),
             aliases: 0,
         };
@@ -35,6 +41,7 @@ impl Mqtt {
         Self {
             login,
             decoder: Decoder::default(),
+            qos: if is_member { 1 } else { 2 },
         }
     }
 }
@@ -56,7 +63,14 @@ impl Wire for Mqtt {
     fn acknowledge(&mut self, tag: u64, out: &mut BytesMut) {
         // A non-durable message arrives at QoS 0, without a packet id.
         if tag != 0 {
-            out.extend(step(Step::PubRec, tag as u16));
+            out.extend(step(
+                if self.qos == 1 {
+                    Step::PubAck
+                } else {
+                    Step::PubRec
+                },
+                tag as u16,
+            ));
         }
     }
 
@@ -65,13 +79,14 @@ impl Wire for Mqtt {
         self.decoder.feed(&input.split());
         while let Some(packet) = self.decoder.next(V5)? {
             match packet {
-                Packet::ConnAck(false, 0)
-                    if let Purpose::Consume { name, .. } = &self.login.purpose =>
+                Packet::ConnAck(is_present, 0)
+                    if let Purpose::Consume { name, renews, .. } = &self.login.purpose
+                        && (!is_present || *renews) =>
                 {
                     let subscribe = Subscribe {
                         id: 1,
                         filter: name.replace('.', "/"),
-                        qos: 2,
+                        qos: self.qos,
                         no_local: false,
                         retain_handling: 0,
                         identifier: 1,
@@ -79,8 +94,14 @@ impl Wire for Mqtt {
                     out.extend(subscribe.encode(V5));
                 }
                 Packet::ConnAck(_, 0) => replies.push(Reply::Ready),
-                Packet::SubAck(_, codes) if codes == [2] => replies.push(Reply::Ready),
-                Packet::Publish(it) => replies.push(Reply::Delivery(it.id.into(), it.payload)),
+                Packet::SubAck(_, codes) if codes == [self.qos] => replies.push(Reply::Ready),
+                Packet::Publish(it) => replies.push(Reply::Delivery(
+                    it.id.into(),
+                    Received {
+                        body: it.payload,
+                        headers: None,
+                    },
+                )),
                 Packet::Step(Step::PubRec, id, ..0x80) => {
                     out.extend(step(Step::PubRel, id));
                     replies.push(Reply::Done(u64::from(id) - 1));

@@ -2,7 +2,7 @@
 //! An OpenWire client with one session.
 
 use bytes::BytesMut;
-use hind_openwire::codec::primitive::{MapWriter, Value};
+use hind_openwire::codec::primitive::{Map, MapWriter, Value};
 use hind_openwire::codec::{
     self, AckType, Command, ConnectionId, ConnectionInfo, ConsumerId, ConsumerInfo, Decoded,
     Decoder, Destination, DestinationKind, Encoder, Header, Limits, LocalTransactionId, MessageAck,
@@ -10,7 +10,7 @@ use hind_openwire::codec::{
     TransactionId, TransactionInfo, TransactionOperation, WireFormat,
 };
 
-use super::{Login, Message, Purpose, Reply, Unit, Wire, text};
+use super::{Headers, Login, Message, Purpose, Received, Reply, Unit, Wire, properties, text};
 
 const LIMITS: Limits = Limits {
     buffered: usize::MAX,
@@ -54,6 +54,29 @@ fn destination(name: &str, is_topic: bool) -> Option<Destination> {
         kind,
         name: name.into(),
     })
+}
+
+fn received(message: &codec::Message) -> Received {
+    let property = |name| {
+        let map = Map::parse(message.properties.as_deref()?).ok()?;
+        Some(match map.iter().find(|it| it.0 == name)?.1 {
+            Value::Text(it) => it.to_string(),
+            other => text(other),
+        })
+    };
+    let attempts = message.redelivery_counter.cast_unsigned();
+    let headers = Headers {
+        is_durable: message.persistent,
+        priority: message.priority as _,
+        group: message.group_id.as_deref().map(str::to_owned),
+        expires: Some(message.expiration.cast_unsigned()).filter(|it| *it > 0),
+        attempts: attempts..=attempts,
+        properties: properties(property),
+    };
+    Received {
+        body: message.content.as_deref().unwrap_or_default().to_vec(),
+        headers: Some(headers),
+    }
 }
 
 impl OpenWire {
@@ -111,6 +134,7 @@ impl OpenWire {
                 selector,
                 is_topic,
                 window,
+                ..
             } => Command::from(ConsumerInfo {
                 header: header(READY, true),
                 consumer_id: self.consumer(),
@@ -183,7 +207,7 @@ impl Wire for OpenWire {
                 group_id: message.group.map(|it| it.to_string().into()),
                 persistent: message.is_durable,
                 expiration: message.expires.unwrap_or(0).cast_signed(),
-                priority: 4,
+                priority: message.priority as _,
                 timestamp: message.timestamp.cast_signed(),
                 content: Some(message.body().into()),
                 properties: Some(properties.freeze()),
@@ -233,8 +257,11 @@ impl Wire for OpenWire {
                 }
                 Command::MessageDispatch(it) => {
                     let message = it.message.ok_or("a dispatch without a message")?;
-                    let body = message.content.as_deref().unwrap_or_default().to_vec();
-                    replies.push(Reply::Delivery(self.deliveries.len() as u64, body));
+
+                    replies.push(Reply::Delivery(
+                        self.deliveries.len() as u64,
+                        received(&message),
+                    ));
                     self.deliveries.push(message.message_id);
                 }
                 Command::BrokerInfo(_)

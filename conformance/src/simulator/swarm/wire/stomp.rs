@@ -3,7 +3,7 @@
 
 use bytes::BytesMut;
 
-use super::{Login, Message, Purpose, Reply, Unit, Wire};
+use super::{Headers, Login, Message, Purpose, Received, Reply, Unit, Wire, properties};
 use crate::simulator::stomp::frame::{Decoder, Frame, Version};
 
 #[derive(Debug)]
@@ -22,6 +22,51 @@ fn routing(is_topic: bool) -> &'static str {
     if is_topic { "MULTICAST" } else { "ANYCAST" }
 }
 
+/// The id of a request that sends a message, and its frame.
+fn send(message: &Message) -> (u64, Frame) {
+    let mut frame = Frame::new("SEND")
+        .with("destination", &message.destination)
+        .with("destination-type", routing(message.is_topic))
+        .with("persistent", message.is_durable)
+        .with("priority", message.priority)
+        .with("content-length", message.size)
+        .with_some("expires", message.expires)
+        .with_some("AMQ_SCHEDULED_TIME", message.due)
+        .with_some("JMSXGroupID", message.group);
+    frame.headers.extend(
+        message
+            .properties()
+            .map(|(name, value)| (name.to_owned(), value)),
+    );
+    frame.body = message.body();
+    (message.uid as u64, frame)
+}
+
+fn received(frame: Frame) -> Received {
+    let header = |name| frame.header(name).map(str::to_owned);
+    let is_set = |name| frame.header(name) == Some("true");
+    let headers = Headers {
+        is_durable: is_set("persistent"),
+        priority: header("priority")
+            .and_then(|it| it.parse().ok())
+            .unwrap_or(4),
+        group: header("JMSXGroupID").or(header("_AMQ_GROUP_ID")),
+        expires: header("expires")
+            .and_then(|it| it.parse().ok())
+            .filter(|it| *it > 0),
+        attempts: if is_set("redelivered") {
+            1..=u32::MAX
+        } else {
+            0..=0
+        },
+        properties: properties(header),
+    };
+    Received {
+        body: frame.body,
+        headers: Some(headers),
+    }
+}
+
 impl Stomp {
     pub fn open(login: Login, out: &mut BytesMut) -> Self {
         let connect = Frame::new("CONNECT")
@@ -36,6 +81,7 @@ impl Stomp {
             selector,
             is_topic,
             window,
+            ..
         } = &login.purpose
         {
             let subscribe = Frame::new("SUBSCRIBE")
@@ -72,29 +118,17 @@ impl Stomp {
 
 impl Wire for Stomp {
     fn send(&mut self, messages: &[Message], commits: bool, out: &mut BytesMut) {
-        let frame = |message: &Message| {
-            let mut frame = Frame::new("SEND")
-                .with("destination", &message.destination)
-                .with("destination-type", routing(message.is_topic))
-                .with("persistent", message.is_durable)
-                .with("content-length", message.size)
-                .with_some("expires", message.expires)
-                .with_some("AMQ_SCHEDULED_TIME", message.due)
-                .with_some("JMSXGroupID", message.group);
-            frame.headers.extend(
-                message
-                    .properties()
-                    .map(|(name, value)| (name.to_owned(), value)),
-            );
-            frame.body = message.body();
-            (message.uid as u64, frame)
-        };
-        self.request(messages.iter().map(frame).collect(), commits, out);
+        self.request(messages.iter().map(send).collect(), commits, out);
     }
 
     fn acknowledge(&mut self, tag: u64, out: &mut BytesMut) {
         let frame = Frame::new("ACK").with("id", &self.deliveries[tag as usize]);
         self.request(vec![(tag, frame)], true, out);
+    }
+
+    fn process(&mut self, tag: u64, result: &Message, out: &mut BytesMut) {
+        let frame = Frame::new("ACK").with("id", &self.deliveries[tag as usize]);
+        self.request(vec![(tag, frame), send(result)], true, out);
     }
 
     fn read(&mut self, input: &mut BytesMut, _: &mut BytesMut) -> Result<Vec<Reply>, String> {
@@ -111,7 +145,7 @@ impl Wire for Stomp {
                     let tag = self.deliveries.len() as u64;
                     self.deliveries
                         .push(frame.header("ack").ok_or("no ack header")?.to_owned());
-                    replies.push(Reply::Delivery(tag, frame.body));
+                    replies.push(Reply::Delivery(tag, received(frame)));
                 }
                 "ERROR" => {
                     let why = format!(

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The loss of the main site in the middle of a round, the takeover, and the way back.
+
+use hind_model::management::Resource;
+
+use super::broker_xml::COMPARE_PERIOD;
+use super::consumer::Duty;
+use super::inspection::unsettled;
+use super::operator::Operator;
+use super::oracle::{Event, Failure, Outcome};
+use super::run::RECONNECT_MS;
+use super::scenario::Site;
+use super::world::World;
+use super::{faults, monitor, traffic};
+use crate::simulator::check::Violation;
+use crate::simulator::clock::MILLISECOND;
+use crate::simulator::disk::Crash;
+use crate::simulator::feature::Feature::*;
+
+fn machines(world: &World, site: Site) -> Vec<usize> {
+    world
+        .scenario()
+        .nodes_of(site)
+        .flat_map(|it| world.hosts.machines_of(it))
+        .collect()
+}
+
+/// Holds the traffic from one site to another.
+fn hold(world: &mut World, from: Site, to: Site, milliseconds: u64) {
+    for from in machines(world, from) {
+        for to in machines(world, to) {
+            world
+                .hosts
+                .hold(from, to, world.hosts.now + milliseconds * MILLISECOND);
+        }
+    }
+}
+
+/// Only the main site of a dual mirror serves again. That of a one-way mirror may run for a while, and must destroy nothing.
+pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violation> {
+    let features = world.scenario().features;
+    let is_dual = features.has(DualMirror);
+    lose_site(world, is_dual && !features.has(LoseSource))?;
+    if features.has(TakeOver) {
+        // Users of Artemis move their clients without `takeOverMirrors`.
+        if world.hosts.random.chance(75) {
+            take_over(world)?;
+        }
+        move_clients(world, Site::Standby);
+        traffic::burst(world)?;
+        world.assign(0, |_, _| Duty::Leave);
+    }
+    if is_dual || features.has(LoseSource) || !features.has_link() && world.hosts.random.chance(50)
+    {
+        restart_site(world, operator)?;
+    }
+    if is_dual {
+        move_clients(world, Site::Main);
+        return Ok(());
+    }
+    let main = machines(world, Site::Main);
+    faults::switch_off(&mut world.hosts, &main, Crash::Kill);
+    world.run_for(RECONNECT_MS * MILLISECOND)?;
+    move_clients(world, Site::Standby);
+    take_over(world)
+}
+
+fn lose_site(world: &mut World, keeps_data: bool) -> Result<(), Violation> {
+    // The lines often fail before the machines do.
+    let lag = world.hosts.random.pick(&[0, 0, 20, 300]);
+    for site in [Site::Standby, Site::Remote] {
+        if world.hosts.random.chance(60) {
+            hold(world, Site::Main, site, lag + 1);
+        }
+    }
+    world.run_for(lag * MILLISECOND)?;
+    world.note(format_args!("loses the main site"));
+    let failure = if keeps_data {
+        Failure::SiteOutage
+    } else {
+        Failure::SiteLoss
+    };
+    world
+        .oracle
+        .incidents
+        .begin(world.hosts.now, 0, Event::Failure(failure));
+    let main = machines(world, Site::Main);
+    faults::switch_off(&mut world.hosts, &main, Crash::PowerLoss);
+    faults::stop(&mut world.hosts);
+    world.assign(0, |_, _| Duty::Leave);
+    // Prepared branches are not mirrored.
+    for sent in world
+        .oracle
+        .sent
+        .iter_mut()
+        .filter(|it| it.outcome == Outcome::Prepared && !keeps_data)
+    {
+        sent.outcome = Outcome::InDoubt;
+    }
+    world.wait("the other sites have noticed", RECONNECT_MS, |it| {
+        unsettled(&it.hosts)
+    })?;
+    let now = world.hosts.now;
+    world.oracle.incidents.end(now, |it| it.is(&[failure]));
+    world
+        .oracle
+        .list(now, &monitor::listings(&world.hosts, Site::Standby), false);
+    world.run_for(MILLISECOND)
+}
+
+fn take_over(world: &mut World) -> Result<(), Violation> {
+    for node in world.scenario().nodes_of(Site::Standby) {
+        world
+            .call(node, Resource::broker(), "takeOverMirrors", Vec::new())?
+            .map_err(|why| Violation::new("refusal", why))?;
+    }
+    world.oracle.effective |= TakeOver;
+    Ok(())
+}
+
+/// Points the clients, and the links of the remote site, to a site.
+fn move_clients(world: &mut World, site: Site) {
+    world.note(format_args!("moves the clients to {site:?}"));
+    world.hosts.layout.scenario.serving = site;
+    world.replace_consumers("reader");
+    world.hosts.reload();
+}
+
+fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violation> {
+    let features = world.scenario().features;
+    world
+        .oracle
+        .incidents
+        .begin(world.hosts.now, 0, Event::SiteReturn);
+    if features.has(LoseSource) {
+        operator.lose(Site::Main, world);
+        world.oracle.effective |= LoseSource;
+    }
+    // The other site dials again only after its retry interval.
+    let delay = world.hosts.random.pick(&[0, 500, 2_000]);
+    hold(world, Site::Standby, Site::Main, delay);
+    let main = machines(world, Site::Main);
+    faults::switch_on(&mut world.hosts, &main);
+    if features.has(EarlyClients) {
+        world.oracle.effective |= EarlyClients;
+        if !features.has(LoseSource) {
+            world
+                .oracle
+                .incidents
+                .begin(world.hosts.now, 0, Event::Failure(Failure::SplitBrain));
+        }
+        move_clients(world, Site::Main);
+        traffic::burst(world)?;
+        world.assign(0, |_, _| Duty::Leave);
+    }
+    world.wait("the main site is back", 4 * COMPARE_PERIOD, |it| {
+        unsettled(&it.hosts)
+    })
+}

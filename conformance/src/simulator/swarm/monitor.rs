@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Tells the oracle what an operator can see: the brokers' logs, the results of operations, and the messages on queues.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hind_engine::notice::Notice;
+use hind_engine::notice::scale_down::ScaleDownEvent;
+use hind_model::id::Ticket;
+use hind_model::json::Json;
+
+use super::Hosts;
+use super::inspection::{self, Content};
+use super::oracle::{Event, Failure, Listing, Oracle, Place};
+use super::scenario::Site;
+use crate::simulator::feature::Feature;
+use crate::simulator::hosts::Logged;
+
+#[derive(Debug, Default)]
+pub struct Monitor {
+    /// The operations that end with their answer, each with the number of its incident.
+    pub operations: BTreeMap<Ticket, usize>,
+    /// The machines whose acceptors are open.
+    serving: BTreeSet<usize>,
+    merges: u64,
+}
+
+impl Monitor {
+    pub fn read_log(&mut self, hosts: &mut Hosts, oracle: &mut Oracle) {
+        let (now, incidents) = (hosts.now, &mut oracle.incidents);
+        while let Some((machine, logged)) = hosts.log.pop_front() {
+            let node_of = |machine: usize| hosts.machines[machine].broker.node;
+            let node = node_of(machine);
+            match logged {
+                Logged::Serves => {
+                    if self
+                        .serving
+                        .iter()
+                        .any(|it| *it != machine && node_of(*it) == node)
+                    {
+                        // Under other policies, the old broker has stopped answering.
+                        let is_split = node == 0 && hosts.layout.scenario.has(Feature::SplitBrain);
+                        incidents.begin(
+                            now,
+                            node,
+                            Event::Failure(if is_split {
+                                Failure::SplitBrain
+                            } else {
+                                Failure::Restart
+                            }),
+                        );
+                    }
+                    self.serving.insert(machine);
+                    incidents.end(now, |it| it.node == node && it.is(&[Failure::Restart]));
+                }
+                Logged::StopsServing => {
+                    self.serving.remove(&machine);
+                    incidents.begin(now, node, Event::Failure(Failure::Restart));
+                }
+                // The nodes of the main site come first, so the later node tells what kind of link it was.
+                Logged::LinkEnded(other) => {
+                    incidents
+                        .begin(
+                            now,
+                            node.max(node_of(other)),
+                            Event::Failure(Failure::LinkLoss),
+                        )
+                        .until = now
+                }
+                Logged::Notice(Notice::ScaleDown(ScaleDownEvent::Began)) => {
+                    incidents.begin(now, node, Event::Failure(Failure::ScaleDown));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The brokers have settled. A merge shows that two brokers have served without each other, even if not at once.
+    pub fn settle(&mut self, hosts: &Hosts, oracle: &mut Oracle) {
+        let merges = hosts.counters.get("cluster.merged");
+        if std::mem::replace(&mut self.merges, merges) < merges
+            && hosts.layout.scenario.has(Feature::SplitBrain)
+        {
+            let split = oracle
+                .incidents
+                .begin(hosts.now, 0, Event::Failure(Failure::SplitBrain));
+            split.from = split.settled;
+        }
+        oracle.incidents.settle(hosts.now);
+        oracle.list(
+            hosts.now,
+            &listings(hosts, hosts.layout.scenario.serving),
+            true,
+        );
+    }
+
+    pub fn answered(
+        &mut self,
+        ticket: Ticket,
+        result: Option<&Json>,
+        hosts: &Hosts,
+        oracle: &mut Oracle,
+    ) {
+        if let Some((number, result)) = self.operations.remove(&ticket).zip(result) {
+            let incident = &mut oracle.incidents.all[number];
+            (incident.until, incident.count) =
+                (hosts.now, result.as_number().map(i64::cast_unsigned));
+        }
+    }
+}
+
+/// The queues of a site, and those of the remote site.
+pub fn listings(hosts: &Hosts, site: Site) -> Vec<Listing> {
+    let scenario = &hosts.layout.scenario;
+    let places = scenario
+        .addresses
+        .iter()
+        .flat_map(|it| Place::all_of(it, scenario));
+    let nodes = scenario
+        .nodes_of(site)
+        .chain(scenario.nodes_of(Site::Remote));
+    places
+        .flat_map(|place| {
+            nodes.clone().filter_map(move |node| {
+                let content = Content::of(
+                    inspection::state(hosts, node)?,
+                    &place.queue(node, scenario)?,
+                );
+                Some(Listing {
+                    place,
+                    is_remote: scenario.is_remote(node),
+                    is_partial: content.is_partial(),
+                    uids: content.uids,
+                })
+            })
+        })
+        .collect()
+}

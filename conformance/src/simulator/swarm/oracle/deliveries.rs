@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What must hold for each delivery: its content, its time and its delivery count.
+
+use super::case::Case;
+use super::{Delivery, Event, Failure, Kind, Outcome};
+use crate::simulator::clock;
+use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::message::{GAP, Headers};
+
+/// A check, and what it has found.
+type Checked = Result<(), (&'static str, String)>;
+
+fn forbid(is_wrong: bool, check: &'static str, what: &str) -> Checked {
+    if is_wrong {
+        Err((check, what.to_owned()))
+    } else {
+        Ok(())
+    }
+}
+
+impl Case<'_> {
+    pub fn check_delivery(self, number: usize) -> Checked {
+        let delivery = &self.copy.deliveries[number];
+        let selected = self.visit(delivery).colour;
+        forbid(
+            self.sent.outcome == Outcome::Refused,
+            "routing",
+            "arrived, but was refused",
+        )?;
+        forbid(
+            self.copy.is_filtered && !self.has_undergone(ChangeFilter, delivery.at),
+            "routing",
+            "passed a filter that rejects it",
+        )?;
+        forbid(
+            selected.is_some() && selected != self.sent.message.colour,
+            "routing",
+            "passed a selector that rejects it",
+        )?;
+        self.check_time(delivery)?;
+        if self.place.kind == Kind::Dead
+            && !self.has_suffered(&[Failure::ForgottenNode, Failure::ScaleDown], delivery.at)
+            && !self.has_undergone(Recreate, delivery.at)
+        {
+            forbid(
+                self.possible_attempts(delivery.at) < self.scenario.attempts_max(),
+                "attempts",
+                "is a dead letter before its last attempt",
+            )?;
+        }
+        let Some(headers) = &delivery.headers else {
+            return Ok(());
+        };
+        self.check_headers(headers, delivery.at)?;
+        match self.place.kind {
+            Kind::Stream => self.check_gap(number, headers),
+            kind if kind.is_side() => Ok(()),
+            _ => self.check_attempts(number, headers),
+        }
+    }
+
+    fn check_headers(self, headers: &Headers, at: u64) -> Checked {
+        let (message, kind) = (&self.sent.message, self.place.kind);
+        let sent = message
+            .properties()
+            .filter(|it| !message.is_mqtt() && !it.0.starts_with('_'));
+        let has_properties = sent
+            .into_iter()
+            .all(|(name, value)| headers.properties.get(name) == Some(&value));
+        // A stream's messages have the priority 4 and do not expire. Neither does a message that a queue has given up.
+        let keeps_expiry = kind != Kind::Stream && !kind.is_side() && !self.is_retried(at);
+        let is_whole = has_properties
+            && headers.group == message.group.map(|it| it.to_string())
+            && (!keeps_expiry || headers.expires == message.expires)
+            && (kind == Kind::Stream
+                || (headers.priority, headers.is_durable)
+                    == (message.priority, message.is_durable));
+        if is_whole {
+            Ok(())
+        } else {
+            Err(("content", format!("arrived with {headers:?}")))
+        }
+    }
+
+    fn is_retried(self, until: u64) -> bool {
+        self.incidents(until)
+            .any(|it| matches!(it.event, Event::Operation(Retry, _)))
+    }
+
+    fn check_time(self, delivery: &Delivery) -> Checked {
+        let (message, kind) = (&self.sent.message, self.place.kind);
+        forbid(
+            kind == Kind::Expired && !self.may_have_expired(delivery.at),
+            "time",
+            "has expired early",
+        )?;
+        if kind.is_side() || kind == Kind::Stream {
+            return Ok(());
+        }
+        forbid(
+            message
+                .due
+                .is_some_and(|it| !self.has_clock_reached(it, delivery.at)),
+            "time",
+            "arrived before it was due",
+        )?;
+        // A delivery can wait for the disk, and MQTT completes an exchange that it has begun.
+        let earliest = self.visit(delivery).from.max(self.sent.at);
+        let wall = clock::wall(earliest).saturating_add_signed(
+            *self
+                .oracle
+                .incidents
+                .clock_offsets(earliest, delivery.at)
+                .start(),
+        );
+        forbid(
+            kind != Kind::Session
+                && message.expires.is_some_and(|it| it < wall)
+                && !self.is_retried(delivery.at),
+            "time",
+            "arrived after its expiry",
+        )
+    }
+
+    /// The most deliveries that can have failed by a time. A consumer does not see one that waits for the disk when it leaves.
+    fn possible_attempts(self, until: u64) -> usize {
+        let is_own = |place: super::Place| {
+            place == self.place
+                || self.place.kind == Kind::Dead
+                    && place.address == self.place.address
+                    && !place.kind.is_side()
+                    && place.kind != Kind::Stream
+        };
+        let visits = self.oracle.visits.iter().filter(|it| {
+            is_own(it.place)
+                && it.from < until
+                && self.sent.at <= it.until
+                && it.until <= until
+                && it
+                    .colour
+                    .is_none_or(|it| Some(it) == self.sent.message.colour)
+        });
+        let links = self
+            .incidents(until)
+            .filter(|it| it.is(&[Failure::LinkLoss]) && self.address.features.has_link());
+        visits.count() + links.count()
+    }
+
+    fn check_attempts(self, number: usize, headers: &Headers) -> Checked {
+        let delivery = &self.copy.deliveries[number];
+        let (least, most) = (
+            *headers.attempts.start() as usize,
+            *headers.attempts.end() as usize,
+        );
+        forbid(
+            least > self.possible_attempts(delivery.at),
+            "attempts",
+            "counts more deliveries than it can have had",
+        )?;
+        // A failure can lose the last count, and a message that moves to another node starts again.
+        let is_counted = |it: &&Delivery| {
+            self.visit(it).until <= delivery.at
+                && !self.oracle.incidents.during(it.at, delivery.at).any(|it| {
+                    matches!(
+                        it.event,
+                        Event::Failure(_) | Event::Operation(Retry, _) | Event::SiteReturn
+                    )
+                })
+        };
+        let stays =
+            !self
+                .address
+                .features
+                .any(&[Redistribution, CoreBridge, AmqpBridge, QueueFederation])
+                && self.excuse_repetition(delivery.at, delivery.at).is_none();
+        let failed = self.copy.deliveries[..number]
+            .iter()
+            .filter(|it| stays && !it.is_acknowledged)
+            .filter(is_counted)
+            .count();
+        forbid(
+            most < failed,
+            "attempts",
+            "counts fewer deliveries than it has had",
+        )?;
+        forbid(
+            self.address.has(DeadLetters) && failed >= self.scenario.attempts_max(),
+            "attempts",
+            "arrived after its last attempt",
+        )
+    }
+
+    /// A reader that has not acknowledged the message behind a gap has not been told of the gap for certain.
+    fn check_gap(self, number: usize, headers: &Headers) -> Checked {
+        let earlier = &self.copy.deliveries[..number];
+        let had_gap = earlier
+            .iter()
+            .flat_map(|it| &it.headers)
+            .any(|it| it.properties.contains_key(GAP));
+        forbid(
+            had_gap
+                && !earlier.iter().any(|it| it.is_acknowledged)
+                && !headers.properties.contains_key(GAP),
+            "gap",
+            "arrived again without its gap",
+        )
+    }
+}

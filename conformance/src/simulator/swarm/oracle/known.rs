@@ -1,0 +1,369 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The faults that are known and not yet mended.
+//!
+//! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
+//! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
+
+use super::Failure::{LinkLoss, Restart, Restore, ScaleDown, SiteLoss, SiteOutage, SplitBrain};
+use super::case::Case;
+use super::{Event, Finding, Kind, Oracle};
+use crate::simulator::clock;
+use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::scenario::{Scenario, Site};
+
+/// A fault of the broker that an open issue describes.
+#[derive(Debug)]
+pub struct KnownFault {
+    /// Its name in reports.
+    pub name: &'static str,
+    /// The issue that is to mend it.
+    pub issue: u32,
+    /// The features of runs that show it.
+    pub features: &'static str,
+    /// The checks that find it.
+    checks: &'static [&'static str],
+    signature: Signature,
+}
+
+/// What tells a fault from others that the same check finds.
+#[derive(Debug)]
+enum Signature {
+    /// The copy that was wrong, and the time of the finding.
+    Copy(fn(Case<'_>, u64) -> bool),
+    Run(fn(&Oracle, &Scenario, &Finding) -> bool),
+}
+
+pub(super) fn recognise(
+    finding: &Finding,
+    oracle: &Oracle,
+    scenario: &Scenario,
+) -> Option<&'static KnownFault> {
+    let case = finding
+        .copy
+        .and_then(|it| Case::of(oracle, scenario, it.0, it.1));
+    KNOWN_FAULTS
+        .iter()
+        .filter(|it| it.checks.contains(&finding.violation.check))
+        .find(|it| match it.signature {
+            Signature::Copy(matches) => case.is_some_and(|it| matches(it, finding.at)),
+            Signature::Run(matches) => matches(oracle, scenario, finding),
+        })
+}
+
+/// All of them.
+pub const KNOWN_FAULTS: &[KnownFault] = &[
+    KnownFault {
+        name: "link_loses_behind_divert",
+        issue: 87,
+        features: "CoreBridge,RemoteDivert,Disable",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.is_linked()
+                && it.address.has(RemoteDivert)
+                && (it.has_undergone(Disable, at) || it.has_undergone(RemoteFilter, at))
+        }),
+    },
+    KnownFault {
+        name: "full_disk_drops_linked_messages",
+        issue: 87,
+        features: "CoreBridge,FullDisk",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.scenario.disk_full_policy() == "DROP"
+                && it
+                    .incidents(at)
+                    .any(|full| full.event == Event::FullDisk && full.node != it.sent.node)
+        }),
+    },
+    KnownFault {
+        name: "stomp_subscriber_hides_queue",
+        issue: 87,
+        features: "SameName,Stomp",
+        checks: &["names"],
+        signature: Signature::Run(|_, scenario, _| scenario.has(SameName)),
+    },
+    KnownFault {
+        name: "mirror_splits_transaction",
+        issue: 88,
+        features: "SyncMirror,Workers",
+        checks: &["jobs", "no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.copy
+                .deliveries
+                .iter()
+                .any(|delivery| it.visit(delivery).is_worker)
+                && (it.has_suffered(&[SiteLoss], at)
+                    || it
+                        .oracle
+                        .findings
+                        .iter()
+                        .any(|it| it.at == at && it.violation.check == "jobs"))
+        }),
+    },
+    KnownFault {
+        name: "mirror_history_not_refilled",
+        issue: 88,
+        features: "DualMirror,LoseSource,History",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind == Kind::Stream
+                && it.has_suffered(&[SiteLoss], at)
+                && (it.scenario.has(DualMirror)
+                    || it.has_met(Event::Divergence, at)
+                    || it.has_suffered(&[SplitBrain], at))
+        }),
+    },
+    KnownFault {
+        name: "mirror_restored_source_ends_subscription",
+        issue: 88,
+        features: "LoseSource,Resubscribe",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind == Kind::Session && it.has_suffered(&[Restore], at)
+        }),
+    },
+    KnownFault {
+        name: "mirror_empty_site_ends_sessions",
+        issue: 88,
+        features: "EarlyClients,LoseSource,Mqtt",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind == Kind::Session
+                && it.scenario.has(EarlyClients)
+                && it.has_suffered(&[SiteLoss], at)
+        }),
+    },
+    KnownFault {
+        name: "mirror_restored_spare_revives_queue",
+        issue: 88,
+        features: "DualMirror,WipeTarget,Resubscribe",
+        checks: &["stuck", "leftover", "mirror"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            scenario.has(Resubscribe)
+                && it.violation.what.contains("-device")
+                && oracle.incidents.has_failed(0, &[Restore])
+        }),
+    },
+    KnownFault {
+        name: "mirror_failback_strands_messages",
+        issue: 88,
+        features: "DualMirror,TakeOver,QueueFederation",
+        checks: &["stranded", "stuck"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            scenario.has(DualMirror)
+                && oracle.incidents.has(0, Event::SiteReturn)
+                && (it.violation.check == "stranded" || it.violation.what.starts_with("federat"))
+        }),
+    },
+    KnownFault {
+        name: "mirror_repeats_duplicate_id",
+        issue: 88,
+        features: "DualMirror,TakeOver,DuplicateIds",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
+                && it.has_met(Event::SiteReturn, at)
+        }),
+    },
+    KnownFault {
+        name: "mirror_failback_bridges_again",
+        issue: 88,
+        features: "DualMirror,TakeOver,CoreBridge",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            it.is_linked()
+                && it.has_suffered(&[SiteOutage], at)
+                && it.has_met(Event::SiteReturn, at)
+        }),
+    },
+    KnownFault {
+        name: "mirror_repair_returns_consumed",
+        issue: 88,
+        features: "TakeOver",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            !it.scenario.has(DualMirror)
+                && it.copy.deliveries.iter().any(|first| {
+                    it.scenario.nodes[it.visit(first).node].site == Site::Standby
+                        && it
+                            .oracle
+                            .incidents
+                            .during(first.at, at)
+                            .any(|it| it.event == Event::SiteReturn)
+                })
+        }),
+    },
+    KnownFault {
+        name: "mirror_older_last_value_wins",
+        issue: 88,
+        features: "DualMirror,TakeOver,LastValue",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.is_first()
+                && it.address.has(LastValue)
+                && it.sent.message.key.is_some()
+                && it.has_met(Event::SiteReturn, at)
+        }),
+    },
+    KnownFault {
+        name: "mirror_amqp_dead_letter_not_retried",
+        issue: 88,
+        features: "TakeOver,Retry,Amqp",
+        checks: &["retry"],
+        signature: Signature::Run(|oracle, scenario, _| {
+            scenario.has(Amqp) && oracle.incidents.has_failed(0, &[SiteOutage, SiteLoss])
+        }),
+    },
+    KnownFault {
+        name: "shared_subscription_loses_at_crash",
+        issue: 89,
+        features: "Cluster,SharedSubscription,Kill",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind == Kind::Shared
+                && it.scenario.has(Cluster)
+                && it.has_suffered(&[Restart], at)
+        }),
+    },
+    KnownFault {
+        name: "split_brain_session_misses_messages",
+        issue: 89,
+        features: "Cluster,Mqtt,Force",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind == Kind::Session
+                && it.scenario.has(Cluster)
+                && it.has_suffered(&[SplitBrain], at)
+        }),
+    },
+    KnownFault {
+        name: "stream_gap_told_once",
+        issue: 89,
+        features: "Retention,Reset",
+        checks: &["gap"],
+        signature: Signature::Copy(|it, _| it.address.has(Retention)),
+    },
+    KnownFault {
+        name: "old_timestamp_doubles_federated",
+        issue: 89,
+        features: "AddressFederation,Wildcard,ClientClocks",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind.is_far()
+                && (it.address.has(Wildcard) || it.scenario.has(RemoteCluster))
+                && (it.sent.message.timestamp < clock::wall(it.sent.at)
+                    || it.oracle.incidents.clock_offsets(0, at) != (0..=0))
+        }),
+    },
+    KnownFault {
+        name: "federated_cluster_restart_duplicates",
+        issue: 89,
+        features: "AddressFederation,RemoteCluster,Stop",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind.is_far()
+                && it.scenario.has(RemoteCluster)
+                && it
+                    .incidents(at)
+                    .any(|failure| failure.is(&[Restart]) && it.scenario.is_remote(failure.node))
+        }),
+    },
+    KnownFault {
+        name: "two_way_federation_doubles",
+        issue: 89,
+        features: "QueueFederation,TwoWayFederation,Reset",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            it.is_first()
+                && it.address.has(QueueFederation)
+                && it.scenario.has(TwoWayFederation)
+                && it.has_suffered(&[LinkLoss], at)
+        }),
+    },
+    KnownFault {
+        name: "scale_down_repeats_bridged",
+        issue: 89,
+        features: "ScaleDown,CoreBridge,Reset",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| it.is_linked() && it.has_suffered(&[ScaleDown], at)),
+    },
+    KnownFault {
+        name: "replaced_last_value_returns",
+        issue: 89,
+        features: "LastValue,Kill",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.is_first()
+                && it.address.has(LastValue)
+                && it.has_suffered(&[Restart], at)
+                && it.sent.message.key.is_some()
+                && it.neighbours().any(|older| {
+                    older.sent.message.key == it.sent.message.key
+                        && older
+                            .copy
+                            .deliveries
+                            .iter()
+                            .any(|last| last.at > it.sent.at)
+                })
+        }),
+    },
+    KnownFault {
+        name: "backup_restarts_fill_disk",
+        issue: 90,
+        features: "Pair,CrashLoop",
+        checks: &["backup_disk"],
+        signature: Signature::Run(|_, scenario, _| {
+            scenario.features.any(&[
+                CrashLoop, Kill, PowerLoss, Stop, Force, DiskErrors, Exhaustion, LostFiles,
+            ])
+        }),
+    },
+    KnownFault {
+        name: "clock_error_stops_retention",
+        issue: 90,
+        features: "Retention,ClockStep",
+        checks: &["retention"],
+        signature: Signature::Copy(|it, at| *it.oracle.incidents.clock_offsets(0, at).end() > 0),
+    },
+    KnownFault {
+        name: "clock_error_deletes_history",
+        issue: 90,
+        features: "Retention,ClockStep",
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind == Kind::Stream
+                && it.address.has(Retention)
+                && *it.oracle.incidents.clock_offsets(it.sent.at, at).end() > 0
+        }),
+    },
+    KnownFault {
+        name: "clock_error_ends_session",
+        issue: 90,
+        features: "Mqtt,ClockStep",
+        checks: &["no_loss", "sessions"],
+        signature: Signature::Run(|oracle, _, it| {
+            let offsets = oracle.incidents.clock_offsets(0, it.at);
+            it.copy.is_none_or(|it| it.1.kind == Kind::Session)
+                && offsets.end() - offsets.start() >= 3_600_000
+        }),
+    },
+    KnownFault {
+        name: "restart_keeps_unused_queues",
+        issue: 90,
+        features: "AutoCreate,Kill",
+        checks: &["auto_delete"],
+        signature: Signature::Run(|oracle, _, it| {
+            oracle
+                .incidents
+                .during(0, it.at)
+                .any(|it| it.is(&[Restart]))
+        }),
+    },
+    KnownFault {
+        name: "emptied_queues_never_deleted",
+        issue: 90,
+        features: "AutoCreate,Expiry,Purge",
+        checks: &["auto_delete"],
+        signature: Signature::Run(|_, scenario, _| scenario.features.any(&[Expiry, Purge, Move])),
+    },
+];

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+//! When a confirmed message may be missing.
+
+use super::case::{Case, Excuse, first_of};
+use super::guarantees::{COLUMNS, Guarantee, Way};
+use super::{Event, Incident, Kind, OPEN, Outcome};
+use crate::simulator::clock::MILLISECOND;
+use crate::simulator::feature::Feature::*;
+use crate::simulator::settings::FULL_FROM;
+use crate::simulator::swarm::scenario::{HISTORY_AGE, RING};
+
+impl Case<'_> {
+    /// Whether a consumer must get it, unless there is an excuse.
+    pub fn is_owed(self) -> bool {
+        let is_kept = self.place.kind != Kind::Stream || self.sent.message.is_durable;
+        self.sent.outcome == Outcome::Confirmed && !self.copy.is_filtered && is_kept
+    }
+
+    /// Whether it has ever been on its queue, as far as is known.
+    fn has_arrived(self) -> bool {
+        self.copy.seen_at > 0 || !self.copy.deliveries.is_empty()
+    }
+
+    /// The last time at which it certainly existed. A delivery can be late by as long as its consumer is connected.
+    fn known_at(self) -> u64 {
+        self.copy
+            .deliveries
+            .iter()
+            .map(|it| self.visit(it).from)
+            .fold(self.sent.at.max(self.copy.seen_at), u64::max)
+    }
+
+    /// Whether an incident falls into the time in which it has vanished.
+    pub fn has_vanished_in(self, incident: &Incident) -> bool {
+        self.known_at() < incident.until && incident.from <= self.copy.missed_at.unwrap_or(OPEN)
+    }
+
+    /// The reason for which it may be missing at the time `end`. The caller knows how many messages each purge can explain.
+    pub fn excuse_loss(self, end: u64) -> Option<Excuse> {
+        let end = self.copy.missed_at.unwrap_or(end);
+        let by_setting = first_of([
+            (
+                !self.address.has(Expiry) && self.may_have_expired(end),
+                "excuse.lost.expired_without_address",
+            ),
+            (self.is_replaced_value(), "excuse.lost.last_value"),
+            (
+                self.is_first() && self.address.has(Ring) && self.rivals().count() >= RING,
+                "excuse.lost.ring",
+            ),
+            (self.may_be_dropped(), "excuse.lost.dropped_at_full_address"),
+            (self.is_beyond_retention(end), "excuse.lost.retention"),
+        ]);
+        by_setting.or_else(|| {
+            self.incidents(end)
+                .filter(|it| self.has_vanished_in(it))
+                .find_map(|it| self.loss_by(it))
+        })
+    }
+
+    fn loss_by(self, incident: &Incident) -> Option<Excuse> {
+        let is_new = !self.has_arrived() && incident.settled <= self.sent.confirmed_at;
+        let is_being_sent = is_new && incident.from <= self.sent.confirmed_at;
+        match incident.event {
+            Event::Failure(failure) if self.may_pass(incident.node) => {
+                // A mirror has all that was sent before the sites last agreed, unless that has since moved to another node.
+                let touches = |way| {
+                    way != Way::Mirror
+                        || incident.settled <= self.sent.at
+                        || self.may_change_node(incident.until)
+                };
+                self.ways(incident.until)
+                    .any(|it| it.under(failure) == Guarantee::CanBeLost && touches(it))
+                    .then_some(COLUMNS[failure as usize].2)
+            }
+            Event::Operation(Recreate, place) if place == self.place => {
+                Some("excuse.lost.deleted_queue")
+            }
+            // A commit discards a message for one queue that has been deleted.
+            Event::Operation(Recreate, place)
+                if place.address == self.place.address
+                    && is_being_sent
+                    && self.sent.message.destination.contains("::") =>
+            {
+                Some("excuse.lost.deleted_queue")
+            }
+            // A link keeps the messages for a disabled queue at its source.
+            Event::Operation(Disable, place)
+                if place == self.place
+                    && is_new
+                    && !self.scenario.is_remote(incident.node)
+                    && (is_being_sent || self.scenario.has(Cluster)) =>
+            {
+                Some("excuse.lost.disabled_queue")
+            }
+            Event::Operation(ChangeFilter, place) if place == self.place && is_being_sent => {
+                Some("excuse.lost.changed_filter")
+            }
+            Event::Unsubscribed(place) if place == self.place => Some("excuse.lost.no_subscriber"),
+            Event::FullDisk
+                if is_being_sent
+                    && incident.node == self.sent.node
+                    && self.scenario.disk_full_policy() == "DROP" =>
+            {
+                Some("excuse.lost.dropped_at_full_disk")
+            }
+            Event::SiteReturn
+                if is_being_sent
+                    && self.scenario.has(LoseSource)
+                    && (self.place.kind == Kind::Session || self.place.kind.is_far()) =>
+            {
+                Some("excuse.lost.subscription_not_refilled")
+            }
+            _ => None,
+        }
+    }
+
+    fn may_change_node(self, until: u64) -> bool {
+        self.scenario.has(Cluster)
+            && (self.place.kind == Kind::Session
+                || self
+                    .address
+                    .features
+                    .any(&[Redistribution, DeadLetters, Workers])
+                || self.may_have_expired(until))
+    }
+
+    /// Whether an address with the policy `DROP` can have been full when the message came. A federated address takes its copy as from a producer.
+    fn may_be_dropped(self) -> bool {
+        let until = if self.place.kind.is_far() {
+            OPEN
+        } else {
+            self.sent.confirmed_at
+        };
+        !self.has_arrived()
+            && self
+                .passed()
+                .iter()
+                .filter(|it| it.has(Drop))
+                .any(|address| {
+                    let copies = self.oracle.copies.keys().filter(|(uid, place)| {
+                        *uid != self.uid
+                            && place.address == address.number
+                            && !place.kind.is_side()
+                            && place.kind != Kind::Stream
+                    });
+                    let cases =
+                        copies.filter_map(|it| Self::of(self.oracle, self.scenario, it.0, it.1));
+                    let mut uids = Vec::from_iter(
+                        cases
+                            .filter(|it| it.may_be_queued(self.sent.at, until))
+                            .map(|it| it.uid),
+                    );
+
+                    uids.dedup();
+                    uids.len() as u64 >= FULL_FROM
+                })
+    }
+
+    /// Whether it can have been on its queue at some time within a span.
+    fn may_be_queued(self, from: u64, until: u64) -> bool {
+        let consumed_at = self.consumed_at();
+        // The source of a link or a cluster bridge learns later than the consumer that a message has left.
+        let is_gone = consumed_at
+            < if self.is_linked() || self.scenario.has(Cluster) {
+                self.oracle.incidents.settled_before(from)
+            } else {
+                from
+            }
+            || self.copy.missed_at.is_some_and(|it| it <= from);
+        self.sent.at <= until && (!is_gone || self.excuse_repetition(consumed_at, OPEN).is_some())
+    }
+
+    /// The messages that can have reached its queue behind it.
+    fn rivals(self) -> impl Iterator<Item = Self> {
+        let until = self.copy.missed_at.unwrap_or(OPEN);
+        // As in Artemis, a ring gives up the highest priority first.
+        self.neighbours().filter(move |it| {
+            it.sent.outcome != Outcome::Refused
+                && it.may_be_queued(self.sent.at, until)
+                && (!it.precedes(self) || it.sent.message.priority < self.sent.message.priority)
+        })
+    }
+
+    /// Whether it has certainly reached its queue before another message.
+    fn precedes(self, other: Self) -> bool {
+        let is_direct =
+            !self.scenario.has(Cluster) && !self.is_linked() && !self.address.has(Paging);
+        let limit = if is_direct {
+            other.sent.at
+        } else {
+            self.oracle.incidents.settled_before(other.sent.at)
+        };
+        self.sent.confirmed_at < limit
+            && self.sent.message.due.is_none()
+            && self.excuse_overtaking(OPEN).is_none()
+    }
+
+    fn is_replaced_value(self) -> bool {
+        let key = self.sent.message.key;
+        // A value that was sent before a site was lost must not replace one that was sent afterwards.
+        let is_outdated = |other: Self| {
+            other.incidents(self.sent.at).any(|it| {
+                it.is(&super::Failure::OF_SITES)
+                    && other.sent.confirmed_at <= it.from
+                    && it.until <= self.sent.at
+                    && other.sent.message.due.is_none()
+            })
+        };
+        self.is_first()
+            && self.address.has(LastValue)
+            && key.is_some()
+            && self
+                .rivals()
+                .any(|it| it.sent.message.key == key && !is_outdated(it))
+    }
+
+    /// Whether it was older than its history's limit when the reader came to it.
+    fn is_beyond_retention(self, end: u64) -> bool {
+        let later = self
+            .neighbours()
+            .filter(|it| it.sent.node == self.sent.node && it.sent.at > self.sent.confirmed_at);
+        let passed_at = || {
+            later
+                .flat_map(|it| &it.copy.deliveries)
+                .filter(|it| it.consumed_at.is_some())
+                .map(|it| it.at)
+                .min()
+                .unwrap_or(end)
+        };
+        let is_stamped_early = *self
+            .oracle
+            .incidents
+            .clock_offsets(self.sent.at, self.sent.confirmed_at)
+            .start()
+            < 0;
+        self.place.kind == Kind::Stream
+            && self.address.has(Retention)
+            && (is_stamped_early || passed_at() >= self.sent.at + (HISTORY_AGE - 1) * MILLISECOND)
+    }
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Which messages keep their order, and when one may be overtaken.
+
+use super::case::{Case, Excuse, first_of};
+use super::{Event, Failure, Kind, Outcome};
+use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::scenario::Site;
+
+impl Case<'_> {
+    /// What identifies the messages among which this one must keep its position, if it must.
+    pub fn sequence(self) -> Option<impl Ord + use<>> {
+        let (sent, message) = (self.sent, &self.sent.message);
+        let has_rivals =
+            self.is_first() && self.address.has(Groups) && !self.address.has(Exclusive);
+        let has_position = sent.outcome == Outcome::Confirmed
+            && message.is_durable
+            && !sent.is_late
+            && message.due.is_none()
+            && (!has_rivals || message.group.is_some())
+            && !self.place.kind.is_side()
+            && self.place.kind != Kind::Shared;
+        let colour = message
+            .colour
+            .filter(|_| self.is_first() && self.address.has(Selectors));
+        has_position.then_some((
+            sent.producer,
+            message.priority,
+            colour,
+            message.group.filter(|_| self.is_first()),
+        ))
+    }
+
+    /// The reason for which later messages may have overtaken it by a time.
+    pub fn excuse_overtaking(self, until: u64) -> Option<Excuse> {
+        let (scenario, features, is_queue) = (
+            self.scenario,
+            self.address.features,
+            self.place.kind != Kind::Stream,
+        );
+        let is_retried = self.incidents(until).any(|it| matches!(it.event, Event::Operation(Retry, place) if self.is_behind_divert_of(place.address))) || is_queue && self.has_undergone(Retry, until);
+        let is_refused = features.any(&[Fail, Drop])
+            || self.has_undergone(Disable, until)
+            || self.has_undergone(RemoteFilter, until)
+            || self.has_met(Event::FullDisk, until);
+        let has_several_paths = self.is_first()
+            && (features.has(QueueFederation) || scenario.has(Cluster))
+            || self.place.kind.is_far() && scenario.nodes_of(Site::Remote).len() > 1;
+        let is_pulled = self.place.kind.is_far() || self.is_linked() && scenario.has(PullBridge);
+        first_of([
+            (
+                is_queue && features.has(Redistribution),
+                "excuse.overtaken.redistribution",
+            ),
+            (is_retried, "excuse.overtaken.retry"),
+            (
+                self.is_first() && self.has_undergone(Recreate, until),
+                "excuse.overtaken.deleted_queue",
+            ),
+            (
+                self.is_linked() && has_several_paths,
+                "excuse.overtaken.several_links",
+            ),
+            (
+                self.is_linked() && is_refused,
+                "excuse.overtaken.refused_by_target",
+            ),
+            // The source may not have noticed the loss of the old link.
+            (
+                is_pulled && self.has_suffered(&[Failure::LinkLoss], until),
+                "excuse.overtaken.lost_link",
+            ),
+            (
+                is_queue && self.has_suffered(&[Failure::ScaleDown, Failure::ForgottenNode], until),
+                "excuse.overtaken.node_left",
+            ),
+            (
+                self.has_suffered(&[Failure::SplitBrain], until),
+                "excuse.overtaken.split_brain",
+            ),
+            (
+                self.incidents(until)
+                    .any(|it| it.is(&Failure::OF_SITES) || it.event == Event::SiteReturn),
+                "excuse.overtaken.lost_site",
+            ),
+        ])
+    }
+}

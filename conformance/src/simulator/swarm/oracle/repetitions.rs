@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//! When a message may exist twice.
+
+use super::case::{Case, Excuse};
+use super::guarantees::{COLUMNS, Guarantee, Way};
+use super::{Event, Failure, Incident, Kind};
+use crate::simulator::feature::Feature::*;
+
+impl Case<'_> {
+    /// The reason for which it may arrive at the time `again`, although it has left its queue at the time `first`.
+    pub fn excuse_repetition(self, first: u64, again: u64) -> Option<Excuse> {
+        let ways = self.ways(again);
+        self.incidents(again)
+            .find_map(|incident| match incident.event {
+                Event::Failure(failure)
+                    if self.may_pass(incident.node) || failure == Failure::Restore =>
+                {
+                    ways.clone()
+                        .any(|it| {
+                            it.under(failure) > Guarantee::Once
+                                && self.is_in_doubt(it, incident, first)
+                        })
+                        .then_some(COLUMNS[failure as usize].1)
+                }
+                // As in Artemis, a retry to a queue that is named like its address passes the diverts again.
+                Event::Operation(Retry, place) if self.is_behind_divert_of(place.address) => {
+                    Some("excuse.repeated.retry_through_divert")
+                }
+                _ => None,
+            })
+    }
+
+    pub fn is_behind_divert_of(self, address: usize) -> bool {
+        (self.sent.address..self.place.address).contains(&address)
+    }
+
+    /// Whether a failure can have kept a broker from knowing that the message has left.
+    fn is_in_doubt(self, way: Way, incident: &Incident, left_at: u64) -> bool {
+        let is_recent = incident.settled <= left_at;
+        match way {
+            // Stored offsets are neither mirrored nor merged.
+            Way::Stream => true,
+            // A merge repeats the last page that both brokers have.
+            _ if incident.is(&[Failure::SplitBrain]) => is_recent || self.scenario.has(Paging),
+            _ if !incident.is(&[Failure::SiteOutage, Failure::SiteLoss]) => is_recent,
+            Way::Link if self.place.kind == Kind::First => {
+                let is_delivered = self
+                    .copy
+                    .deliveries
+                    .first()
+                    .is_some_and(|it| it.at <= incident.until);
+                is_recent
+                    && (is_delivered || self.copy.crossed_at.is_some_and(|it| it <= incident.until))
+            }
+            Way::Mirror => {
+                is_recent
+                    && (left_at <= incident.until
+                        || self.may_have_expired(left_at)
+                        || self.address.features.any(&[DeadLetters, Move, Workers]))
+            }
+            _ => is_recent,
+        }
+    }
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Judges all copies at the end of a run, and counts the excuses that they need.
+
+use std::collections::BTreeMap;
+
+use super::case::{Case, Excuse};
+use super::{Event, Failure, Kind, Oracle, Place, known};
+use crate::simulator::check::Violation;
+use crate::simulator::counters::Counters;
+use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::scenario::Scenario;
+
+/// A violation, with what tells whether it is a known fault.
+#[derive(Clone, Debug)]
+pub struct Finding {
+    pub violation: Violation,
+    pub at: u64,
+    pub copy: Option<(usize, Place)>,
+}
+
+struct Verdict<'a> {
+    oracle: &'a Oracle,
+    scenario: &'a Scenario,
+    counters: &'a mut Counters,
+    findings: Vec<Finding>,
+    /// How many losses each purge has explained, by the number of its incident.
+    purged: BTreeMap<usize, u64>,
+}
+
+/// Returns the first violation that is no known fault, and counts the known ones. Losses show only if the queues were drained.
+pub fn judge(
+    oracle: &Oracle,
+    scenario: &Scenario,
+    drained_at: Option<u64>,
+    counters: &mut Counters,
+) -> Result<(), Violation> {
+    let mut verdict = Verdict {
+        oracle,
+        scenario,
+        counters,
+        findings: oracle.findings.clone(),
+        purged: BTreeMap::new(),
+    };
+    let cases = Vec::from_iter(
+        oracle
+            .copies
+            .keys()
+            .filter_map(|it| Case::of(oracle, scenario, it.0, it.1)),
+    );
+    cases.iter().for_each(|it| verdict.check_deliveries(*it));
+    verdict.check_order();
+    verdict.check_groups();
+    if let Some(end) = drained_at {
+        cases
+            .chunk_by(|a, b| (a.uid, a.place.address) == (b.uid, b.place.address))
+            .for_each(|it| verdict.check_fates(it, end));
+    }
+    verdict.findings.sort_by_key(|it| it.at);
+    for finding in verdict.findings {
+        let Some(fault) = known::recognise(&finding, oracle, scenario) else {
+            return Err(finding.violation);
+        };
+        counters
+            .known
+            .entry(fault.name)
+            .or_insert((1, scenario.seed, finding.violation));
+    }
+    Ok(())
+}
+
+impl<'a> Verdict<'a> {
+    fn report(&mut self, case: Case<'_>, at: u64, check: &'static str, what: &str) {
+        let mut violation = self.oracle.violation(check, case.uid, case.place, what);
+        violation.what += &case.story(at);
+        self.findings.push(Finding {
+            violation,
+            at,
+            copy: Some((case.uid, case.place)),
+        });
+    }
+
+    /// Counts an excuse. Returns whether there is one.
+    fn accept(&mut self, excuse: Option<Excuse>) -> bool {
+        excuse.inspect(|it| self.counters.hit(it)).is_some()
+    }
+
+    fn check_deliveries(&mut self, case: Case<'_>) {
+        let deliveries = &case.copy.deliveries;
+        for (number, delivery) in deliveries.iter().enumerate() {
+            if self.oracle.outlived_at.is_some_and(|it| it <= delivery.at) {
+                let is_stamped_late = *self
+                    .oracle
+                    .incidents
+                    .clock_offsets(case.sent.at, case.sent.confirmed_at)
+                    .end()
+                    > 0;
+                if !self.accept(is_stamped_late.then_some("excuse.retained.wrong_clock")) {
+                    self.report(case, delivery.at, "retention", "has outlived its age limit");
+                }
+                continue;
+            }
+            if let Err((check, what)) = case.check_delivery(number) {
+                self.report(case, delivery.at, check, &what);
+            }
+            let visit = case.visit(delivery);
+            let may_move = || {
+                case.address.features.any(&[Redistribution, Retry])
+                    || case.is_linked()
+                    || matches!(case.place.kind, Kind::Session | Kind::Shared | Kind::Stream)
+                    || case.excuse_overtaking(delivery.at).is_some()
+            };
+            // A second copy also shows as a redelivery from another node or with another id.
+            let first = deliveries[..number].iter().find(|it| {
+                let earlier = case.visit(it);
+                it.consumed_at
+                    .is_some_and(|at| at <= delivery.at || delivery.consumed_at.is_some())
+                    || (earlier.node != visit.node
+                        || earlier.shows_ids && visit.shows_ids && it.tag != delivery.tag)
+                        && !may_move()
+            });
+            if let Some(first) = first.filter(|_| !case.place.kind.is_side())
+                && !self.accept(case.excuse_repetition(first.at, delivery.at))
+            {
+                self.report(case, delivery.at, "duplicates", "arrived twice");
+            }
+        }
+    }
+
+    /// Checks that each copy of a message at one address has had one fate. A side queue does not tell which queue has given it up.
+    fn check_fates(&mut self, cases: &[Case<'_>], end: u64) {
+        let sides = || {
+            cases
+                .iter()
+                .filter(|it| it.place.kind.is_side())
+                .flat_map(|it| &it.copy.deliveries)
+        };
+        let acknowledged = || sides().filter(|it| it.is_acknowledged);
+        // Workers and operators take only from the first queue.
+        let of_first = acknowledged()
+            .filter(|it| matches!(cases[0].visit(it).place.kind, Kind::Moved | Kind::Done))
+            .count();
+        let mut substitutes = acknowledged().count() - of_first;
+        let has_substitute = substitutes > 0;
+        let mut surplus = sides().filter(|it| it.consumed_at.is_some()).count();
+        let mut missing = Vec::new();
+        for &case in cases.iter().filter(|it| !it.place.kind.is_side()) {
+            // A worker's acknowledgement counts by its result.
+            let mut own = case
+                .copy
+                .deliveries
+                .iter()
+                .filter(|it| !case.visit(it).is_worker);
+            if case.place.kind != Kind::Stream && !own.clone().any(|it| it.consumed_at.is_some()) {
+                surplus = surplus.saturating_sub(1);
+            }
+            self.counters
+                .add("check.promises_kept", case.is_owed().into());
+            // The subscriptions of the remote site can share one queue at the main site.
+            if case.is_owed()
+                && !own.any(|it| it.is_acknowledged)
+                && !(case.is_first() && of_first > 0)
+                && !(case.place.kind.is_far() && has_substitute)
+            {
+                missing.push((case, case.excuse_loss(end)));
+            }
+        }
+        missing.sort_by_key(|(case, excuse)| {
+            (
+                excuse.is_some(),
+                case.is_linked() || matches!(case.place.kind, Kind::Session | Kind::Shared),
+            )
+        });
+        for (case, excuse) in missing {
+            if case.place.kind != Kind::Stream && substitutes > 0 {
+                substitutes -= 1;
+                continue;
+            }
+            let excuse = excuse.or_else(|| self.purge_of(case));
+            if !self.accept(excuse) {
+                self.report(
+                    case,
+                    case.copy.missed_at.unwrap_or(end),
+                    "no_loss",
+                    "is lost",
+                );
+            }
+        }
+        let mut queues = cases
+            .iter()
+            .filter(|it| !it.place.kind.is_side() && it.place.kind != Kind::Stream);
+        if surplus > 0
+            && !self.accept(queues.find_map(|it| it.excuse_repetition(it.consumed_at(), end)))
+        {
+            let case = cases.iter().find(|it| it.is_linked()).unwrap_or(&cases[0]);
+            self.report(
+                *case,
+                end,
+                "duplicates",
+                "was given up more often than it was queued",
+            );
+        }
+    }
+
+    /// A purge explains as many losses as it has reported.
+    fn purge_of(&mut self, case: Case<'_>) -> Option<Excuse> {
+        let (number, _) = self
+            .oracle
+            .incidents
+            .all
+            .iter()
+            .enumerate()
+            .find(|(number, it)| {
+                it.event == Event::Operation(Purge, case.place)
+                    && case.has_vanished_in(it)
+                    && self.purged.get(number).copied().unwrap_or(0) < it.count.unwrap_or(u64::MAX)
+            })?;
+        *self.purged.entry(number).or_default() += 1;
+        Some("excuse.lost.purge")
+    }
+
+    /// Each delivery with its visit and its time.
+    fn arrivals(&self) -> impl Iterator<Item = (Case<'a>, usize, u64)> + use<'a> {
+        let (oracle, scenario) = (self.oracle, self.scenario);
+        oracle.arrivals.iter().filter_map(move |&(uid, visit)| {
+            let case = Case::of(oracle, scenario, uid, oracle.visits[visit].place)?;
+            Some((
+                case,
+                visit,
+                case.copy.deliveries.iter().find(|it| it.visit == visit)?.at,
+            ))
+        })
+    }
+
+    /// Checks that each node has first delivered the messages of each producer in order.
+    fn check_order(&mut self) {
+        let (mut last, mut seen) = (BTreeMap::new(), std::collections::BTreeSet::new());
+        for (case, visit, at) in self
+            .arrivals()
+            .filter(|it| seen.insert((it.0.uid, it.0.place)))
+        {
+            let node = self.oracle.visits[visit].node;
+            let before = case
+                .sequence()
+                .and_then(|it| last.insert((case.place, node, it), case.uid));
+            if let Some(before) = before.filter(|it| *it > case.uid)
+                && !self.accept(case.excuse_overtaking(at))
+            {
+                self.report(
+                    case,
+                    at,
+                    "order",
+                    &format!("arrived on node {node} after message {before}"),
+                );
+            }
+        }
+    }
+
+    /// Checks that a group or an exclusive queue keeps its consumer while that stays, and that a grouping handler keeps a group on one node.
+    fn check_groups(&mut self) {
+        let (mut owners, mut nodes, visits) =
+            (BTreeMap::new(), BTreeMap::new(), &self.oracle.visits);
+        for (case, number, at) in self.arrivals().filter(|it| it.0.is_first()) {
+            let (visit, is_exclusive, group) = (
+                &visits[number],
+                case.address.has(Exclusive),
+                case.sent.message.group,
+            );
+            if is_exclusive || group.is_some() {
+                self.counters.hit("check.groups");
+                let owner = owners.insert(
+                    (case.place, visit.machine, group.filter(|_| !is_exclusive)),
+                    number,
+                );
+                if owner.is_some_and(|it| it != number && visits[it].until > at)
+                    && !case.has_undergone(Recreate, at)
+                {
+                    self.report(
+                        case,
+                        at,
+                        "groups",
+                        "went to another consumer than the previous message",
+                    );
+                }
+            }
+            // A commit that is finished after a restart cannot wait for the handler.
+            let is_assigned = self.scenario.has(GroupingHandler)
+                && group.is_some()
+                && !case.sent.is_late
+                && !case.is_linked()
+                && !case
+                    .address
+                    .features
+                    .any(&[AutoCreate, Filter, Disable, Recreate, Retry]);
+            let has_moved = || {
+                self.oracle.incidents.during(0, at).any(|it| {
+                    matches!(it.event, Event::Failure(_))
+                        && !it.is(&[Failure::LinkLoss, Failure::Restart])
+                })
+            };
+            if is_assigned
+                && nodes
+                    .insert((case.place, group), visit.node)
+                    .is_some_and(|it| it != visit.node)
+                && !has_moved()
+            {
+                self.report(case, at, "groups", "arrived on another node than its group");
+            }
+        }
+    }
+}
