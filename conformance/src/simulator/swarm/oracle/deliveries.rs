@@ -173,9 +173,17 @@ impl Case<'_> {
                 .features
                 .any(&[Redistribution, CoreBridge, AmqpBridge, QueueFederation])
                 && self.excuse_repetition(delivery.at, delivery.at).is_none();
+        // A second copy has a count of its own.
+        let is_doubled = self
+            .copy
+            .deliveries
+            .iter()
+            .filter(|it| it.is_acknowledged)
+            .count()
+            > 1;
         let failed = self.copy.deliveries[..number]
             .iter()
-            .filter(|it| stays && !it.is_acknowledged)
+            .filter(|it| stays && !is_doubled && !it.is_acknowledged)
             .filter(is_counted)
             .count();
         forbid(

@@ -148,11 +148,11 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_failback_strands_messages",
         issue: 88,
         features: "DualMirror,TakeOver,QueueFederation",
-        checks: &["stranded", "stuck"],
+        checks: &["stranded", "stuck", "last_value"],
         signature: Signature::Run(|oracle, scenario, it| {
             scenario.has(DualMirror)
                 && oracle.incidents.has(0, Event::SiteReturn)
-                && (it.violation.check == "stranded" || it.violation.what.starts_with("federat"))
+                && (it.violation.check != "stuck" || it.violation.what.starts_with("federat"))
         }),
     },
     KnownFault {

@@ -5,10 +5,16 @@ use super::case::{Case, Excuse};
 use super::guarantees::{COLUMNS, Guarantee, Way};
 use super::{Event, Failure, Incident, Kind};
 use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::scenario::Address;
 
 impl Case<'_> {
     /// The reason for which it may arrive at the time `again`, although it has left its queue at the time `first`.
     pub fn excuse_repetition(self, first: u64, again: u64) -> Option<Excuse> {
+        let returns =
+            |it: &&Address| it.has(QueueFederation) && self.scenario.has(TwoWayFederation);
+        if self.place.kind == Kind::Stream && returns(&self.address) {
+            return Some("excuse.repeated.history_of_returned_message");
+        }
         let ways = self.ways(again);
         self.incidents(again)
             .find_map(|incident| match incident.event {

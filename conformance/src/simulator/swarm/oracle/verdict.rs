@@ -267,13 +267,17 @@ impl<'a> Verdict<'a> {
             );
             if is_exclusive || group.is_some() {
                 self.counters.hit("check.groups");
-                let owner = owners.insert(
-                    (case.place, visit.machine, group.filter(|_| !is_exclusive)),
-                    number,
-                );
-                if owner.is_some_and(|it| it != number && visits[it].until > at)
-                    && !case.has_undergone(Recreate, at)
-                {
+                let owner = owners
+                    .entry((case.place, visit.machine, group.filter(|_| !is_exclusive)))
+                    .or_insert(number);
+                if visits[*owner].until <= at || case.has_undergone(Recreate, at) {
+                    *owner = number;
+                }
+                // A message that the owner does not select goes to another consumer.
+                let is_selected = visits[*owner]
+                    .colour
+                    .is_none_or(|it| Some(it) == case.sent.message.colour);
+                if *owner != number && is_selected {
                     self.report(
                         case,
                         at,
@@ -282,7 +286,8 @@ impl<'a> Verdict<'a> {
                     );
                 }
             }
-            // A commit that is finished after a restart cannot wait for the handler.
+            // A commit that is finished after a restart cannot wait for the handler. A message that the group's queue does not
+            // take goes to another.
             let is_assigned = self.scenario.has(GroupingHandler)
                 && group.is_some()
                 && !case.sent.is_late
@@ -290,7 +295,7 @@ impl<'a> Verdict<'a> {
                 && !case
                     .address
                     .features
-                    .any(&[AutoCreate, Filter, Disable, Recreate, Retry]);
+                    .any(&[AutoCreate, Filter, Disable, Drop, Recreate, Retry]);
             let has_moved = || {
                 self.oracle.incidents.during(0, at).any(|it| {
                     matches!(it.event, Event::Failure(_))
