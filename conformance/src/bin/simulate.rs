@@ -72,6 +72,10 @@ fn survey(first: u64, end: u64) -> ExitCode {
         let options = Options {
             seed,
             quiet: true,
+            features: std::env::var("F").ok().map(|it| it.parse().unwrap()),
+            planted: Planted::ALL
+                .into_iter()
+                .find(|it| Ok(format!("{it:?}")) == std::env::var("P")),
             ..Options::default()
         };
         let r = world::run(&options);

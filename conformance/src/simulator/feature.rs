@@ -101,7 +101,7 @@ features! {
     ManyFilters: Address, [Topic], "so many filtered queues that they get an index";
     SameName: Address, [Topic], "a subscription that is named like its topic";
     SharedSubscription: Address, [Topic], "a shared MQTT subscription";
-    Resubscribe: Address, [Mqtt], "an MQTT session that ends and begins";
+    Resubscribe: Address, [Mqtt], "an MQTT subscription that ends and begins";
     Retention: Address, [History], "an age limit of a history";
     RemoteDivert: Address, [], "an exclusive divert at a bridge's target";
     RemoteFilter: Address, [], "a filter that comes and goes at a link's target";

@@ -23,6 +23,7 @@ pub struct Connection {
     pub protocol: Protocol,
     pub unit: Unit,
     pub is_ready: bool,
+    pub is_lost: bool,
     wire: Box<dyn Wire>,
     input: BytesMut,
 }
@@ -71,6 +72,7 @@ impl Connection {
             protocol,
             unit,
             is_ready: false,
+            is_lost: false,
             wire,
             input: BytesMut::new(),
         })
@@ -114,6 +116,11 @@ impl Connection {
             hosts.write(self.id, &out);
         }
         Ok(replies)
+    }
+
+    /// Whether the connection has ended without a reason in its protocol, or its broker has stopped serving.
+    pub fn has_ended(&self, hosts: &Hosts) -> bool {
+        self.is_lost || !hosts.machines[self.machine].serves()
     }
 
     pub fn close(self, hosts: &mut Hosts) {

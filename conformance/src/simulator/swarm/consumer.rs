@@ -239,6 +239,25 @@ impl Consumer {
                 if self.is_guest {
                     oracle.note(self.place.address, Permissions);
                 }
+                let features = hosts.layout.scenario.addresses[self.place.address].features;
+                let may_be_refused = self.is_guest
+                    || self.place.kind == Kind::Session
+                    || self.place.kind == Kind::First
+                        && features.any(&[AutoCreate, Recreate, SameName, Workers]);
+                if !may_be_refused
+                    && self
+                        .connection
+                        .as_ref()
+                        .is_some_and(|it| !it.has_ended(hosts))
+                {
+                    return Err(Violation::new(
+                        "refusal",
+                        format!(
+                            "node {} refuses the consumer of {:?}: {why}",
+                            self.node, self.place
+                        ),
+                    ));
+                }
                 self.failure = why;
                 self.disconnect(hosts, oracle);
             }

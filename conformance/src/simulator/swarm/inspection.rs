@@ -216,7 +216,7 @@ fn is_lasting(hosts: &Hosts, node: usize, queue: &str) -> bool {
     let scenario = &hosts.layout.scenario;
     let is_of_address = scenario.addresses.iter().any(|address| {
         Place::all_of(address, scenario).any(|place| match place.kind {
-            Kind::Session => address.has_session && queue.starts_with(&address.part("device")),
+            Kind::Session => address.is_subscribed && queue.starts_with(&address.part("device")),
             Kind::Filtered(_) => queue.starts_with(&address.part("filtered")),
             Kind::First if queue == address.part("bridged") => true,
             Kind::Moved => queue == address.part("moved"),

@@ -127,6 +127,7 @@ pub fn listings(hosts: &Hosts, site: Site) -> Vec<Listing> {
                 );
                 Some(Listing {
                     place,
+                    node,
                     is_remote: scenario.is_remote(node),
                     is_partial: content.is_partial(),
                     uids: content.uids,

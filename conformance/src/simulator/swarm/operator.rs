@@ -11,6 +11,7 @@ use hind_model::site::mirror::queue_name;
 use super::diagnosis::expect_cause;
 use super::inspection;
 use super::message::COLOURS;
+use super::monitor;
 use super::oracle::{Event, Failure, Kind, Place};
 use super::scenario::Site;
 use super::world::World;
@@ -154,6 +155,13 @@ impl Operator {
             ),
             _ => unreachable!("{feature:?} is no operation"),
         };
+        if matches!(feature, Purge | Recreate) {
+            world.oracle.list(
+                now - 1,
+                &monitor::listings(&world.hosts, world.scenario().serving),
+                false,
+            );
+        }
         let ticket = world.hosts.invoke(node, resource, operation, parameters);
         if let Some(ticket) = ticket {
             if matches!(feature, Purge | Move | Retry) {

@@ -72,7 +72,9 @@ impl Producer {
             && protocol != Protocol::Mqtt
             && self.repeats.is_empty()
             && random.chance(10);
-        self.node = scenario.serving_node(self.number);
+        // A client of a cluster may repeat its messages on another node.
+        let fails_over = !self.repeats.is_empty() && random.chance(20);
+        self.node = scenario.serving_node(self.number + usize::from(fails_over));
         if scenario.has(ClientClocks) {
             self.clock_offset = if random.chance(50) {
                 0
@@ -95,9 +97,12 @@ impl Producer {
         };
         let commits = connection.unit == Unit::Single || hosts.random.chance(85);
         self.pending = std::mem::take(&mut self.repeats);
-        self.pending
-            .iter()
-            .for_each(|it| oracle.sent[*it].repeated_on = Some(self.node));
+        for uid in &self.pending {
+            let sent = &mut oracle.sent[*uid];
+            if sent.repeated_on.is_none() || self.node != sent.node {
+                sent.repeated_on = Some(self.node);
+            }
+        }
         let count = self.quota.min(1 + hosts.random.index(4));
         self.quota -= count;
         for uid in (oracle.sent.len()..).take(count) {
@@ -196,7 +201,14 @@ impl Producer {
                 }
             }
             Reply::Refused(_, why) | Reply::Failed(why) => {
-                if self.is_undisturbed && !self.is_guest && !scenario.features.any(&[Fail, Drop]) {
+                let has_cause = connection.has_ended(hosts)
+                    || scenario
+                        .features
+                        .any(&[FullDisk, Recreate, GroupingHandler, Exhaustion]);
+                if (self.is_undisturbed || !has_cause)
+                    && !self.is_guest
+                    && !scenario.features.any(&[Fail, Drop])
+                {
                     return Err(Violation::new(
                         "refusal",
                         format!("node {} refuses a producer: {why}", self.node),

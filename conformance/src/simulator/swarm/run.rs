@@ -101,7 +101,7 @@ fn start(world: &mut World) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Begins and ends MQTT sessions, and waits until each subscription is known everywhere.
+/// Begins and ends the subscriptions of MQTT sessions, and waits until each subscription is known everywhere.
 fn subscribe(world: &mut World) -> Result<(), Violation> {
     for address in world
         .scenario()
@@ -110,9 +110,9 @@ fn subscribe(world: &mut World) -> Result<(), Violation> {
         .into_iter()
         .filter(|it| it.has(Resubscribe))
     {
-        let has_session = world.hosts.random.chance(60);
-        world.hosts.layout.scenario.addresses[address.number].has_session = has_session;
-        if address.has_session && !has_session {
+        let is_subscribed = world.hosts.random.chance(60);
+        world.hosts.layout.scenario.addresses[address.number].is_subscribed = is_subscribed;
+        if !is_subscribed {
             let any = world.hosts.random.index(6);
             let node = world.scenario().serving_node(any);
             world.oracle.incidents.begin(
@@ -144,7 +144,7 @@ fn subscribe(world: &mut World) -> Result<(), Violation> {
                 .filter_map(|it| match it.event {
                     Event::Unsubscribed(place)
                         if place.kind == Kind::Shared
-                            || world.scenario().addresses[place.address].has_session =>
+                            || world.scenario().addresses[place.address].is_subscribed =>
                     {
                         Some(place)
                     }

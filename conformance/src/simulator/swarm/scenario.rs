@@ -45,8 +45,8 @@ pub struct Address {
     pub rejected: Option<&'static str>,
     /// The same for its queue at the remote site.
     pub rejected_remotely: Option<&'static str>,
-    /// Its MQTT client wants its session.
-    pub has_session: bool,
+    /// Its MQTT client wants its subscription.
+    pub is_subscribed: bool,
 }
 
 impl Address {
@@ -286,7 +286,7 @@ impl Scenario {
             features,
             rejected: features.has(Filter).then_some(COLOURS[0]),
             rejected_remotely: None,
-            has_session: features.has(Mqtt) && !features.has(Resubscribe),
+            is_subscribed: features.has(Mqtt) && !features.has(Resubscribe),
         };
         all.into_iter().enumerate().map(address).collect()
     }

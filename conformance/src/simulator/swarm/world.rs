@@ -26,7 +26,7 @@ use crate::simulator::hosts::acceptors::Protocol;
 /// A wait that takes longer in virtual time is stuck.
 const WAIT_MAX: u64 = 45_000 * MILLISECOND;
 /// A run with more steps is in a busy loop.
-const STEPS_MAX: u64 = 1_500_000;
+const STEPS_MAX: u64 = 600_000;
 /// How often a wait looks at the brokers.
 const POLL: u64 = 50 * MILLISECOND;
 const PRODUCERS: usize = 3;
@@ -161,7 +161,7 @@ impl World {
             let scenario = &self.hosts.layout.scenario;
             consumer.duty = match consumer.place.kind {
                 _ if stays => Duty::Drain,
-                Kind::Session if !scenario.addresses[consumer.place.address].has_session => {
+                Kind::Session if !scenario.addresses[consumer.place.address].is_subscribed => {
                     Duty::Leave
                 }
                 _ => duty(scenario, consumer),
@@ -316,7 +316,10 @@ impl World {
         ) {
             (None, _) => Ok(Vec::new()),
             (Some(it), Some(bytes)) => it.read(bytes, hosts),
-            (Some(_), None) => Ok(vec![Reply::Failed("the connection has ended".to_owned())]),
+            (Some(it), None) => {
+                it.is_lost = true;
+                Ok(vec![Reply::Failed("the connection has ended".to_owned())])
+            }
         };
         for producer in &mut self.producers {
             for reply in read(&mut producer.connection, hosts)? {

@@ -135,7 +135,10 @@ impl File<'_> {
         ];
         let own = [
             shared.concat(),
-            tag("auto-create-queues", is_auto) + &tag("auto-delete-queues", is_auto),
+            tag(
+                "auto-create-queues",
+                is_auto || is_main && it.has(SameName) && !it.has(Recreate),
+            ) + &tag("auto-delete-queues", is_auto),
             // An address that is deleted forgets its duplicate ids.
             tag("auto-delete-addresses", is_auto && !it.has(DuplicateIds)),
             when(

@@ -179,7 +179,8 @@ impl<'a> Case<'a> {
             || self.address.has(QueueFederation)
                 && (self.address.has(DeadLetters)
                     || self.scenario.nodes_of(Site::Remote).len() > 1);
-        self.is_linked() && self.is_first() && has_rival
+        let is_two_way = self.address.has(QueueFederation) && self.scenario.has(TwoWayFederation);
+        self.is_linked() && self.is_first() && has_rival && !is_two_way
             || self.may_have_expired(until) && (self.is_linked() || self.is_clustered())
     }
 

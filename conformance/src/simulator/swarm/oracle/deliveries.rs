@@ -38,6 +38,11 @@ impl Case<'_> {
             "passed a selector that rejects it",
         )?;
         self.check_time(delivery)?;
+        forbid(
+            self.is_outdated(self.visit(delivery).from),
+            "last_value",
+            "arrived after a newer value had replaced it",
+        )?;
         if self.place.kind == Kind::Dead
             && !self.has_suffered(&[Failure::ForgottenNode, Failure::ScaleDown], delivery.at)
             && !self.has_undergone(Recreate, delivery.at)

@@ -66,7 +66,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
         name: "full_disk_drops_linked_messages",
         issue: 87,
-        features: "CoreBridge,FullDisk",
+        features: "AmqpBridge,QueueFederation,FullDisk",
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.scenario.disk_full_policy() == "DROP"
@@ -85,7 +85,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
         name: "mirror_splits_transaction",
         issue: 88,
-        features: "SyncMirror,Workers",
+        features: "SyncMirror,Workers,Stomp",
         checks: &["jobs", "no_loss"],
         signature: Signature::Copy(|it, at| {
             it.copy
@@ -117,9 +117,14 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_restored_source_ends_subscription",
         issue: 88,
         features: "LoseSource,Resubscribe",
-        checks: &["no_loss"],
+        checks: &["no_loss", "order"],
         signature: Signature::Copy(|it, at| {
-            it.place.kind == Kind::Session && it.has_suffered(&[Restore], at)
+            it.place.kind == Kind::Session
+                && it
+                    .oracle
+                    .incidents
+                    .during(0, at)
+                    .any(|it| it.is(&[Restore]))
         }),
     },
     KnownFault {
@@ -217,7 +222,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
         name: "shared_subscription_loses_at_crash",
         issue: 89,
-        features: "Cluster,SharedSubscription,Kill",
+        features: "Cluster,SharedSubscription,Kill,PowerLoss",
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Shared
@@ -232,7 +237,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Session
-                && it.scenario.has(Cluster)
+                && it.scenario.features.any(&[Cluster, Resubscribe])
                 && it.has_suffered(&[SplitBrain], at)
         }),
     },
@@ -269,6 +274,22 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
+        name: "federation_links_overlap",
+        issue: 89,
+        features: "AddressFederation,Wildcard,Kill",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            it.place.kind.is_far()
+                && (it.address.has(Wildcard) || it.scenario.has(RemoteCluster))
+                && (it.scenario.has(CoreFederation)
+                    || it
+                        .oracle
+                        .incidents
+                        .during(0, at)
+                        .any(|lost| lost.is(&[LinkLoss]) && it.scenario.is_remote(lost.node)))
+        }),
+    },
+    KnownFault {
         name: "two_way_federation_doubles",
         issue: 89,
         features: "QueueFederation,TwoWayFederation,Reset",
@@ -288,24 +309,20 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         signature: Signature::Copy(|it, at| it.is_linked() && it.has_suffered(&[ScaleDown], at)),
     },
     KnownFault {
+        name: "duplicate_id_unknown_on_other_node",
+        issue: 89,
+        features: "Cluster,DuplicateIds",
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, _| {
+            it.scenario.has(Cluster) && it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
+        }),
+    },
+    KnownFault {
         name: "replaced_last_value_returns",
         issue: 89,
         features: "LastValue,Kill",
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.is_first()
-                && it.address.has(LastValue)
-                && it.has_suffered(&[Restart], at)
-                && it.sent.message.key.is_some()
-                && it.neighbours().any(|older| {
-                    older.sent.message.key == it.sent.message.key
-                        && older
-                            .copy
-                            .deliveries
-                            .iter()
-                            .any(|last| last.at > it.sent.at)
-                })
-        }),
+        checks: &["last_value"],
+        signature: Signature::Copy(|it, at| it.has_suffered(&[Restart], at)),
     },
     KnownFault {
         name: "backup_restarts_fill_disk",

@@ -3,7 +3,7 @@
 
 use super::case::{Case, Excuse, first_of};
 use super::guarantees::{COLUMNS, Guarantee, Way};
-use super::{Event, Incident, Kind, OPEN, Outcome};
+use super::{Event, Failure, Incident, Kind, OPEN, Outcome};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::*;
 use crate::simulator::settings::FULL_FROM;
@@ -33,6 +33,24 @@ impl Case<'_> {
     /// Whether an incident falls into the time in which it has vanished.
     pub fn has_vanished_in(self, incident: &Incident) -> bool {
         self.known_at() < incident.until && incident.from <= self.copy.missed_at.unwrap_or(OPEN)
+    }
+
+    /// Whether it can have been on the node of an operation.
+    pub fn may_have_reached(self, operation: &Incident) -> bool {
+        let moves = self
+            .address
+            .features
+            .any(&[Redistribution, QueueFederation, Retry])
+            || self.has_suffered(
+                &[
+                    Failure::ScaleDown,
+                    Failure::SplitBrain,
+                    Failure::SiteOutage,
+                    Failure::SiteLoss,
+                ],
+                operation.until,
+            );
+        moves || self.copy.seen_on.is_none_or(|it| it == operation.node)
     }
 
     /// The reason for which it may be missing at the time `end`. The caller knows how many messages each purge can explain.
@@ -73,7 +91,9 @@ impl Case<'_> {
                     .any(|it| it.under(failure) == Guarantee::CanBeLost && touches(it))
                     .then_some(COLUMNS[failure as usize].2)
             }
-            Event::Operation(Recreate, place) if place == self.place => {
+            Event::Operation(Recreate, place)
+                if place == self.place && self.may_have_reached(incident) =>
+            {
                 Some("excuse.lost.deleted_queue")
             }
             // A commit discards a message for one queue that has been deleted.
@@ -97,9 +117,13 @@ impl Case<'_> {
                 Some("excuse.lost.changed_filter")
             }
             Event::Unsubscribed(place) if place == self.place => Some("excuse.lost.no_subscriber"),
+            Event::FullDisk if self.place.kind == Kind::Stream => {
+                Some("excuse.lost.history_at_full_disk")
+            }
             Event::FullDisk
                 if is_being_sent
-                    && incident.node == self.sent.node
+                    && [Some(self.sent.node), self.sent.repeated_on]
+                        .contains(&Some(incident.node))
                     && self.scenario.disk_full_policy() == "DROP" =>
             {
                 Some("excuse.lost.dropped_at_full_disk")
@@ -196,12 +220,31 @@ impl Case<'_> {
             && self.excuse_overtaking(OPEN).is_none()
     }
 
+    /// Whether a newer value has certainly reached its queue by a time. A queue replaces a paged value only when it reads the page.
+    pub fn is_outdated(self, by: u64) -> bool {
+        let key = self.sent.message.key;
+        let is_alone = self.is_first()
+            && self.address.has(LastValue)
+            && key.is_some()
+            && !self.is_linked()
+            && !self.scenario.features.any(&[Cluster, Paging]);
+        is_alone
+            && self.neighbours().any(|it| {
+                it.sent.message.key == key
+                    && it.sent.message.is_durable
+                    && it.sent.message.due.is_none()
+                    && it.sent.confirmed_at < by
+                    && it.has_arrived()
+                    && self.precedes(it)
+            })
+    }
+
     fn is_replaced_value(self) -> bool {
         let key = self.sent.message.key;
         // A value that was sent before a site was lost must not replace one that was sent afterwards.
-        let is_outdated = |other: Self| {
+        let is_stale = |other: Self| {
             other.incidents(self.sent.at).any(|it| {
-                it.is(&super::Failure::OF_SITES)
+                it.is(&Failure::OF_SITES)
                     && other.sent.confirmed_at <= it.from
                     && it.until <= self.sent.at
                     && other.sent.message.due.is_none()
@@ -212,7 +255,7 @@ impl Case<'_> {
             && key.is_some()
             && self
                 .rivals()
-                .any(|it| it.sent.message.key == key && !is_outdated(it))
+                .any(|it| it.sent.message.key == key && !is_stale(it))
     }
 
     /// Whether it was older than its history's limit when the reader came to it.

@@ -53,7 +53,7 @@ pub struct Sent {
     pub confirmed_at: u64,
     /// It was sent again or committed by recovery, so it has no certain position among its producer's messages.
     pub is_late: bool,
-    /// The last node to which it was sent again with its duplicate id.
+    /// A node to which it was sent again with its duplicate id: another than the first, if there was one.
     pub repeated_on: Option<usize>,
 }
 
@@ -90,8 +90,9 @@ struct Copy {
     /// A filter rejects it, unless the filter was being changed.
     is_filtered: bool,
     deliveries: Vec<Delivery>,
-    /// When an operator has last seen it on a queue.
+    /// When an operator has last seen it on a queue, and on which node.
     seen_at: u64,
+    seen_on: Option<usize>,
     /// When an operator has first missed it since, although the brokers had settled.
     missed_at: Option<u64>,
     /// When it may first have been seen at the remote site.
@@ -102,6 +103,7 @@ struct Copy {
 #[derive(Debug)]
 pub struct Listing {
     pub place: Place,
+    pub node: usize,
     pub is_remote: bool,
     pub uids: Vec<usize>,
     /// The queue has further messages in pages.
@@ -249,8 +251,8 @@ impl Oracle {
             if own().filter(may_have).any(|it| it.is_remote) {
                 copy.crossed_at.get_or_insert(at);
             }
-            if own().any(|it| it.uids.contains(&uid)) {
-                (copy.seen_at, copy.missed_at) = (at, None);
+            if let Some(listing) = own().find(|it| it.uids.contains(&uid)) {
+                (copy.seen_at, copy.seen_on, copy.missed_at) = (at, Some(listing.node), None);
             } else if is_complete
                 && !place.kind.is_far()
                 && own().next().is_some()

@@ -15,6 +15,7 @@ impl Case<'_> {
         let has_position = sent.outcome == Outcome::Confirmed
             && message.is_durable
             && !sent.is_late
+            && sent.repeated_on.is_none_or(|it| it == sent.node)
             && message.due.is_none()
             && (!has_rivals || message.group.is_some())
             && !self.place.kind.is_side()
@@ -24,6 +25,7 @@ impl Case<'_> {
             .filter(|_| self.is_first() && self.address.has(Selectors));
         has_position.then_some((
             sent.producer,
+            sent.node,
             message.priority,
             colour,
             message.group.filter(|_| self.is_first()),
@@ -50,6 +52,10 @@ impl Case<'_> {
             (
                 is_queue && features.has(Redistribution),
                 "excuse.overtaken.redistribution",
+            ),
+            (
+                self.may_be_routed_again(),
+                "excuse.overtaken.returned_by_federation",
             ),
             (is_retried, "excuse.overtaken.retry"),
             (

@@ -5,15 +5,12 @@ use super::case::{Case, Excuse};
 use super::guarantees::{COLUMNS, Guarantee, Way};
 use super::{Event, Failure, Incident, Kind};
 use crate::simulator::feature::Feature::*;
-use crate::simulator::swarm::scenario::Address;
 
 impl Case<'_> {
     /// The reason for which it may arrive at the time `again`, although it has left its queue at the time `first`.
     pub fn excuse_repetition(self, first: u64, again: u64) -> Option<Excuse> {
-        let returns =
-            |it: &&Address| it.has(QueueFederation) && self.scenario.has(TwoWayFederation);
-        if self.place.kind == Kind::Stream && returns(&self.address) {
-            return Some("excuse.repeated.history_of_returned_message");
+        if self.may_be_routed_again() {
+            return Some("excuse.repeated.returned_by_federation");
         }
         let ways = self.ways(again);
         self.incidents(again)
@@ -33,6 +30,15 @@ impl Case<'_> {
                     Some("excuse.repeated.retry_through_divert")
                 }
                 _ => None,
+            })
+    }
+
+    /// A message that federation brings back is routed again: into the history, and through diverts.
+    pub fn may_be_routed_again(self) -> bool {
+        self.scenario.has(TwoWayFederation)
+            && self.passed().iter().any(|it| {
+                it.has(QueueFederation)
+                    && (it.number != self.place.address || self.place.kind == Kind::Stream)
             })
     }
 

@@ -212,6 +212,7 @@ impl<'a> Verdict<'a> {
             .find(|(number, it)| {
                 it.event == Event::Operation(Purge, case.place)
                     && case.has_vanished_in(it)
+                    && case.may_have_reached(it)
                     && self.purged.get(number).copied().unwrap_or(0) < it.count.unwrap_or(u64::MAX)
             })?;
         *self.purged.entry(number).or_default() += 1;

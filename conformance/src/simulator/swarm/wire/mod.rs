@@ -38,7 +38,7 @@ pub enum Purpose {
     },
     /// It commits all prepared XA branches.
     Recover,
-    /// It ends an MQTT session.
+    /// It replaces an MQTT session by one without subscriptions.
     Unsubscribe,
 }
 

@@ -33,7 +33,11 @@ impl Mqtt {
             clean,
             keep_alive: 0,
             will: None,
-            expiry: if clean { 0 } else { 3_600 },
+            expiry: if is_member || matches!(login.purpose, Purpose::Produce) {
+                0
+            } else {
+                3_600
+            },
             receive_maximum: window.unwrap_or(1),
             aliases: 0,
         };
