@@ -72,17 +72,9 @@ fn survey(first: u64, end: u64) -> ExitCode {
         let options = Options {
             seed,
             quiet: true,
-            features: std::env::var("F").ok().map(|it| it.parse().unwrap()),
-            planted: Planted::ALL
-                .into_iter()
-                .find(|it| Ok(format!("{it:?}")) == std::env::var("P")),
             ..Options::default()
         };
-        let r = world::run(&options);
-        if let Ok(r) = &r {
-            println!("ok {seed} {:?}", r.counters.known.keys());
-        }
-        if let Err(failure) = r {
+        if let Err(failure) = world::run(&options) {
             println!(
                 "{seed} {:?} {}",
                 failure.features.unwrap_or_default(),

@@ -64,7 +64,8 @@ impl Consumer {
                         _ if place.queue(node, scenario).is_none() => 0,
                         kind => {
                             1 + usize::from(
-                                kind == Kind::First && address.features.any(&[Groups, Exclusive]),
+                                kind == Kind::First
+                                    && address.features.any(&[Groups, Exclusive, LastValue]),
                             )
                         }
                     };
@@ -111,6 +112,10 @@ impl Consumer {
             _ => {}
         }
         match self.duty {
+            // A shared subscription has a backlog only on the nodes of its members.
+            Duty::Roam if self.place.kind == Kind::Shared && self.connection.is_some() => {
+                600 * MILLISECOND
+            }
             Duty::Roam => hosts.random.pick(&[2, 50, 200, 600]) * MILLISECOND,
             _ => 200 * MILLISECOND,
         }
@@ -127,8 +132,14 @@ impl Consumer {
             && address.has(Permissions)
             && matches!(kind, Kind::First | Kind::Stream)
             && random.chance(40);
-        self.is_stalled =
-            is_roaming && random.chance(if address.has(DeadLetters) { 45 } else { 15 });
+        self.is_stalled = is_roaming
+            && random.chance(
+                if address.features.any(&[DeadLetters, LastValue]) || kind == Kind::Shared {
+                    45
+                } else {
+                    15
+                },
+            );
         self.colour = (is_roaming && kind == Kind::First && address.has(Selectors))
             .then(|| random.pick(&COLOURS));
         let is_worker = is_roaming && kind == Kind::First && address.has(Workers);
@@ -160,7 +171,7 @@ impl Consumer {
             }
             // The application takes the subscription for an anycast queue.
             Kind::First
-                if is_roaming && !is_remote && address.has(SameName) && random.chance(15) =>
+                if is_roaming && !is_remote && address.has(SameName) && random.chance(30) =>
             {
                 (queue, false)
             }

@@ -220,6 +220,19 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
+        name: "mirror_restored_under_slow_clock",
+        issue: 88,
+        features: "DualMirror,LoseSource,ClockStep",
+        checks: &["mirror", "stuck"],
+        signature: Signature::Run(|oracle, scenario, _| {
+            scenario.has(ClockStep)
+                && oracle.incidents.all.iter().any(|it| {
+                    it.is(&[Restore])
+                        && oracle.incidents.clock_offsets(it.settled, it.from) != (0..=0)
+                })
+        }),
+    },
+    KnownFault {
         name: "shared_subscription_loses_at_crash",
         issue: 89,
         features: "Cluster,SharedSubscription,Kill,PowerLoss",
@@ -238,7 +251,11 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Session
                 && it.scenario.features.any(&[Cluster, Resubscribe])
-                && it.has_suffered(&[SplitBrain], at)
+                && it
+                    .oracle
+                    .incidents
+                    .during(0, at)
+                    .any(|it| it.is(&[SplitBrain]))
         }),
     },
     KnownFault {
@@ -357,11 +374,12 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "clock_error_ends_session",
         issue: 90,
         features: "Mqtt,ClockStep",
-        checks: &["no_loss", "sessions"],
+        checks: &["no_loss", "sessions", "mirror"],
         signature: Signature::Run(|oracle, _, it| {
             let offsets = oracle.incidents.clock_offsets(0, it.at);
-            it.copy.is_none_or(|it| it.1.kind == Kind::Session)
-                && offsets.end() - offsets.start() >= 3_600_000
+            it.copy.map_or(it.violation.what.contains("device"), |it| {
+                it.1.kind == Kind::Session
+            }) && offsets.end() - offsets.start() >= 3_600_000
         }),
     },
     KnownFault {

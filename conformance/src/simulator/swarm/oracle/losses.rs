@@ -192,7 +192,10 @@ impl Case<'_> {
                 from
             }
             || self.copy.missed_at.is_some_and(|it| it <= from);
-        self.sent.at <= until && (!is_gone || self.excuse_repetition(consumed_at, OPEN).is_some())
+        self.sent.at <= until
+            && (!is_gone
+                || self.copy.deliveries.last().is_some_and(|it| it.at >= from)
+                || self.excuse_repetition(consumed_at, OPEN).is_some())
     }
 
     /// The messages that can have reached its queue behind it.
@@ -266,7 +269,7 @@ impl Case<'_> {
         let passed_at = || {
             later
                 .flat_map(|it| &it.copy.deliveries)
-                .filter(|it| it.consumed_at.is_some())
+                .filter(|it| it.consumed_at.is_some() && self.visit(it).node == self.sent.node)
                 .map(|it| it.at)
                 .min()
                 .unwrap_or(end)

@@ -10,8 +10,9 @@ impl Case<'_> {
     /// What identifies the messages among which this one must keep its position, if it must.
     pub fn sequence(self) -> Option<impl Ord + use<>> {
         let (sent, message) = (self.sent, &self.sent.message);
-        let has_rivals =
-            self.is_first() && self.address.has(Groups) && !self.address.has(Exclusive);
+        let has_rivals = self.is_first()
+            && self.address.features.any(&[Groups, LastValue])
+            && !self.address.has(Exclusive);
         let has_position = sent.outcome == Outcome::Confirmed
             && message.is_durable
             && !sent.is_late
