@@ -159,6 +159,13 @@ impl FlowControl {
         if self.disk_full.is_some() && name != &*store.settings().management.address {
             match settings.disk_full_policy.filter(|_| !is_link) {
                 None | Some(DiskFullPolicy::Block) => return Ok(Some(Block::DiskFull)),
+                // Another site keeps a refused message, and would only send it again.
+                Some(DiskFullPolicy::Fail)
+                    if request.waits_on_fail
+                        && clients.role_of(from, request.session).is_link() =>
+                {
+                    return Ok(Some(Block::DiskFull));
+                }
                 Some(DiskFullPolicy::Fail) => return Err(Refusal::AddressFull(name.into())),
                 Some(DiskFullPolicy::Drop) => {}
             }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use hind_model::command::{Command, Send, SessionCommand};
 use hind_model::id::{SessionId, TransactionId};
-use hind_model::site::SiteCommand;
 use hind_model::terminus::{Tag, TerminusCommand};
 use hind_model::time::Instant;
 
@@ -235,9 +234,9 @@ impl Receiver {
     }
 
     /// Counts a message of a link from another site.
-    pub fn report_stored(&self, cx: &mut Context<'_>) {
-        if let Some(site) = &self.site {
-            cx.submit(Command::Site(SiteCommand::Moved(site.link.id)));
+    pub fn report_stored(&mut self, cx: &mut Context<'_>) {
+        if let Some(site) = &mut self.site {
+            site.stored(cx);
         }
     }
 
@@ -255,6 +254,13 @@ impl Receiver {
     /// Asks for the credit of the next batch.
     pub fn pull(&mut self, endpoint: Endpoint, cx: &mut Context<'_>) {
         if !self.awaits_capacity {
+            self.request_capacity(endpoint.channel, endpoint.handle, endpoint.session, cx);
+        }
+    }
+
+    /// Runs the timer of a link from another site.
+    pub fn expire(&mut self, endpoint: Endpoint, cx: &mut Context<'_>) {
+        if self.site.as_mut().is_some_and(|it| it.expire(cx)) {
             self.request_capacity(endpoint.channel, endpoint.handle, endpoint.session, cx);
         }
     }
@@ -316,6 +322,9 @@ impl Receiver {
         cx: &mut Context<'_>,
     ) {
         self.awaits_capacity = true;
+        if self.site.as_mut().is_some_and(|it| it.postpone_request()) {
+            return;
+        }
         let address = match (self.full.take(), &self.target) {
             (Some(full), _) => full,
             (None, Target::Node(node) | Target::Within(node)) => Arc::clone(&node.address),
@@ -341,6 +350,9 @@ impl Receiver {
         cx: &mut Context<'_>,
     ) -> bool {
         self.full = Some(Arc::clone(full));
+        if let Some(site) = &mut self.site {
+            site.back_off(cx);
+        }
         if self.drain.is_some() || self.credit == 0 {
             return false;
         }

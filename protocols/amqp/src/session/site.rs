@@ -221,8 +221,10 @@ impl Session {
         if let Some(until) = closing.filter(|until| **until > cx.now.monotonic) {
             cx.wake_at(*until);
         }
+        let endpoint = self.endpoint(handle);
         match self.link(handle) {
             Some(Link::Opening(opening)) => opening.expire(cx),
+            Some(Link::Receiver(receiver)) => receiver.expire(endpoint, cx),
             Some(Link::Sender(sender)) => site_outcome::expire(sender, cx),
             _ => {}
         }

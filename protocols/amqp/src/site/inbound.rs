@@ -2,14 +2,21 @@
 //! What a link from another site adds to its [`Receiver`](crate::link::receiver::Receiver).
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use hind_model::backoff::Backoff;
 use hind_model::command::Command;
 use hind_model::message::Message;
 use hind_model::site::{Link, PolicyKind, Scope, SiteCommand};
+use hind_model::time::Instant;
 
 use super::stamp;
 use crate::context::Context;
 use crate::options::Options;
+
+/// The pauses before a link asks for credit after a refusal. The engine cannot withhold credit for every cause of one, such as the
+/// policy `DROP` or a page limit, and the other site sends a released message again at once.
+const AFTER_REFUSAL: Backoff = Backoff::doubling(Backoff::MIN, Duration::from_secs(1));
 
 /// The policy and the demand of a link on which this broker receives.
 #[derive(Debug)]
@@ -19,6 +26,10 @@ pub(crate) struct Inbound {
     pub is_paused: bool,
     /// It pulls batches, and has asked the engine for the next one.
     is_starved: bool,
+    /// The pauses after refusals since a message was last stored.
+    pauses: u32,
+    /// The end of the present one, and whether a request for credit waits for it.
+    back_off: Option<(Instant, bool)>,
 }
 
 impl Inbound {
@@ -27,6 +38,8 @@ impl Inbound {
             link,
             is_paused: false,
             is_starved: false,
+            pauses: 0,
+            back_off: None,
         }
     }
 
@@ -67,6 +80,38 @@ impl Inbound {
     /// The next batch is granted.
     pub fn feed(&mut self) {
         self.is_starved = false;
+    }
+
+    /// The engine has stored a message.
+    pub fn stored(&mut self, cx: &mut Context<'_>) {
+        self.pauses = 0;
+        cx.submit(Command::Site(SiteCommand::Moved(self.link.id)));
+    }
+
+    /// The engine has refused a message for lack of space.
+    pub fn back_off(&mut self, cx: &mut Context<'_>) {
+        if self.back_off.is_none() {
+            let until = cx.now.monotonic.after(AFTER_REFUSAL.fail(&mut self.pauses));
+            self.back_off = Some((until, false));
+            cx.wake_at(until);
+        }
+    }
+
+    /// Notes a request for credit if the link is backing off, and returns whether it is.
+    pub fn postpone_request(&mut self) -> bool {
+        if let Some((_, is_requested)) = &mut self.back_off {
+            *is_requested = true;
+        }
+        self.back_off.is_some()
+    }
+
+    /// Ends the back-off, or schedules its end. Returns whether a postponed request is due.
+    pub fn expire(&mut self, cx: &mut Context<'_>) -> bool {
+        let ended = self.back_off.take_if(|it| it.0 <= cx.now.monotonic);
+        if let Some((until, _)) = self.back_off {
+            cx.wake_at(until);
+        }
+        ended.is_some_and(|(_, is_requested)| is_requested)
     }
 
     /// Adds to a message what the policy asks for.

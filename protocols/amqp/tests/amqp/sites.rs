@@ -12,7 +12,9 @@ use hind_amqp::codec::{
 use hind_amqp::outgoing::{self, Dialled};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::Factor;
-use hind_model::command::{Command, ConsumerCommand, Outcome as EngineOutcome, ResourceCommand};
+use hind_model::command::{
+    Command, ConsumerCommand, Outcome as EngineOutcome, ResourceCommand, SessionCommand,
+};
 use hind_model::event::{Event, Refusal};
 use hind_model::ha::cluster::Peers;
 use hind_model::id::ConsumerId;
@@ -382,6 +384,28 @@ fn a_message_that_cannot_be_stored_is_released_and_its_link_keeps_the_subscripti
         reports(&machine.asked())[..],
         [SiteCommand::Failed(LINK, _)]
     ));
+}
+
+#[test]
+fn a_link_waits_longer_for_credit_after_each_refusal_until_a_message_is_stored() {
+    let mut machine = attached(Direction::From);
+    for (number, pause) in (0..).zip([Some(10), Some(20), Some(40), None, Some(10)]) {
+        machine.writes(&transferred(&driver::transfer(number), &driver::text("x")));
+        let send = machine.asked_send();
+        let Some(pause) = pause else {
+            machine.done(send.ticket);
+            machine.asked();
+            continue;
+        };
+        machine.refuse(send.ticket, Refusal::AddressFull("orders".into()));
+        machine.passes(Duration::from_millis(pause - 1));
+        assert!(machine.asked().is_empty());
+        machine.passes(Duration::from_millis(1));
+        assert!(matches!(
+            complete(&mut machine)[..],
+            [Command::Session(_, SessionCommand::Room { .. })]
+        ));
+    }
 }
 
 #[test]
