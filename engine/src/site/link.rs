@@ -78,7 +78,7 @@ impl LinkState {
         Next::Order(SiteOrder::Attach(Arc::clone(&self.link)))
     }
 
-    fn close(&mut self) -> Next {
+    pub(super) fn close(&mut self) -> Next {
         (self.stage, self.due) = (Stage::Closing, None);
         Next::Order(SiteOrder::Close(self.link.id))
     }
@@ -96,13 +96,13 @@ impl LinkState {
         Next::Order(SiteOrder::Pause(self.link.id, false))
     }
 
-    /// One fewer wants it. `exists`: its local end is still there.
-    pub(super) fn released(&mut self, exists: bool, now: Instant) -> Next {
+    /// One fewer wants it. `may_idle`: it may stay attached without demand.
+    pub(super) fn released(&mut self, may_idle: bool, now: Instant) -> Next {
         self.demand -= 1;
         let policy = &self.link.policy;
         match self.stage {
             _ if self.demand > 0 => Next::Nothing,
-            Stage::Attached if exists && policy.direction == Direction::From => {
+            Stage::Attached if may_idle && policy.direction == Direction::From => {
                 (self.stage, self.due) = (Stage::Idle, Some(now.after(policy.tuning.idle_timeout)));
                 Next::Order(SiteOrder::Pause(self.link.id, true))
             }

@@ -140,9 +140,35 @@ impl Peer {
             false => self.wanted_by.insert(subject, ids),
         };
         for id in before.into_iter().flatten() {
-            let exists = (self.links.get(&id)).is_some_and(|(it, _)| exists(store, &it.local));
-            self.change(store, clients, id, |it| it.released(exists, now), turn);
+            let stays = (self.links.get(&id)).is_some_and(|(_, it)| may_idle(store, &it.link));
+            self.change(store, clients, id, |it| it.released(stays, now), turn);
         }
+        for id in self.superseded(&wanted) {
+            self.change(store, clients, id, LinkState::close, turn);
+        }
+    }
+
+    /// The idle links of a queue that wants links with other selectors or priorities now. One of them may be the exclusive consumer at
+    /// the other site, and would keep all messages from the wanted ones.
+    fn superseded(&self, wanted: &OrderedSet<Wanted>) -> Vec<LinkId> {
+        let of_queue = wanted
+            .iter()
+            .filter(|it| self.policies[it.policy].scope == Scope::Queue);
+        let lowest = OrderedSet::from_iter(of_queue.map(|it| Wanted {
+            selector: Arc::default(),
+            priority: None,
+            ..it.clone()
+        }));
+        let siblings = lowest.iter().flat_map(|first| {
+            let following = self.ids.range(first.clone()..);
+            following.take_while(|(it, _)| it.policy == first.policy && it.local == first.local)
+        });
+        let is_idle = |id: &LinkId| {
+            self.links
+                .get(id)
+                .is_some_and(|it| it.1.stage == Stage::Idle)
+        };
+        siblings.map(|(_, id)| *id).filter(is_idle).collect()
     }
 
     fn demand<'a>(
@@ -423,6 +449,19 @@ impl Peer {
         let event = Event::Outgoing(Box::new(Order::Site(order)));
         clients.send_event(store, self.connection, event, turn);
     }
+}
+
+/// Whether a link may stay attached without demand. The link of a queue that is exclusive or has groups may own messages at the other
+/// site, which no other consumer gets until it closes.
+fn may_idle(store: &Store, link: &Link) -> bool {
+    let name = link
+        .local
+        .queue
+        .as_ref()
+        .filter(|_| link.policy.scope == Scope::Queue);
+    let queue = name.and_then(|it| store.queues().named(it));
+    exists(store, &link.local)
+        && queue.is_none_or(|it| !it.options().exclusive && it.groups().is_none())
 }
 
 fn exists(store: &Store, resource: &Resource) -> bool {
