@@ -101,6 +101,7 @@ pub(crate) fn receive(
         return Ok(());
     }
     sender.attempts = delivery_count::arriving(router.store, &send.message);
+    sender.is_moved = send.message.properties.get(MOVED).is_some();
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
         return router.send_with(flow, sender, send, unit, turn);
     };

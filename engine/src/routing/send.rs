@@ -32,6 +32,8 @@ pub(crate) struct Sender {
     pub origin: Origin,
     /// The failed deliveries of its message at another site.
     pub attempts: u32,
+    /// Its message has waited on a queue of another node.
+    pub is_moved: bool,
 }
 
 impl Sender {
@@ -47,6 +49,7 @@ impl Sender {
             session,
             origin,
             attempts: 0,
+            is_moved: false,
         }
     }
 
@@ -56,6 +59,7 @@ impl Sender {
             session,
             origin: Origin::Client,
             attempts: 0,
+            is_moved: false,
         }
     }
 }
@@ -171,6 +175,7 @@ impl Router<'_> {
             session,
             origin,
             attempts,
+            is_moved,
         }: Sender,
         send: Send,
         target: Target,
@@ -197,6 +202,9 @@ impl Router<'_> {
         if matches!(origin, Origin::Bridge | Origin::Federation) {
             self.check_kept(&plan.first)?;
             self.leave_to_own_links(from, &mut plan.first, turn.now.wall);
+        }
+        if is_moved {
+            plan.first.nodes.continue_move(attempts);
         }
         let mut routed = self.place(plan, turn);
         routed.attempts = attempts;

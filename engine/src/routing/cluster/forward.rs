@@ -3,7 +3,9 @@
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
-use hind_model::message::properties::{FEDERATED_FROM, MOVED, ROUTED_ANYCAST, SCHEDULED_DELIVERY};
+use hind_model::message::properties::{
+    FEDERATED_FROM, MOVED, REDISTRIBUTED_COUNT, ROUTED_ANYCAST, SCHEDULED_DELIVERY,
+};
 use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
 
@@ -37,6 +39,8 @@ struct RemoteIds {
     has_anycast: Option<bool>,
     /// The message gets the header [`MOVED`].
     is_moved: bool,
+    /// The value of [`REDISTRIBUTED_COUNT`] with which the message has arrived; 0: none.
+    attempts: u32,
     /// The value of [`FEDERATED_FROM`].
     site: Option<Vec<u8>>,
 }
@@ -59,6 +63,13 @@ impl RemoteIds {
 impl Forwards {
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
+    }
+
+    /// Keeps the headers of a moved message that only passes through this node.
+    pub fn continue_move(&mut self, attempts: u32) {
+        for (_, ids) in &mut self.members {
+            (ids.is_moved, ids.attempts) = (true, attempts);
+        }
     }
 
     pub fn contains(&self, binding: &RemoteBinding) -> bool {
@@ -170,6 +181,12 @@ fn route_copy(
     }
     if remote.is_moved {
         properties.push(MOVED, Value::Boolean(true));
+    }
+    if remote.attempts > 0 {
+        properties.push(
+            REDISTRIBUTED_COUNT,
+            Value::Int(remote.attempts.cast_signed()),
+        );
     }
     if let Some(site) = remote.site.as_ref().filter(|_| member.is_hind) {
         properties.push(FEDERATED_FROM, Value::Bytes(site));

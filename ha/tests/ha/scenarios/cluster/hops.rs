@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Queues that are reached through other nodes (`max-hops`).
 
+use std::time::Duration;
+
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::ha::cluster::Peers;
 
 use super::nodes::*;
@@ -9,7 +12,16 @@ use crate::scenarios::broker::message;
 
 /// Nodes that each forward only to those in their list.
 fn linked(max_hops: u32, neighbours: &[&[usize]]) -> Nodes {
+    linked_with(max_hops, neighbours, &AddressSettingsOverrides::default())
+}
+
+fn linked_with(
+    max_hops: u32,
+    neighbours: &[&[usize]],
+    overrides: &AddressSettingsOverrides,
+) -> Nodes {
     Nodes::with(neighbours.len(), |node, settings| {
+        set_for_all(settings, overrides.clone());
         let connection = connection_of(settings);
         connection.max_hops = max_hops;
         connection.peers = Peers::Static {
@@ -101,4 +113,21 @@ fn in_a_mesh_a_high_max_hops_causes_no_detours_or_duplicates_and_deleted_queues_
     (1..4).for_each(|node| nodes[node].drop_queue(&format!("s{node}")));
     nodes.send(0, "news", Multicast, "b");
     assert_eq!(forwarded(&nodes), 3);
+}
+
+#[test]
+fn a_redistributed_message_enters_a_disabled_subscription_two_hops_away() {
+    let overrides = AddressSettingsOverrides {
+        redistribution_delay: Some(Some(Duration::ZERO)),
+        ..AddressSettingsOverrides::default()
+    };
+    let mut nodes = linked_with(2, &[&[1], &[2], &[]], &overrides);
+    let mut queue = durable_queue("news", "daily", Multicast);
+    nodes[0].add_queue(CLIENT, queue.clone());
+    nodes.send(0, "news", Multicast, "a");
+    queue.options.enabled = Some(false);
+    nodes[2].add_queue(CLIENT, queue);
+    nodes[2].consume(CLIENT, 1, "news::daily", None);
+    nodes.pass(1);
+    assert_eq!(nodes.held_on("daily"), ["", "", "a"]);
 }
