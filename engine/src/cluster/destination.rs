@@ -114,7 +114,7 @@ impl Cluster {
     }
 
     /// The local queue or remote binding that takes a message in place of a queue that is gone: another anycast queue of the
-    /// address, or a subscription of the same name. One with a consumer is preferred, and then a local one.
+    /// address, or a subscription of the same name. One with a consumer is preferred, and then a local one. A disabled one comes last.
     pub(crate) fn substitute(
         &self,
         state: &State,
@@ -133,11 +133,12 @@ impl Cluster {
             .filter(|it| {
                 *it.address_name() == gone.address
                     && it.routing() == gone.routing
-                    && it.accepts(message, || None)
+                    && it.accepts_moved(message)
             });
         let local = local.map(|it| {
             (
                 (
+                    it.is_open(),
                     self.precedence_of(it.record()),
                     !it.consumers().is_empty(),
                     2,
@@ -167,6 +168,7 @@ impl Cluster {
             let is_wanted = is_reachable && it.consumers.take(message);
             (
                 (
+                    true,
                     self.remote_precedence(it),
                     is_wanted,
                     u8::from(is_reachable),

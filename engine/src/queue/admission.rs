@@ -40,13 +40,29 @@ impl Queue {
         message: &'m Message,
         publisher: impl Fn() -> Option<&'m str>,
     ) -> Option<Exclusion> {
-        let rejects = |filter: &Selector| !filter.matches(&WithPublisher { message, publisher });
         if !self.is_open() {
             Some(match self.options.enabled {
                 true => Exclusion::NoConsumers,
                 false => Exclusion::Disabled,
             })
-        } else if self.is_unroutable {
+        } else {
+            self.exclusion_when_open(message, publisher)
+        }
+    }
+
+    /// Whether the queue can hold a message that was confirmed for another queue. It need not be [open](Self::is_open) for that.
+    pub(crate) fn accepts_moved(&self, message: &Message) -> bool {
+        self.exclusion_when_open(message, || None).is_none()
+    }
+
+    #[inline]
+    fn exclusion_when_open<'m>(
+        &self,
+        message: &'m Message,
+        publisher: impl Fn() -> Option<&'m str>,
+    ) -> Option<Exclusion> {
+        let rejects = |filter: &Selector| !filter.matches(&WithPublisher { message, publisher });
+        if self.is_unroutable {
             Some(Exclusion::Internal)
         } else {
             let is_rejected = self.filter_broken || self.filter.as_ref().is_some_and(rejects);

@@ -86,7 +86,11 @@ impl Rerouting {
                 routing: gone.routing,
                 filter: Arc::default(),
                 user: Arc::default(),
-                options: QueueOptions::default(),
+                // No subscriber knows the changed name, so the queue must not collect new messages.
+                options: QueueOptions {
+                    enabled: is_anycast || !is_taken,
+                    ..QueueOptions::default()
+                },
                 durable: true,
                 auto_created: is_anycast,
             };
