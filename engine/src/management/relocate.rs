@@ -102,11 +102,13 @@ impl Subject {
             return Ok(self.put_copy(router.store, router.pages, routed, fate, turn));
         };
         let (queue, address_id) = (origin.id(), origin.address_id());
-        let is_named_as_address = *origin.name() == address && *origin.address_name() == address;
+        let is_routed_anew = *origin.name() == address
+            && *origin.address_name() == address
+            && !reaches_others(router, origin, routing);
         let copy = copy_with_origin(router, self, turn.now.wall);
         let routed = match copy {
             // As in Artemis, the address then routes it anew, with its diverts, its queues' filters and load balancing.
-            Some(copy) if is_named_as_address => {
+            Some(copy) if is_routed_anew => {
                 let copy = Message { address, ..copy };
                 let arrival = Arrival {
                     routing,
@@ -330,6 +332,32 @@ fn origin_queue(
     let (bare, syntax) = (split_fqqn(address).0, &store.settings().wildcard);
     let is_bound = **queue.address_name() == *bare || syntax.matches(queue.address_name(), bare);
     is_bound.then(|| (address.into(), queue, routing))
+}
+
+/// Whether a message to the address of `origin` may also reach a queue, on any node, that does not share its messages with `origin`.
+fn reaches_others(router: &Router<'_>, origin: &Queue, routing: Option<RoutingType>) -> bool {
+    let is_other = |address: &Arc<str>, name: &str, kind: RoutingType| {
+        let shares = address == origin.address_name()
+            && kind == origin.routing()
+            && (kind == RoutingType::Anycast || *name == **origin.name());
+        !shares && routing.is_none_or(|it| it == kind)
+    };
+    let (reach, bindings) = (
+        router.view().reach(origin.address_id()),
+        &router.cluster.bindings,
+    );
+    let mut local = reach.iter().filter_map(|id| router.store.queue(*id));
+    let remote = bindings
+        .reach(origin.address_name())
+        .flat_map(|(_, it)| bindings.of(it));
+    local.any(|it| is_other(it.address_name(), it.name(), it.routing()))
+        || remote.map(|it| &it.announced).any(|it| {
+            is_other(
+                &it.address,
+                it.queue_name(),
+                it.routing.unwrap_or(origin.routing()),
+            )
+        })
 }
 
 /// A copy that names the message as its origin. It keeps the duplicate id, and a schedule that has not ended.

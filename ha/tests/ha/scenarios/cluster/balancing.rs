@@ -173,6 +173,45 @@ fn a_moved_message_stays_on_its_node_and_a_retried_one_goes_to_a_consumer() {
 }
 
 #[test]
+fn a_retry_for_a_subscription_that_is_named_like_its_address_reaches_no_other_queue() {
+    for (node, address) in [(0, "news"), (1, "news"), (0, "news.#"), (1, "news.#")] {
+        let mut nodes = with_operator();
+        nodes[0].add_queue(CLIENT, durable_queue("news", "news", Multicast));
+        nodes[0].add_queue(CLIENT, durable_queue("parked", "parked", Anycast));
+        nodes[node].add_queue(CLIENT, durable_queue(address, "other", Multicast));
+        nodes.send(0, "news", Multicast, "b");
+        operate(&mut nodes, "news", "moveMessages", r#"["","parked"]"#);
+        assert_eq!(nodes[0].held_on("parked"), "b");
+        operate(&mut nodes, "parked", "retryMessages", "[]");
+        assert_eq!(nodes[0].held_on("news"), "b");
+        assert_eq!(nodes[node].held_on("other"), "b", "{address} on {node}");
+    }
+}
+
+#[test]
+fn the_messages_for_a_forgotten_node_leave_no_subscription_that_collects_further_ones() {
+    for (is_enabled, filter, holder) in [(false, "", "daily"), (true, "n = 1", "daily.news")] {
+        let mut nodes = with_operator();
+        let mut local = durable_queue("news", "daily", Multicast);
+        (local.options.enabled, local.filter) = (Some(is_enabled), filter.to_owned());
+        nodes[0].add_queue(CLIENT, local);
+        nodes[1].add_queue(CLIENT, durable_queue("news", "daily", Multicast));
+        nodes.exchange();
+        nodes.isolate(1);
+        nodes.send(0, "news", Multicast, "b");
+        let gone = format!(r#"["{}"]"#, nodes[1].cluster_node_id());
+        nodes[0].send(
+            CLIENT,
+            request("broker", &Ask::Operation("forgetNode", &gone)),
+            None,
+        );
+        nodes.pass(1_000);
+        nodes.send(0, "news", Multicast, "c");
+        assert_eq!(nodes[0].held_on(holder), "b");
+    }
+}
+
+#[test]
 fn an_address_names_the_queues_of_other_nodes() {
     let mut nodes = with_operator();
     nodes[1].add_queue(CLIENT, durable_queue("q", "far", Anycast));
