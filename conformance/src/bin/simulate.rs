@@ -4,10 +4,10 @@
 use std::process::ExitCode;
 use std::time::Instant;
 
+use hind_conformance::simulator::depth::world::{self, Options};
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::seeds::{self, Seeds};
 use hind_conformance::simulator::swarm::Features;
-use hind_conformance::simulator::world::{self, Options};
 
 const USAGE: &str = "usage: simulate --seed N [--features A,B] | --survey A..B | --seeds A..B | --count N | --planted BUG A..B";
 

@@ -18,30 +18,20 @@
 //! Each protocol has a folder for its client: [`stomp`], [`mqtt`], [`core`](self::core) and [`amqp`]. Outside [`amqp`],
 //! a *link* is a simulated TCP connection. A *place* is a queue as the [`model`] tracks it.
 
-pub mod amqp;
 pub mod check;
 pub mod clock;
 
-pub mod context;
-pub mod core;
 pub mod counters;
+pub mod depth;
 pub mod disk;
 pub mod feature;
 pub mod growth;
-pub mod hints;
-pub mod history;
 mod hosts;
-pub mod limits;
-pub mod model;
-pub mod mqtt;
 pub mod network;
 pub mod node;
-pub mod plan;
 pub mod planted;
 pub mod random;
 pub mod seeds;
 pub mod settings;
-pub mod stomp;
 pub mod swarm;
 pub mod trace;
-pub mod world;

@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 
-use super::model::ConnectionNumber;
+use super::depth::model::ConnectionNumber;
 use super::random::Random;
 
 /// The longest a chunk travels, in nanoseconds.

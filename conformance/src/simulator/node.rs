@@ -29,7 +29,7 @@ use hind_model::topology::Topology;
 
 use super::check::turn_work;
 use super::check::{self, Violation};
-use super::limits::Limits;
+use super::depth::limits::Limits;
 use super::network::LinkId;
 use super::planted::Planted;
 use super::settings;
@@ -377,7 +377,8 @@ impl Process {
             return;
         };
         if let Event::Deliver(delivery) = &event {
-            let breach = check::time::on_dispatch(socket.protocol, delivery, now).err();
+            let breach =
+                super::depth::check::time::on_dispatch(socket.protocol, delivery, now).err();
             self.actions.extend(breach.map(HostAction::Breach));
             if socket.protocol == Protocol::Amqp {
                 self.actions.push_back(HostAction::Deliver);

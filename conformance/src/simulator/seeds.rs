@@ -7,9 +7,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::counters::Counters;
+use super::depth::world::{self, Options};
 use super::planted::Planted;
 use super::swarm;
-use super::world::{self, Options};
 
 /// The result of running a range of seeds.
 #[derive(Clone, Default, Debug)]

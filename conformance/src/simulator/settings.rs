@@ -12,10 +12,10 @@ use hind_model::address::settings::{AddressSettingsOverrides, Factor};
 use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::settings::Matches;
 
-use super::amqp;
-use super::limits::Limits;
-use super::model::{ATTEMPTS_MAX, DEAD_LETTERS, EXPIRED, ID_CACHE_SIZE, QUEUES, RETRIED};
-use super::stomp::FORBIDDEN;
+use super::depth::amqp;
+use super::depth::limits::Limits;
+use super::depth::model::{ATTEMPTS_MAX, DEAD_LETTERS, EXPIRED, ID_CACHE_SIZE, QUEUES, RETRIED};
+use super::depth::stomp::FORBIDDEN;
 
 /// The role of every simulated client.
 pub const ROLE: &str = "everything";

@@ -11,20 +11,20 @@ mod swarm;
 use std::ops::Range;
 use std::panic::catch_unwind;
 
-use hind_conformance::simulator::amqp;
 use hind_conformance::simulator::check::Violation;
 use hind_conformance::simulator::cluster;
-use hind_conformance::simulator::core;
 use hind_conformance::simulator::counters::Counters;
+use hind_conformance::simulator::depth::amqp;
+use hind_conformance::simulator::depth::core;
+use hind_conformance::simulator::depth::limits::Limits;
+use hind_conformance::simulator::depth::mqtt;
+use hind_conformance::simulator::depth::world::{self, Options};
 use hind_conformance::simulator::disk::exhaustion::RequestKind;
 use hind_conformance::simulator::disk::fault::Fault;
 use hind_conformance::simulator::disk::journal;
 use hind_conformance::simulator::disk::loss::Loss;
-use hind_conformance::simulator::limits::Limits;
-use hind_conformance::simulator::mqtt;
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::seeds::{self, Seeds};
-use hind_conformance::simulator::world::{self, Options};
 
 use crate::is_long;
 

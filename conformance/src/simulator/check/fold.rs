@@ -9,8 +9,8 @@ use hind_engine::storage::{Replay, Storage};
 use hind_ha::Node;
 
 use super::Violation;
+use crate::simulator::depth::limits::Limits;
 use crate::simulator::disk::Disk;
-use crate::simulator::limits::Limits;
 use crate::simulator::settings;
 
 /// Compares the live state with a replay of the journal that applies each record once or twice.

@@ -12,8 +12,8 @@ use super::planted;
 use super::process::protocol_of;
 use super::{Deployment, HostEvent, Hosts, Incarnation, Logged};
 use crate::simulator::clock::MILLISECOND;
+use crate::simulator::depth::model::ConnectionNumber;
 use crate::simulator::disk::Crash;
-use crate::simulator::model::ConnectionNumber;
 use crate::simulator::network::{Direction, Link};
 
 /// One end of a link.

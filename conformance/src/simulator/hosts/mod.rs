@@ -29,12 +29,12 @@ use self::process::Process;
 use self::replication::PeerNetwork;
 use crate::simulator::check::Violation;
 use crate::simulator::counters::Counters;
+use crate::simulator::depth::world::{Failure, Options, Report};
 use crate::simulator::disk::Disk;
 use crate::simulator::planted::Planted;
 use crate::simulator::random::Random;
 use crate::simulator::settings::SEGMENT;
 use crate::simulator::trace::Trace;
-use crate::simulator::world::{Failure, Options, Report};
 
 /// One process of a machine. Events for an earlier one are dropped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use hind_conformance::simulator::model::{
+use hind_conformance::simulator::depth::model::{
     Ack, Copy, DEAD_LETTERS, EXPIRED, Fate, Message, Model, Stage, Uid,
 };
 use hind_ha::Node;

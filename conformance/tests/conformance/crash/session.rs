@@ -4,16 +4,16 @@
 use std::collections::VecDeque;
 
 use hind_conformance::simulator::clock;
-use hind_conformance::simulator::context::Context;
 use hind_conformance::simulator::counters::Counters;
+use hind_conformance::simulator::depth::context::Context;
+use hind_conformance::simulator::depth::model::Model;
+use hind_conformance::simulator::depth::stomp::workload;
+use hind_conformance::simulator::depth::stomp::{Client, Stage};
 use hind_conformance::simulator::disk::Disk;
-use hind_conformance::simulator::model::Model;
 use hind_conformance::simulator::network::LinkId;
 use hind_conformance::simulator::node::{HostAction, Process, Protocol};
 use hind_conformance::simulator::random::Random;
 use hind_conformance::simulator::settings;
-use hind_conformance::simulator::stomp::workload;
-use hind_conformance::simulator::stomp::{Client, Stage};
 use hind_conformance::simulator::trace::Trace;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;

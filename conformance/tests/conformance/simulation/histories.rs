@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The seeds in which addresses keep histories, and the bugs that their checks must find.
 
-use hind_conformance::simulator::history::SEEDS;
+use hind_conformance::simulator::depth::history::SEEDS;
 use hind_conformance::simulator::planted::Planted;
 
 use super::{PLANTED_BUDGET, assert_found, assert_met, listed, pass_kinds, violation};
