@@ -4,77 +4,77 @@
 use std::process::ExitCode;
 use std::time::Instant;
 
-use hind_conformance::simulator::depth::world::{self, Options};
 use hind_conformance::simulator::planted::Planted;
+use hind_conformance::simulator::run::{self, Options};
 use hind_conformance::simulator::seeds::{self, Seeds};
-use hind_conformance::simulator::swarm::Features;
 
-const USAGE: &str = "usage: simulate --seed N [--features A,B] | --survey A..B | --seeds A..B | --count N | --planted BUG A..B";
+const USAGE: &str = "usage: simulate (--seed N | --seeds A..B | --survey A..B | --count N) [--features A,B] [--planted BUG]
+       simulate --planted BUG A..B [--features A,B]";
 
-/// The parsed command line.
-#[derive(Clone, Copy, Debug)]
-enum Task {
-    /// One seed, every event printed.
-    One(u64, Option<Features>),
-    /// One line for each seed that fails, without shrinking.
-    Survey(u64, u64),
-    /// Seeds from the first up to but not including the second.
-    Many(u64, u64),
-    /// Like `Many`, with a planted bug that the checks must find.
-    Planted(Planted, u64, u64),
-}
+/// What to do with the seeds.
+type Task = fn(Seeds) -> ExitCode;
 
-#[allow(clippy::print_stdout)] // what this program is for
 fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    match parse(&arguments) {
-        Some(Task::One(seed, features)) => one(seed, features),
-        Some(Task::Survey(first, end)) => survey(first, end),
-        Some(Task::Many(first, end)) => many(first, end, None),
-        Some(Task::Planted(planted, first, end)) => many(first, end, Some(planted)),
-        None => {
-            println!("{USAGE}");
+    match parse(std::env::args().skip(1)) {
+        Ok((task, seeds)) => task(seeds),
+        Err(why) => {
+            eprintln!("{why}\n{USAGE}");
             ExitCode::FAILURE
         }
     }
 }
 
-fn parse(arguments: &[&str]) -> Option<Task> {
-    match arguments {
-        ["--seed", seed] => Some(Task::One(seed.parse().ok()?, None)),
-        ["--seed", seed, "--features", names] => {
-            let features = names.parse().inspect_err(|why| eprintln!("{why}")).ok()?;
-            Some(Task::One(seed.parse().ok()?, Some(features)))
+fn parse(mut arguments: impl Iterator<Item = String>) -> Result<(Task, Seeds), String> {
+    let (mut task, mut features, mut planted) = (None::<(Task, _)>, None, None);
+    while let Some(argument) = arguments.next() {
+        let mut value = || arguments.next().ok_or(format!("{argument} needs a value"));
+        match argument.as_str() {
+            "--seed" => task = Some((one, number(&value()?).map(|it| (it, it))?)),
+            "--seeds" => task = Some((many, range(&value()?)?)),
+            "--survey" => task = Some((survey, range(&value()?)?)),
+            "--count" => task = Some((many, (0, number(&value()?)?))),
+            "--features" => features = Some(value()?.parse()?),
+            "--planted" => planted = Some(bug(&value()?)?),
+            text if planted.is_some() && task.is_none() => task = Some((many, range(text)?)),
+            text => return Err(format!("{text} is no option")),
         }
-        ["--survey", range] => parse_range(range).map(|(first, end)| Task::Survey(first, end)),
-        ["--seeds", range] => parse_range(range).map(|(first, end)| Task::Many(first, end)),
-        ["--planted", name, range] => {
-            let (first, end) = parse_range(range)?;
-            let mut all = Planted::ALL.into_iter();
-            let planted = all.find(|planted| format!("{planted:?}") == *name)?;
-            Some(Task::Planted(planted, first, end))
-        }
-        ["--count", count] => Some(Task::Many(0, count.parse().ok()?)),
-        _ => None,
     }
+    let (task, (first, end)) = task.ok_or("no seed is given")?;
+    let features = features.or(planted.map(Planted::features));
+    features.map_or(Ok(()), run::check_features)?;
+    Ok((
+        task,
+        Seeds {
+            first,
+            end,
+            planted,
+            features,
+        },
+    ))
 }
 
-fn parse_range(range: &str) -> Option<(u64, u64)> {
-    let (first, end) = range.split_once("..")?;
-    Some((first.parse().ok()?, end.parse().ok()?))
+fn number(text: &str) -> Result<u64, String> {
+    text.parse().map_err(|_| format!("{text} is no number"))
 }
 
+fn range(text: &str) -> Result<(u64, u64), String> {
+    let (first, end) = text.split_once("..").ok_or(format!("{text} is no range"))?;
+    Ok((number(first)?, number(end)?))
+}
+
+fn bug(name: &str) -> Result<Planted, String> {
+    let all = Vec::from_iter(Planted::all());
+    let found = Planted::all().find(|it| format!("{it:?}") == name);
+    found.ok_or(format!("{name} is none of the bugs {all:?}"))
+}
+
+/// Prints one line for each seed that fails, without shrinking.
 #[allow(clippy::print_stdout)]
-fn survey(first: u64, end: u64) -> ExitCode {
+fn survey(seeds: Seeds) -> ExitCode {
     let mut status = ExitCode::SUCCESS;
-    for seed in first..end {
-        let options = Options {
-            seed,
-            quiet: true,
-            ..Options::default()
-        };
-        if let Err(failure) = world::run(&options) {
+    for seed in seeds.first..seeds.end {
+        let options = seeds.options(seed);
+        if let Err(failure) = run::run(&options) {
             println!(
                 "{seed} {:?} {}",
                 failure.features.unwrap_or_default(),
@@ -86,15 +86,16 @@ fn survey(first: u64, end: u64) -> ExitCode {
     status
 }
 
+/// Prints every event of the first seed.
 #[allow(clippy::print_stdout)]
-fn one(seed: u64, features: Option<Features>) -> ExitCode {
+fn one(seeds: Seeds) -> ExitCode {
+    let seed = seeds.first;
     let options = Options {
-        seed,
-        features,
+        quiet: false,
         print: true,
-        ..Options::default()
+        ..seeds.options(seed)
     };
-    match world::run(&options) {
+    match run::run(&options) {
         Ok(report) => {
             print!("{}", report.counters);
             println!(
@@ -110,14 +111,11 @@ fn one(seed: u64, features: Option<Features>) -> ExitCode {
     }
 }
 
+/// Runs the seeds until one fails, and shrinks that.
 #[allow(clippy::print_stdout)]
-fn many(first: u64, end: u64, planted: Option<Planted>) -> ExitCode {
+fn many(seeds: Seeds) -> ExitCode {
     let began = Instant::now();
-    let outcome = seeds::run(Seeds {
-        first,
-        end,
-        planted,
-    });
+    let outcome = seeds::run(seeds);
     print!("{}", outcome.counters);
     println!(
         "{} seeds passed in {:.1} s",

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The simulated network between clients and brokers: byte streams with delay, arbitrary chunking and connection loss.
+//! The simulated network: byte streams with delay, arbitrary chunking and connection loss.
 //!
 //! A link is a TCP connection, so nothing inside it is lost or reordered. When it ends, the bytes in flight are lost.
 //! Each end learns of that separately: an orderly close arrives behind the bytes, a reset at some later time, and one
 //! end of a half-open link never.
 
 use bytes::Bytes;
+use hind_model::id::ConnectionId;
 
-use super::depth::model::ConnectionNumber;
 use super::random::Random;
 
 /// The longest a chunk travels, in nanoseconds.
@@ -15,9 +15,8 @@ pub const DELAY_MAX: u64 = 400_000;
 /// The longest time that a broker waits for a silent replica before it serves without it, in nanoseconds.
 pub const SILENT_MAX: u64 = 5_000_000_000;
 
-/// Identifies a network link; never reused.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct LinkId(pub u64);
+/// Identifies a client's link by the broker's id for its connection; never reused.
+pub type LinkId = ConnectionId;
 
 /// The direction of bytes on a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,40 +38,23 @@ pub enum End {
     Served,
 }
 
-/// A simulated TCP connection between a client and a broker.
+/// A simulated TCP connection.
 #[derive(Debug)]
 pub struct Link {
-    /// The client's number.
-    pub client: usize,
-    /// The number of the broker's machine.
-    pub machine: usize,
-    /// What the model calls the connection over it.
-    pub connection: ConnectionNumber,
     delay: u64,
     last_up: u64,
     last_down: u64,
     cut: bool,
-    served: bool,
 }
 
 impl Link {
-    /// A new link between a client and a machine, quick or slow for its whole life.
-    pub fn new(
-        client: usize,
-        machine: usize,
-        connection: ConnectionNumber,
-        now: u64,
-        random: &mut Random,
-    ) -> Self {
+    /// A new link, quick or slow for its whole life.
+    pub fn new(now: u64, random: &mut Random) -> Self {
         Self {
-            client,
-            machine,
-            connection,
             delay: random.between(5_000, 100_000),
             last_up: now,
             last_down: now,
             cut: false,
-            served: false,
         }
     }
 
@@ -84,20 +66,6 @@ impl Link {
     /// Loses whatever is under way in both directions, for ever.
     pub fn cut(&mut self) {
         self.cut = true;
-    }
-
-    /// The broker ends it while it serves: it has read what came before.
-    pub fn served(&mut self) {
-        self.served = true;
-    }
-
-    /// How it has ended.
-    pub fn end(&self) -> End {
-        match (self.cut, self.served) {
-            (true, _) => End::Cut,
-            (false, true) => End::Served,
-            (false, false) => End::Dismissed,
-        }
     }
 
     /// When a chunk sent now arrives; never before what was sent earlier the same way.
@@ -139,7 +107,7 @@ mod tests {
     #[test]
     fn a_stream_keeps_its_order_and_every_byte() {
         let mut random = Random::new(3);
-        let mut link = Link::new(0, 0, ConnectionNumber(0), 0, &mut random);
+        let mut link = Link::new(0, &mut random);
         let mut arrived = Vec::new();
         let mut last = 0;
         for now in 0..200 {

@@ -2,13 +2,10 @@
 //! Bugs put in on purpose, to prove that the checks would find them. Each is planted where the host meets the node, so
 //! that the broker under test is the very one that ships.
 
-use bytes::BytesMut;
-use hind_core::codec::{Frame, Packet, Version, channel};
 use hind_engine::storage::request::Segment;
-use hind_ha::identity::{Mark, NodeState};
-use hind_ha::peer::{Hello, Message, PeerRole};
 
 use super::disk::journal;
+use super::feature::{Feature, Features};
 
 /// A deliberate bug that the checks must find.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -45,7 +42,7 @@ pub enum Planted {
     /// Of a client that comes back over another link the host says that it has received one packet less than it has. The
     /// same as a session that counts wrongly what is confirmed.
     RepeatsPackets,
-    /// The node's wall clock is 20 ms behind. The same as a queue that dispatches what has just expired.
+    /// The broker's wall clock is 20 ms behind. The same as a queue that dispatches what has just expired.
     ExpiresLate,
     /// Before clients are told to go, each is given its last message again. The same as a node that
     /// goes on dispatching when it has handed over.
@@ -78,115 +75,73 @@ pub enum Planted {
 }
 
 impl Planted {
-    /// All of them.
-    pub const ALL: [Self; 25] = [
-        Self::AcknowledgesBeforeSync,
-        Self::ForgetsAcknowledgements,
-        Self::TakesTornForWhole,
-        Self::ForgetsPageAcknowledgements,
-        Self::DeletesPagesEarly,
-        Self::LedgerDrifts,
-        Self::CountsLittle,
-        Self::ForgetsPacketsSent,
-        Self::ForgetsPacketsTaken,
-        Self::ForgetsPreparedSends,
-        Self::ForgetsPreparedAcknowledgements,
-        Self::RepeatsPackets,
-        Self::ExpiresLate,
-        Self::DeliversAfterHandOver,
-        Self::AcknowledgesBeforeConfirmation,
-        Self::ChangesDuplicateIdAtFailover,
-        Self::DropsMovedMessages,
-        Self::MovesSessionWithoutMessages,
-        Self::ConfirmsBeforeStoring,
-        Self::MirrorSkipsAcknowledgements,
-        Self::ElectsReplacedReplica,
-        Self::TakesClosedPortForDeath,
-        Self::ForgetsStoredOffsets,
-        Self::SuspendsHistory,
-        Self::KeepsHistoryTooLong,
+    /// Each bug, with the features of the runs that find it.
+    const TABLE: [(Self, &str); 25] = [
+        (
+            Self::AcknowledgesBeforeSync,
+            "StompInDepth,PowerLoss,DiskErrors",
+        ),
+        (Self::ForgetsAcknowledgements, "StompInDepth,Kill"),
+        (Self::TakesTornForWhole, "StompInDepth,DiskErrors"),
+        (
+            Self::ForgetsPageAcknowledgements,
+            "StompInDepth,Paging,Kill",
+        ),
+        (Self::DeletesPagesEarly, "StompInDepth,Paging,DiskErrors"),
+        (Self::LedgerDrifts, "StompInDepth,Paging"),
+        (Self::CountsLittle, "StompInDepth,Paging"),
+        (Self::ForgetsPacketsSent, "MqttInDepth,Kill"),
+        (Self::ForgetsPacketsTaken, "MqttInDepth,Kill"),
+        (Self::ForgetsPreparedSends, "CoreInDepth,Kill"),
+        (Self::ForgetsPreparedAcknowledgements, "CoreInDepth,Kill"),
+        (Self::RepeatsPackets, "CoreInDepth,Reset"),
+        (Self::ExpiresLate, "AmqpInDepth,Pair"),
+        (Self::DeliversAfterHandOver, "AmqpInDepth,Pair,Kill,Stop"),
+        (
+            Self::ElectsReplacedReplica,
+            "StompInDepth,Spare,Kill,PowerLoss,DiskErrors",
+        ),
+        (
+            Self::TakesClosedPortForDeath,
+            "StompInDepth,ClosedPorts,Reset,Kill",
+        ),
+        (Self::ForgetsStoredOffsets, "StompInDepth,History,Kill"),
+        (Self::SuspendsHistory, "StompInDepth,History,DiskErrors"),
+        (Self::KeepsHistoryTooLong, "StompInDepth,History"),
+        (
+            Self::AcknowledgesBeforeConfirmation,
+            "Cluster,CoreBridge,Kill,Reset",
+        ),
+        (
+            Self::ChangesDuplicateIdAtFailover,
+            "Pair,CoreBridge,Kill,SlowDisk",
+        ),
+        (Self::DropsMovedMessages, "Redistribution,Drop"),
+        (Self::MovesSessionWithoutMessages, "Cluster,Mqtt"),
+        (Self::ConfirmsBeforeStoring, "Mirror,Kill,SlowDisk"),
+        (Self::MirrorSkipsAcknowledgements, "Mirror"),
     ];
 
-    /// Whether it shows only where messages go to pages.
-    pub fn is_in_pages(self) -> bool {
-        matches!(
-            self,
-            Self::ForgetsPageAcknowledgements
-                | Self::DeletesPagesEarly
-                | Self::LedgerDrifts
-                | Self::CountsLittle
-        )
+    /// All of them.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::TABLE.into_iter().map(|it| it.0)
     }
 
-    /// Whether it shows only where there are clients of MQTT.
-    pub fn is_of_mqtt(self) -> bool {
-        matches!(self, Self::ForgetsPacketsSent | Self::ForgetsPacketsTaken)
+    /// The features of the runs that find it.
+    pub fn features(self) -> Features {
+        let row = Self::TABLE.iter().find(|it| it.0 == self);
+        row.and_then(|it| it.1.parse().ok())
+            .expect("each bug has a row with known features")
     }
 
-    /// Whether it shows only where there are clients of Core.
-    pub fn is_of_core(self) -> bool {
-        matches!(
-            self,
-            Self::ForgetsPreparedSends
-                | Self::ForgetsPreparedAcknowledgements
-                | Self::RepeatsPackets
-        )
-    }
-
-    /// Whether it is for pairs with clients of AMQP.
-    pub fn is_of_amqp_pairs(self) -> bool {
-        matches!(self, Self::ExpiresLate | Self::DeliversAfterHandOver)
-    }
-
-    /// Whether it shows only in a cluster.
+    /// Whether it shows only between several nodes.
     pub fn is_of_clusters(self) -> bool {
-        matches!(
-            self,
-            Self::AcknowledgesBeforeConfirmation
-                | Self::ChangesDuplicateIdAtFailover
-                | Self::DropsMovedMessages
-                | Self::MovesSessionWithoutMessages
-                | Self::ConfirmsBeforeStoring
-                | Self::MirrorSkipsAcknowledgements
-        )
-    }
-
-    /// Whether it shows only with spares or closed ports.
-    pub fn is_of_sets(self) -> bool {
-        matches!(
-            self,
-            Self::ElectsReplacedReplica | Self::TakesClosedPortForDeath
-        )
-    }
-
-    /// Whether it shows only where addresses keep histories.
-    pub fn is_of_histories(self) -> bool {
-        matches!(
-            self,
-            Self::ForgetsStoredOffsets | Self::SuspendsHistory | Self::KeepsHistoryTooLong
-        )
+        !self.features().has(Feature::StompInDepth)
     }
 
     /// Changes what recovery reads of a segment.
     pub fn corrupt(self, segment: Segment, content: &mut [u8]) {
         match self {
-            Self::AcknowledgesBeforeSync
-            | Self::DeletesPagesEarly
-            | Self::LedgerDrifts
-            | Self::CountsLittle
-            | Self::RepeatsPackets
-            | Self::ExpiresLate
-            | Self::DeliversAfterHandOver
-            | Self::AcknowledgesBeforeConfirmation
-            | Self::ChangesDuplicateIdAtFailover
-            | Self::DropsMovedMessages
-            | Self::MovesSessionWithoutMessages
-            | Self::ConfirmsBeforeStoring
-            | Self::MirrorSkipsAcknowledgements
-            | Self::ElectsReplacedReplica
-            | Self::TakesClosedPortForDeath
-            | Self::SuspendsHistory
-            | Self::KeepsHistoryTooLong => {}
             Self::ForgetsStoredOffsets => {
                 for record in journal::records(segment, content) {
                     if record.kind == journal::STORED_OFFSET {
@@ -226,36 +181,7 @@ impl Planted {
                     journal::make_whole(content, &record);
                 }
             }
+            _ => {}
         }
     }
-}
-
-/// Changes what a client says first over a new link: it seems to have received one packet less.
-pub fn ask_for_one_more(input: &mut BytesMut) {
-    let Ok(Some(frame)) = Frame::take(input, usize::MAX) else {
-        return;
-    };
-    let rest = input.split();
-    if let Ok(Packet::ReattachSession(mut wanted)) = Packet::decode(&frame, Version::NEWEST) {
-        wanted.last_confirmed_command_id = (wanted.last_confirmed_command_id - 1).max(-1);
-        let wanted = Packet::ReattachSession(wanted);
-        wanted.encode(channel::SESSION, Version::NEWEST, input);
-    }
-    input.unsplit(rest);
-}
-
-/// If the `Hello` of a passive broker shows that the receiver has been replaced as replica, changes it into that of the
-/// receiver's last peer. Returns the consent that is to follow it.
-pub fn pass_for_last_peer(hello: &mut Hello, receiver: &NodeState) -> Option<Message> {
-    let (me, epoch) = (receiver.broker_id, receiver.epoch);
-    let in_sync = &receiver.history.last()?.in_sync;
-    let last_peer = *in_sync.iter().find(|broker| **broker != me)?;
-    let latest = hello.history.iter().rfind(|it| it.in_sync.len() > 1)?;
-    let is_replaced = latest.branch.epoch > epoch && !latest.in_sync.contains(&me);
-    if receiver.mark != Mark::In || !is_replaced || hello.role == PeerRole::Active {
-        return None;
-    }
-    (hello.broker, hello.role, hello.mark) = (last_peer, PeerRole::Idle, Mark::Out);
-    (hello.epoch, hello.history) = (epoch, receiver.history.clone());
-    Some(Message::Consent { epoch: epoch + 1 })
 }

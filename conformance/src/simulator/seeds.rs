@@ -2,14 +2,13 @@
 //! Runs a range of seeds on all cores. Each run stays on one thread, so the number of threads changes only the wall
 //! time.
 
-use std::panic;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::counters::Counters;
-use super::depth::world::{self, Options};
+use super::feature::Features;
 use super::planted::Planted;
-use super::swarm;
+use super::run::{self, Options};
 
 /// The result of running a range of seeds.
 #[derive(Clone, Default, Debug)]
@@ -31,6 +30,21 @@ pub struct Seeds {
     pub end: u64,
     /// Run them with this bug.
     pub planted: Option<Planted>,
+    /// Run them with these, instead of those that each seed draws.
+    pub features: Option<Features>,
+}
+
+impl Seeds {
+    /// The options for a quiet run of one of them.
+    pub fn options(&self, seed: u64) -> Options {
+        Options {
+            seed,
+            quiet: true,
+            planted: self.planted,
+            features: self.features,
+            ..Options::default()
+        }
+    }
 }
 
 /// Runs seeds until all have passed or one has failed.
@@ -44,7 +58,7 @@ pub fn run(seeds: Seeds) -> Outcome {
             if seed >= seeds.end {
                 break;
             }
-            let ended = run_one(seed, seeds.planted);
+            let ended = run_one(seeds.options(seed));
             failed.fetch_or(ended.is_err(), Ordering::Relaxed);
             let mut outcome = outcome.lock().expect("nothing panics while it is held");
             outcome.add(seed, ended);
@@ -61,39 +75,18 @@ pub fn run(seeds: Seeds) -> Outcome {
         .expect("nothing panicked while it was held")
 }
 
-/// Runs one seed; a panic of the broker is a failure of its seed like any other.
-///
-/// # Errors
-/// The last events, the violation, and the command that replays it.
-pub fn run_one(seed: u64, planted: Option<Planted>) -> Result<Counters, String> {
-    let quiet = Options {
-        seed,
-        quiet: true,
-        planted,
-        ..Options::default()
-    };
-    if let Ok(Ok(report)) = panic::catch_unwind(|| world::run(&quiet)) {
+/// Runs one seed, and shrinks it if it fails.
+fn run_one(mut options: Options) -> Result<Counters, String> {
+    let seed = options.seed;
+    if let Ok(report) = run::run(&options) {
         return Ok(report.counters);
     }
     // Run it again with a trace, for the report.
-    let options = Options {
-        quiet: false,
-        keep: true,
-        ..quiet
-    };
-    match panic::catch_unwind(|| world::run(&options)) {
-        Ok(Ok(_)) => Err(format!(
-            "seed {seed} failed, and then passed: something beside the seed decides"
-        )),
-        Ok(Err(failure)) if seed >= swarm::FIRST_SEED => {
-            Err(format!("{failure}\n{}", swarm::shrink(&options, &failure)))
-        }
-        Ok(Err(failure)) => Err(failure.to_string()),
-        Err(_) => Err(format!(
-            "seed {seed} panicked\nreplay: {}",
-            world::replay_command(seed, None)
-        )),
-    }
+    (options.quiet, options.keep) = (false, true);
+    Err(match run::run(&options) {
+        Ok(_) => format!("seed {seed} failed, and then passed: something beside the seed decides"),
+        Err(failure) => format!("{failure}\n{}", run::shrink(&options, &failure)),
+    })
 }
 
 impl Outcome {

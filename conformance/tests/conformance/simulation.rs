@@ -1,46 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The simulator as a test: seeds of every kind, the seeds that once failed, proof that a seed is a whole run and nothing
+//! The simulator as a test: runs of every kind, the scenarios that once failed, proof that a seed is a whole run and nothing
 //! else, and proof that the checks find bugs that were put in on purpose.
 //!
 //! By default a test runs seeds only until nine tenths of the events that it names have happened, because the rest may
-//! take hundreds. With `HIND_LONG_TESTS=1` it runs all seeds of `tested_seeds.txt`, and demands every event.
+//! take hundreds. With `HIND_LONG_TESTS=1` it runs all its seeds, and demands every event.
 
 mod histories;
 mod swarm;
 
-use std::ops::Range;
-use std::panic::catch_unwind;
-
 use hind_conformance::simulator::check::Violation;
-use hind_conformance::simulator::cluster;
 use hind_conformance::simulator::counters::Counters;
-use hind_conformance::simulator::depth::amqp;
-use hind_conformance::simulator::depth::core;
-use hind_conformance::simulator::depth::limits::Limits;
-use hind_conformance::simulator::depth::mqtt;
-use hind_conformance::simulator::depth::world::{self, Options};
 use hind_conformance::simulator::disk::exhaustion::RequestKind;
 use hind_conformance::simulator::disk::fault::Fault;
 use hind_conformance::simulator::disk::journal;
 use hind_conformance::simulator::disk::loss::Loss;
+use hind_conformance::simulator::growth;
 use hind_conformance::simulator::planted::Planted;
+use hind_conformance::simulator::run::{self, Options};
 use hind_conformance::simulator::seeds::{self, Seeds};
 
 use crate::is_long;
 
 /// What has to happen to pairs.
-const OF_PAIRS: [&str; 11] = [
+const OF_PAIRS: [&str; 15] = [
+    "arbiter.changed",
+    "arbiter.cut",
+    "arbiter.restart",
+    "pair.votes",
     "pair.cut",
     "pair.fork",
-    "pair.hands_over",
+    "cluster.hand_over",
     "pair.in_sync",
     "pair.link",
     "pair.may_not_take_over",
-    "pair.merged",
+    "cluster.merged",
     "pair.replica_lost",
     "pair.serves_alone",
     "pair.set_aside",
-    "pair.takes_over",
+    "cluster.failover",
 ];
 /// What has to happen to pairs with spares or closed ports, and to the clients that look for their active broker.
 const OF_SETS: [&str; 11] = [
@@ -49,22 +46,25 @@ const OF_SETS: [&str; 11] = [
     "hints.amqp_server_list",
     "hints.core_topology",
     "hints.openwire_control",
-    "pair.hands_over",
+    "cluster.hand_over",
     "pair.reset",
-    "pair.takes_over",
+    "cluster.failover",
     "set.replica_steps_out",
     "set.spare_joins",
     "set.waits_as_spare",
 ];
-/// Seeds within which a planted bug has to be found, and one that shows in pages only.
-const PLANTED_BUDGET: u64 = 200;
-const PLANTED_IN_PAGES_BUDGET: u64 = 500;
+/// Seeds within which a planted bug has to be found.
+const PLANTED_BUDGET: u64 = 500;
+
+/// What every kind of depth run has in these tests.
+const COMMON: &str = "StompInDepth,SmallBudget,Kill,PowerLoss,Stop,Suspend,Reset,SlowDisk,FullDisk,DiskErrors,BitRot";
+
 /// Seeds that find the planted bugs which few seeds find. One that no longer does only makes the search longer.
 const FINDING: &[(Planted, u64)] = &[
-    (Planted::DeletesPagesEarly, 1_000_014),
-    (Planted::CountsLittle, 1_000_116),
-    (Planted::ElectsReplacedReplica, 110_000_009),
-    (Planted::TakesClosedPortForDeath, 210_000_006),
+    (Planted::DeletesPagesEarly, 14),
+    (Planted::CountsLittle, 33),
+    (Planted::TakesClosedPortForDeath, 2),
+    (Planted::ForgetsStoredOffsets, 3),
 ];
 
 /// What clients do and meet; all of it has to happen.
@@ -112,7 +112,7 @@ const EXERCISED: [&str; 182] = [
     "event.refused_full",
     "crash.kill",
     "crash.power_loss",
-    "crash.stop",
+    "cluster.stop",
     "loss.lost",
     "loss.reordered",
     "loss.torn",
@@ -264,21 +264,14 @@ fn listed(list: &str) -> impl Iterator<Item = (u64, &str)> {
     })
 }
 
-/// How many seeds from this one on the long run takes.
-fn long_count(first: u64) -> u64 {
-    let mut kinds = listed(include_str!("../../src/simulator/tested_seeds.txt"));
-    let (_, count) = kinds
-        .find(|(seed, _)| *seed == first)
-        .expect("the kind is listed");
-    count.parse().expect("a count is a number")
-}
-
-/// So many seeds from that one on break no promise.
-fn pass(first: u64, count: u64) -> Counters {
+/// So many seeds from that one on break no promise, with these features or else those that they draw.
+fn pass(first: u64, count: u64, features: Option<&str>) -> Counters {
+    let features = features.map(|it| it.parse().expect("known features"));
     let outcome = seeds::run(Seeds {
         first,
         end: first + count,
         planted: None,
+        features,
     });
     if let Some((_, text)) = outcome.failure {
         panic!("{text}");
@@ -287,24 +280,26 @@ fn pass(first: u64, count: u64) -> Counters {
     outcome.counters
 }
 
-/// The seeds of the kinds that begin at `firsts` pass. The short run takes the kinds in turn until it has met enough
-/// of the `expected`, so a change of the broker's behaviour changes only how long it takes.
-fn pass_kinds(firsts: &[u64], expected: &[&str]) -> Counters {
-    pass_further(Counters::default(), firsts, expected)
+fn options(seed: u64, features: &str) -> Options {
+    Options {
+        seed,
+        quiet: true,
+        features: Some(features.parse().expect("known features")),
+        ..Options::default()
+    }
 }
 
-/// Like [`pass_kinds`], after seeds that have given these counters.
-fn pass_further(mut counters: Counters, firsts: &[u64], expected: &[&str]) -> Counters {
-    let longest = firsts
-        .iter()
-        .map(|first| long_count(*first))
-        .max()
-        .unwrap_or(0);
-    let step = if is_long() { longest } else { 2 };
+/// Runs of these kinds pass. A kind is its features beside [`COMMON`], and its number of seeds. The short run takes the kinds in turn
+/// until it has met enough of the `expected`, so a change of the broker's behaviour changes only how long it takes.
+fn pass_kinds(kinds: &[(&str, u64)], expected: &[&str]) -> Counters {
+    let mut counters = Counters::default();
+    let longest = kinds.iter().map(|it| it.1).max().unwrap_or(0);
+    let step = if is_long() { longest } else { 1 };
     for done in (0..longest).step_by(step as usize) {
-        for &first in firsts {
-            let count = long_count(first).saturating_sub(done).min(step);
-            counters.merge(&pass(first + done, count));
+        // With the same seeds, all kinds would draw the same settings.
+        for ((features, count), first) in kinds.iter().zip((done..).step_by(1_000)) {
+            let count = count.saturating_sub(done).min(step);
+            counters.merge(&pass(first, count, Some(&format!("{COMMON},{features}"))));
         }
         if missing(&counters, expected).is_empty() {
             break;
@@ -341,13 +336,20 @@ fn single_brokers_pass_and_cover_every_counter_for_all_seeds() {
     let faults = faults.map(Fault::counter);
     let expected: Vec<&str> = EXERCISED.into_iter().chain(records).chain(faults).collect();
     let kinds = [
-        0,
-        Limits::FIRST_SEED,
-        mqtt::FIRST_SEED,
-        Limits::FIRST_OF_KINDS,
-        core::FIRST_SEED,
-        amqp::FIRST_SEED,
-        amqp::FIRST_MIXED,
+        ("", 100),
+        ("Paging", 16),
+        ("Paging,Block", 10),
+        ("Paging,Fail", 10),
+        ("Paging,Drop", 10),
+        ("Paging,Groups,Ring,LastValue", 30),
+        ("MqttInDepth", 40),
+        ("MqttInDepth,Paging", 10),
+        ("CoreInDepth", 30),
+        ("CoreInDepth,Paging", 10),
+        ("AmqpInDepth", 50),
+        ("AmqpInDepth,Paging,Fail", 15),
+        ("AmqpInDepth,Paging,Block", 10),
+        ("AmqpInDepth,CoreInDepth,MqttInDepth", 25),
     ];
     let mut counters = pass_kinds(&kinds, &expected);
     let seeds = counters.get("run.seeds");
@@ -355,35 +357,39 @@ fn single_brokers_pass_and_cover_every_counter_for_all_seeds() {
     assert!(counters.get("run.operations") >= 2_000 * seeds);
     assert!(counters.group("fault") >= 5 * seeds);
     // A body is damaged while it is being sent in one seed of a hundred. Which one it is changes with the broker's behaviour.
-    for seed in (Limits::FIRST_SEED + 157..).take(1000) {
+    for seed in 0..1_000 {
         if !is_long() || counters.get("event.broken_off") > 0 {
             break;
         }
-        counters.merge(&pass(seed, 1));
+        counters.merge(&pass(seed, 1, Some("StompInDepth,Paging,BitRot")));
     }
     assert_met(&counters, &expected);
 }
 
 #[test]
 fn pairs_under_faults_pass_and_converge_for_all_seeds() {
-    // In the last kind both brokers may serve, and meet again.
     let kinds = [
-        0,
-        Limits::FIRST_SEED,
-        mqtt::FIRST_SEED,
-        core::FIRST_SEED,
-        world::PAIRS,
+        ("Pair,Partition", 30),
+        ("Pair,Partition,Paging", 10),
+        ("Pair,Partition,MqttInDepth", 10),
+        ("Pair,Partition,CoreInDepth", 10),
+        ("Pair,Partition,AmqpInDepth", 10),
+        ("SplitBrain,Partition", 25),
+        ("SafeStandby,Partition", 10),
+        ("Witness,Partition", 10),
+        ("Voters,Partition", 10),
     ];
-    // Few seeds have a split brain with a merge, so one that has goes first.
-    let merged = pass(2 * world::PAIRS + 8, 1);
-    let counters = pass_further(merged, &kinds.map(|kind| world::PAIRS + kind), &OF_PAIRS);
-    assert_met(&counters, &OF_PAIRS);
+    assert_met(&pass_kinds(&kinds, &OF_PAIRS), &OF_PAIRS);
 }
 
 #[test]
 fn spares_and_closed_ports_lose_nothing_and_clients_find_the_active_broker_for_all_seeds() {
-    let (spares, closed) = (world::SPARES, world::CLOSED_PORTS);
-    let kinds = [spares, closed, spares + closed].map(|kind| kind + world::PAIRS);
+    let kinds = [
+        ("Spare,Partition", 8),
+        ("ClosedPorts,Partition", 6),
+        ("ClosedPorts,MinInSync,Partition", 3),
+        ("Spare,ClosedPorts,Partition", 8),
+    ];
     assert_met(&pass_kinds(&kinds, &OF_SETS), &OF_SETS);
 }
 
@@ -396,7 +402,10 @@ fn a_forwarded_message_costs_the_same_bytes_in_a_larger_cluster() {
 
 #[test]
 fn lost_files_cost_no_acknowledged_message_and_pairs_repair_themselves_for_all_seeds() {
-    const LOSSES: u64 = 500_000;
+    let kinds = [
+        ("LostFiles", 10),
+        ("Pair,Partition,LostFiles,WipeBackup", 30),
+    ];
     let losses = Loss::OF_FILES
         .into_iter()
         .chain([Loss::Wiped, Loss::Restored]);
@@ -407,136 +416,137 @@ fn lost_files_cost_no_acknowledged_message_and_pairs_repair_themselves_for_all_s
         "repair.joins_existing_node",
     ];
     let expected: Vec<&str> = losses.map(Loss::counter).chain(repairs).collect();
-    assert_met(
-        &pass_kinds(&[LOSSES, world::PAIRS + LOSSES], &expected),
-        &expected,
-    );
+    assert_met(&pass_kinds(&kinds, &expected), &expected);
 }
 
 #[test]
 fn nothing_acknowledged_is_lost_when_space_or_descriptors_run_out_at_any_request_for_all_seeds() {
-    let firsts = [1_900_000, 6_900_000, 11_900_000, 20_900_000];
+    let kinds = [
+        ("Exhaustion,Paging", 8),
+        ("Exhaustion,AmqpInDepth", 8),
+        ("Exhaustion,Paging,Pair,Partition", 8),
+        ("Exhaustion,SplitBrain,Partition", 8),
+    ];
     let expected: Vec<&str> = RequestKind::ALL
         .into_iter()
         .filter(|(kind, _)| !kind.is_rare() && *kind != RequestKind::SetFileAside)
         .map(|(_, counter)| counter)
         .chain(["fault.no_space", "fault.no_descriptor"])
         .collect();
-    assert_met(&pass_kinds(&firsts, &expected), &expected);
+    assert_met(&pass_kinds(&kinds, &expected), &expected);
 }
 
 #[test]
 fn a_past_failure_does_not_return_for_all_seeds() {
-    let list: Vec<_> = listed(include_str!("../../src/simulator/failed_seeds.txt")).collect();
+    let list: Vec<_> = listed(include_str!("../../src/simulator/depth/scenarios.txt")).collect();
     assert!(!list.is_empty(), "the list is read");
     // The short run takes a sample, which begins with the newest.
-    let step = if is_long() { 1 } else { 25 };
-    for (seed, why) in list.into_iter().rev().step_by(step) {
-        if let Err(text) = seeds::run_one(seed, None) {
-            panic!("{text}\nit failed before: {why}");
-        }
-        if Limits::of(seed % world::PAIRS).is_none() {
-            continue;
-        }
-        let options = Options {
-            seed,
-            unlimited: true,
-            quiet: true,
-            ..Options::default()
-        };
-        if let Err(failure) = world::run(&options) {
-            panic!("without limits: {failure}\nit failed before: {why}");
+    let step = if is_long() { 1 } else { 10 };
+    for (seed, rest) in list.into_iter().rev().step_by(step) {
+        let (features, why) = rest.split_once(' ').expect("a cause");
+        if let Err(failure) = run::run(&options(seed, features)) {
+            panic!("{failure}\nit failed before: {why}");
         }
     }
 }
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    let run = |seed| {
-        let options = Options {
-            seed,
-            ..Options::default()
+    for features in [COMMON, "Pair,Mirror,Kill"] {
+        let run = |seed| {
+            let options = Options {
+                quiet: false,
+                ..options(seed, features)
+            };
+            let report = run::run(&options).unwrap_or_else(|failure| panic!("{failure}"));
+            (report.trace_hash, report.trace_lines, report.time)
         };
-        let report = world::run(&options).unwrap_or_else(|failure| panic!("{failure}"));
-        (report.trace_hash, report.trace_lines, report.time)
-    };
-    assert_eq!(run(11), run(11));
-    assert_ne!(run(11), run(12));
-    for seed in [hind_conformance::simulator::swarm::FIRST_SEED] {
-        assert_eq!(run(seed), run(seed));
+        let first = run(11);
+        assert_eq!(first, run(11));
+        assert_ne!(first, run(12));
     }
 }
 
-/// One of these seeds `finds` the bug, and passes without it.
-fn assert_found(planted: Planted, seeds: Range<u64>, finds: impl Fn(u64) -> bool) {
-    let known = FINDING.iter().filter(|(of, _)| *of == planted);
-    let mut candidates = known.map(|(_, seed)| *seed).chain(seeds.clone());
-    let found = candidates.find(|seed| finds(*seed));
-    let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found in the seeds {seeds:?}"));
-    eprintln!("{planted:?}: seed {seed}");
-    assert!(
-        seeds::run_one(seed, None).is_ok(),
-        "without the bug the seed passes"
+#[test]
+fn a_quarter_of_the_seeds_draw_a_depth_run_and_all_draw_features_that_fit() {
+    let drawn = Vec::from_iter((0..1_000).map(|seed| {
+        Options {
+            seed,
+            ..Options::default()
+        }
+        .features()
+    }));
+    assert_eq!(
+        drawn.iter().copied().try_for_each(run::check_features),
+        Ok(())
     );
+    let in_depth = drawn
+        .iter()
+        .filter(|it| format!("{it:?}").contains("InDepth"));
+    assert!((200..300).contains(&in_depth.count()));
 }
 
-/// What a seed with this bug violates, if anything.
-fn violation(seed: u64, planted: Planted) -> Option<Violation> {
+#[test]
+fn features_that_do_not_fit_are_refused_by_name() {
+    for (features, why) in [
+        ("StompInDepth,Mirror", "cannot have Mirror"),
+        ("CoreInDepth,SplitBrain", "both SplitBrain and CoreInDepth"),
+        ("StompInDepth,Block,Drop", "both Block and Drop"),
+        ("StompInDepth,Partition", "add Pair"),
+        ("ClosedPorts", "add StompInDepth"),
+    ] {
+        let failure = run::run(&options(0, features)).expect_err(features);
+        assert!(failure.violation.what.contains(why), "{failure}");
+    }
+}
+
+#[test]
+fn a_failed_depth_run_shrinks_to_the_features_that_it_needs() {
     let options = Options {
-        seed,
-        quiet: true,
-        planted: Some(planted),
-        ..Options::default()
+        planted: Some(Planted::ExpiresLate),
+        ..options(0, "MqttInDepth,Kill,Suspend")
     };
-    world::run(&options).err().map(|failure| failure.violation)
+    let text = run::shrink(&options, &run::run(&options).expect_err("the bug is found"));
+    assert!(text.ends_with("--features 'StompInDepth'"), "{text}");
+}
+
+/// Whether a violation is the one that has to reveal a bug. For most bugs any will do, a failed assertion too.
+fn reveals(planted: Planted, violation: &Violation) -> bool {
+    let says = |text| violation.what.contains(text);
+    match planted {
+        // An AMQP message may wait long for room in its session, so these two are for the checks at the node to find.
+        Planted::ExpiresLate => says("was dispatched at"),
+        Planted::DeliversAfterHandOver => says("this one delivers"),
+        Planted::ElectsReplacedReplica => says("becomes active, but"),
+        Planted::TakesClosedPortForDeath => ["no_loss", "duplicates"].contains(&violation.check),
+        Planted::ForgetsStoredOffsets => says("again, or before"),
+        Planted::SuspendsHistory => says("lacks"),
+        Planted::KeepsHistoryTooLong => says("exceeds"),
+        _ => true,
+    }
 }
 
 #[test]
 fn planted_bugs_are_found() {
-    let has_own_test = |it: &Planted| {
-        it.is_of_amqp_pairs() || it.is_of_clusters() || it.is_of_sets() || it.is_of_histories()
-    };
-    for planted in Planted::ALL.into_iter().filter(|it| !has_own_test(it)) {
-        let (first, budget) = match planted.is_in_pages() {
-            true => (Limits::FIRST_SEED, PLANTED_IN_PAGES_BUDGET),
-            false if planted.is_of_mqtt() => (mqtt::FIRST_SEED, PLANTED_BUDGET),
-            false if planted.is_of_core() => (core::FIRST_SEED, PLANTED_BUDGET),
-            false => (0, PLANTED_BUDGET),
+    for planted in Planted::all().filter(|it| !it.is_of_clusters()) {
+        let features = Some(planted.features());
+        let run = |seed, planted| {
+            run::run(&Options {
+                seed,
+                quiet: true,
+                planted,
+                features,
+                ..Options::default()
+            })
         };
-        // A failed assertion of the broker or of a check finds the bug too.
-        assert_found(planted, first..first + budget, |seed| {
-            !matches!(catch_unwind(|| violation(seed, planted)), Ok(None))
-        });
+        let known = FINDING.iter().filter(|it| it.0 == planted).map(|it| it.1);
+        let finds =
+            |seed: &u64| run(*seed, Some(planted)).is_err_and(|it| reveals(planted, &it.violation));
+        let found = known.chain(0..PLANTED_BUDGET).find(finds);
+        let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
+        eprintln!("{planted:?}: seed {seed}");
+        if let Err(failure) = run(seed, None) {
+            panic!("without {planted:?}: {failure}");
+        }
     }
-}
-
-/// A message may wait long for room in its session, so these are for the checks at the node to find, and no other.
-#[test]
-fn planted_bugs_that_no_client_of_amqp_can_see_are_found() {
-    let first = world::PAIRS + amqp::FIRST_SEED;
-    for (planted, verdict) in [
-        (Planted::ExpiresLate, "was dispatched at"),
-        (Planted::DeliversAfterHandOver, "this one delivers"),
-    ] {
-        assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
-            violation(seed, planted).is_some_and(|it| it.what.contains(verdict))
-        });
-    }
-}
-
-#[test]
-fn a_replaced_replica_that_votes_itself_active_is_found() {
-    let (planted, first) = (Planted::ElectsReplacedReplica, world::SPARES + world::PAIRS);
-    assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
-        violation(seed, planted).is_some_and(|it| it.what.contains("becomes active, but"))
-    });
-}
-
-#[test]
-fn a_closed_port_that_is_taken_for_a_proof_of_death_is_found() {
-    let planted = Planted::TakesClosedPortForDeath;
-    let first = world::CLOSED_PORTS + world::PAIRS;
-    assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
-        violation(seed, planted).is_some_and(|it| ["no_loss", "duplicates"].contains(&it.check))
-    });
 }

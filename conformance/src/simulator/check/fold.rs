@@ -6,25 +6,62 @@ use hind_engine::engine::Engine;
 use hind_engine::state::State;
 use hind_engine::storage::request::{Completion, Request};
 use hind_engine::storage::{Replay, Storage};
-use hind_ha::Node;
+use hind_ha::{ClusteredSettings, Node};
+use hind_model::settings::Clustered;
 
 use super::Violation;
-use crate::simulator::depth::limits::Limits;
 use crate::simulator::disk::Disk;
-use crate::simulator::settings;
+
+/// Checks that nothing waits at the gate once everything appended is stored.
+///
+/// # Errors
+/// Something waits for what has already happened.
+///
+/// # Panics
+/// If an invariant of the engine's own ledgers does not hold.
+pub fn nothing_waits(node: &Node) -> Result<(), Violation> {
+    let broken = |what| Err(Violation::new("bounded_memory", what));
+    node.engine().state().check();
+    if node.activation().serves() {
+        node.engine().check_dispatch();
+    }
+    let waiting = node.engine().gate().waiting();
+    if waiting > 0 {
+        return broken(format!("{waiting} things wait at an open gate"));
+    }
+    if node.storage().backlog() > 0 {
+        return broken(format!(
+            "{} bytes count as not stored",
+            node.storage().backlog()
+        ));
+    }
+    Ok(())
+}
 
 /// Compares the live state with a replay of the journal that applies each record once or twice.
+/// `has_only_durable_ids`: no message that is not durable has had a duplicate id, which would be only in memory.
 ///
 /// # Errors
 /// The two states differ.
-pub fn live_is_log(live: &Node, disk: &mut Disk, limits: Option<&Limits>) -> Result<(), Violation> {
+pub fn live_is_log(
+    live: &Node,
+    disk: &mut Disk,
+    settings: &ClusteredSettings,
+    has_only_durable_ids: bool,
+) -> Result<(), Violation> {
     let live = live.engine().state();
     let digest = live.durable_digest();
     // Only one of the two per call, because reading the journal is most of the work.
     let times = 1 + u32::from(!digest.is_multiple_of(2));
-    let folded = fold(disk, times, limits)?;
-    if folded.state().durable_digest() != digest {
-        let difference = difference(live, folded.state());
+    let folded = fold(disk, times, settings)?;
+    let folded = folded.state();
+    let with_ids = has_only_durable_ids || live.duplicates.iter().eq(folded.duplicates.iter());
+    let differs = match with_ids {
+        true => folded.durable_digest() != digest,
+        false => lines(live, false) != lines(folded, false),
+    };
+    if differs {
+        let difference = difference(&lines(live, with_ids), &lines(folded, with_ids));
         let what = format!("with every record applied {times}×, {difference}");
         return Err(Violation::new("fold", what));
     }
@@ -32,17 +69,16 @@ pub fn live_is_log(live: &Node, disk: &mut Disk, limits: Option<&Limits>) -> Res
 }
 
 /// Describes the first difference between two states.
-fn difference(live: &State, folded: &State) -> String {
-    let (live, folded) = (lines(live), lines(folded));
+fn difference(live: &[String], folded: &[String]) -> String {
     let only = |these: &[String], those: &[String]| {
         these.iter().find(|line| !those.contains(line)).cloned()
     };
-    let (live, folded) = (only(&live, &folded), only(&folded, &live));
+    let (live, folded) = (only(live, folded), only(folded, live));
     format!("live has {live:?}, the log has {folded:?}")
 }
 
 /// The durable state, one item per line.
-fn lines(state: &State) -> Vec<String> {
+fn lines(state: &State, with_ids: bool) -> Vec<String> {
     let mut lines: Vec<String> = state
         .addresses
         .iter()
@@ -63,15 +99,16 @@ fn lines(state: &State) -> Vec<String> {
     lines.extend(state.page_lines());
     lines.extend(state.histories.lines(&state.pages));
     lines.extend(state.prepared.lines());
-    for (address, age, id) in state.duplicates.iter() {
+    for (address, age, id) in state.duplicates.iter().filter(|_| with_ids) {
         lines.push(format!("{address} {age} {id:?}"));
     }
     lines
 }
 
 /// Replays the journal on this disk, applying each record `times` times in a row.
-fn fold(disk: &mut Disk, times: u32, limits: Option<&Limits>) -> Result<Engine, Violation> {
-    let mut engine = Engine::new(settings::node(limits).engine, 0);
+fn fold(disk: &mut Disk, times: u32, settings: &ClusteredSettings) -> Result<Engine, Violation> {
+    let (base, cluster) = (settings.engine.clone(), settings.cluster.clone());
+    let mut engine = Engine::clustered(Clustered { base, cluster }, 0);
     let mut replay = Replay::new(disk.files().map(|(segment, _)| segment).collect());
     while let Some(segment) = replay.next_segment() {
         for completion in disk.serve(Request::ReadSegment(segment)) {
@@ -84,7 +121,7 @@ fn fold(disk: &mut Disk, times: u32, limits: Option<&Limits>) -> Result<Engine, 
             read.map_err(|damage| Violation::new("fold", damage.to_string()))?;
         }
     }
-    let mut storage = Storage::new(settings::node(limits).journal);
+    let mut storage = Storage::new(settings.journal.clone());
     let finished = replay.finish(&mut storage);
     finished.map_err(|damage| Violation::new("fold", damage.to_string()))?;
     engine.replayed(storage.live());

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The simulator's checks, one file per guarantee. Some run at every delivery, others once the broker is idle.
+//! The checks that need no model, one file per guarantee. The hosts apply them to every run.
 
 pub mod fold;
 pub mod topology;

@@ -4,7 +4,8 @@
 use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
 
 use super::model::{PlaceId, QUEUES, RETRIED, TOPIC};
-use super::{amqp, core, mqtt};
+use crate::simulator::feature::Feature::*;
+use crate::simulator::feature::Features;
 use crate::simulator::random::Random;
 
 /// The queue whose address may block, refuse or drop messages instead of paging them.
@@ -40,53 +41,46 @@ pub struct Limits {
     pub topic: Limit,
     /// `global-max-size`.
     pub global_bytes: Option<u64>,
-    /// Messages belong to groups, [`PRESSED`] keeps the last value of each shade only, and [`RETRIED`] is a ring.
-    pub kinds: bool,
+    /// Messages belong to groups.
+    pub has_groups: bool,
+    /// [`PRESSED`] keeps only the last value of each shade.
+    has_last_values: bool,
+    /// [`RETRIED`] is a ring.
+    has_ring: bool,
 }
 
 impl Limits {
-    /// Seeds from this one on have limits.
-    pub const FIRST_SEED: u64 = 1_000_000;
-    /// From this seed on there are also message groups, a last-value queue and a ring queue.
-    pub const FIRST_OF_KINDS: u64 = 4_000_000;
-
-    /// The limits of a seed. Drawn apart from everything else.
-    pub fn of(seed: u64) -> Option<Self> {
-        let mut random = Random::new(!seed);
-        let kinds = seed >= Self::FIRST_OF_KINDS && !amqp::is_in(seed);
-        let of_amqp = amqp::is_with_limits(seed);
-        let with_mqtt = (mqtt::FIRST_LIMITED..core::FIRST_SEED).contains(&seed);
-        let of_core = core::is_with_limits(seed);
-        let plain = (Self::FIRST_SEED..mqtt::FIRST_SEED).contains(&seed);
-        if !kinds && !with_mqtt && !of_core && !of_amqp && !plain {
+    /// The limits of a run, if one of its features needs any.
+    pub fn drawn(features: Features, random: &mut Random) -> Option<Self> {
+        if !features.any(&[Paging, Block, Fail, Drop, Groups, LastValue, Ring]) {
             return None;
         }
+        let pages = features.has(Paging);
         let mut limits = Self {
-            all: Limit::drawn(&mut random),
-            pressed: Limit::drawn(&mut random),
-            topic: Limit::drawn(&mut random),
-            global_bytes: random.chance(25).then(|| random.between(20_000, 300_000)),
-            kinds,
+            all: Limit::drawn(pages, random),
+            pressed: Limit::drawn(pages, random),
+            topic: Limit::drawn(pages, random),
+            global_bytes: (pages && random.chance(25)).then(|| random.between(20_000, 300_000)),
+            has_groups: features.has(Groups),
+            has_last_values: features.has(LastValue),
+            has_ring: features.has(Ring),
         };
-        if with_mqtt || of_core || of_amqp && !amqp::is_pressed(seed) {
-            // The MQTT, Core and AMQP clients of these seeds do not handle blocking or refusals.
-            return Some(limits);
+        for (feature, policy) in [
+            (Block, AddressFullPolicy::Block),
+            (Fail, AddressFullPolicy::Fail),
+            (Drop, AddressFullPolicy::Drop),
+        ] {
+            if features.has(feature) {
+                limits.pressed.policy = policy;
+                limits.pressed.messages = Some(random.between(10, 80));
+            }
         }
-        limits.pressed.policy = random.pick(&[
-            AddressFullPolicy::Page,
-            AddressFullPolicy::Page,
-            AddressFullPolicy::Block,
-            AddressFullPolicy::Fail,
-            AddressFullPolicy::Drop,
-        ]);
-        if limits.pressed.policy != AddressFullPolicy::Page {
-            limits.pressed.messages = Some(random.between(10, 80));
-        }
-        if of_amqp && limits.blocks() {
+        if features.has(AmqpInDepth) && limits.blocks() {
             // Messages that already have credit would exceed a global limit.
             limits.global_bytes = None;
         }
-        if random.chance(15) {
+        // The MQTT and Core clients do not handle refusals.
+        if pages && !features.any(&[MqttInDepth, CoreInDepth]) && random.chance(15) {
             let policy = random.pick(&[PageFullPolicy::Drop, PageFullPolicy::Fail]);
             limits.topic.pages = Some((policy, random.between(20, 200)));
         }
@@ -105,7 +99,7 @@ impl Limits {
 
     /// Whether a message that is there may go because a newer one comes.
     pub fn replaces(&self, place: Option<PlaceId>) -> bool {
-        self.kinds && matches!(place, Some(PRESSED | RETRIED))
+        self.has_last_values && place == Some(PRESSED) || self.has_ring && place == Some(RETRIED)
     }
 
     /// Whether the broker may refuse a message sent there.
@@ -132,13 +126,13 @@ impl Limits {
 
     /// How many messages [`RETRIED`] keeps, if it is a ring.
     pub fn ring(&self) -> Option<u64> {
-        self.kinds.then_some(12)
+        self.has_ring.then_some(12)
     }
 
     /// As address settings, by match.
     pub fn settings(&self) -> [(&'static str, AddressSettingsOverrides); 3] {
         let pressed = AddressSettingsOverrides {
-            default_last_value_key: self.kinds.then(|| Some("shade".to_owned())),
+            default_last_value_key: self.has_last_values.then(|| Some("shade".to_owned())),
             ..self.pressed.overrides()
         };
         [
@@ -150,12 +144,12 @@ impl Limits {
 }
 
 impl Limit {
-    fn drawn(random: &mut Random) -> Self {
+    fn drawn(pages: bool, random: &mut Random) -> Self {
         let by_bytes = random.chance(40);
         Self {
             policy: AddressFullPolicy::Page,
-            messages: (!by_bytes).then(|| random.between(3, 20)),
-            bytes: by_bytes.then(|| random.between(2_000, 40_000)),
+            messages: (pages && !by_bytes).then(|| random.between(3, 20)),
+            bytes: (pages && by_bytes).then(|| random.between(2_000, 40_000)),
             page_size: random.between(2 * 1024, 16 * 1024),
             read_messages: random.chance(60).then(|| random.between(1, 20)),
             read_bytes: random.chance(60).then(|| random.between(500, 20_000)),

@@ -111,8 +111,3 @@ impl RequestKind {
         }
     }
 }
-
-/// Whether the run of this seed meets these faults: the last 100,000 seeds of every million.
-pub fn applies_to(seed: u64) -> bool {
-    seed % 1_000_000 >= 900_000
-}

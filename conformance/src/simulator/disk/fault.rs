@@ -58,6 +58,15 @@ impl Fault {
         Self::Torn,
     ];
 
+    /// The kinds that fail or interrupt a request.
+    pub const ERRORS: [Self; 5] = [
+        Self::FailedWrite,
+        Self::FailedSync,
+        Self::FailedRead,
+        Self::Full,
+        Self::Torn,
+    ];
+
     /// The kinds that damage pages.
     pub const OF_PAGES: [Self; 3] = [Self::PageFlipped, Self::PageCut, Self::PageUnreadable];
 

@@ -16,6 +16,7 @@ use crate::simulator::settings::{LARGE_FROM, ROLE};
 /// The only user that lacks the role [`ROLE`], and the name of its own role.
 pub const GUEST: &str = "guest";
 
+/// The protocol of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Protocol {
     Amqp,
@@ -35,21 +36,49 @@ impl Protocol {
             Self::Stomp => "STOMP",
         }
     }
+}
 
+/// The acceptor options that depend on the clients of a run.
+#[derive(Debug)]
+pub struct Acceptors {
+    pub amqp: Arc<hind_amqp::Options>,
+    /// The connection TTL of STOMP.
+    pub stomp_ttl: Option<Duration>,
+    /// `handshake-timeout`. A handshake counts as complete once its machine has a deadline.
+    pub handshake_timeout: Option<Duration>,
+}
+
+impl Default for Acceptors {
+    fn default() -> Self {
+        Self {
+            amqp: Arc::new(amqp()),
+            stomp_ttl: hind_stomp::Options::default().connection_ttl,
+            handshake_timeout: None,
+        }
+    }
+}
+
+impl Acceptors {
     /// The machine of an accepted connection.
-    pub fn machine(self, id: ConnectionId, node_id: Arc<str>, now: Now) -> Box<dyn Connection> {
+    pub fn machine(
+        &self,
+        protocol: Protocol,
+        id: ConnectionId,
+        node_id: Arc<str>,
+        now: Now,
+    ) -> Box<dyn Connection> {
         let large_message_bytes_min = Some(LARGE_FROM);
-        match self {
-            Self::Amqp => {
-                let machine = hind_amqp::Connection::new(Arc::new(amqp()), node_id, id.0);
+        match protocol {
+            Protocol::Amqp => {
+                let machine = hind_amqp::Connection::new(Arc::clone(&self.amqp), node_id, id.0);
                 Box::new(machine.with_tunnelling(hind_core::tunnelling()))
             }
-            Self::Core => {
+            Protocol::Core => {
                 let machine = hind_core::Connection::new(Arc::new(core()), node_id, now);
                 Box::new(machine.with_embedding(hind_amqp::embedding()))
             }
-            Self::Mqtt => Box::new(hind_mqtt::Connection::new(Arc::default(), id, id.0)),
-            Self::OpenWire => {
+            Protocol::Mqtt => Box::new(hind_mqtt::Connection::new(Arc::default(), id, id.0)),
+            Protocol::OpenWire => {
                 let options = hind_openwire::Options {
                     large_message_bytes_min,
                     support_advisory: false,
@@ -57,8 +86,9 @@ impl Protocol {
                 };
                 Box::new(hind_openwire::Connection::new(Arc::new(options)))
             }
-            Self::Stomp => {
+            Protocol::Stomp => {
                 let options = hind_stomp::Options {
+                    connection_ttl: self.stomp_ttl,
                     large_message_bytes_min,
                     ..Default::default()
                 };
@@ -91,7 +121,7 @@ pub fn core() -> hind_core::Options {
     }
 }
 
-/// The options of every AMQP connection.
+/// The usual options of an AMQP connection.
 pub fn amqp() -> hind_amqp::Options {
     hind_amqp::Options {
         credits: 40,

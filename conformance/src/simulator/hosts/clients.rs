@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients and the operator do with the brokers of a simulated cluster.
+//! What clients and the operator do with the brokers. A call takes effect at once, or when a suspended process resumes.
 
+use bytes::Bytes;
 use hind_ha::input::Input;
 use hind_ha::query::QueryRequest;
 use hind_model::command::Command;
@@ -11,7 +12,7 @@ use hind_model::security::user::Identity;
 use hind_model::settings::Clustered;
 
 use super::acceptors::Protocol;
-use super::{Configuration, Deployment, Hosts};
+use super::{Call, Configuration, Deployment, Hosts};
 
 impl<D: Deployment> Hosts<D> {
     /// Connects a client to the active broker of a node.
@@ -30,36 +31,27 @@ impl<D: Deployment> Hosts<D> {
         }
     }
 
-    pub fn disconnect(&mut self, id: ConnectionId) {
-        if let Some(machine) = self.clients.remove(&id) {
-            self.input(self.incarnation(machine), Input::Disconnected(id));
-        }
-    }
-
     /// Connects a client to a protocol machine of a broker.
     pub fn connect_client(&mut self, machine: usize, protocol: Protocol) -> ConnectionId {
         let id = ConnectionId(2 * self.next_number());
         self.clients.insert(id, machine);
-        self.call(self.incarnation(machine), |process, now| {
-            process.accept(now, id, protocol)
-        });
+        self.call(self.incarnation(machine), Call::Accept(id, protocol));
         id
     }
 
     /// Passes a client's bytes to its broker, unless the connection has ended.
     pub fn write(&mut self, id: ConnectionId, bytes: &[u8]) {
         if let Some(&machine) = self.clients.get(&id) {
-            self.call(self.incarnation(machine), |process, now| {
-                process.bytes(now, id, bytes)
-            });
+            self.call(
+                self.incarnation(machine),
+                Call::Bytes(id, Bytes::copy_from_slice(bytes)),
+            );
         }
     }
 
     pub fn close_client(&mut self, id: ConnectionId) {
         if let Some(&machine) = self.clients.get(&id) {
-            self.call(self.incarnation(machine), |process, now| {
-                process.lost(now, id)
-            });
+            self.call(self.incarnation(machine), Call::Lost(id));
         }
     }
 

@@ -4,21 +4,24 @@
 use std::fmt;
 
 use hind_ha::ClusteredSettings;
+use hind_ha::pair::PairOptions;
 use hind_model::ha::PairSettings;
 use hind_model::ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 use hind_model::site::SiteSettings;
+
+use super::acceptors::Acceptors;
 
 /// One broker of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Broker {
     pub node: usize,
-    /// 0 for the primary, 1 for its backup and 2 for a further one.
+    /// 0 for the primary, 1 for its backup and 2 or 3 for a further one.
     pub rank: usize,
 }
 
 impl fmt::Display for Broker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", ['p', 'b', 's'][self.rank], self.node)
+        write!(f, "{}{}", ['p', 'b', 's', 't'][self.rank], self.node)
     }
 }
 
@@ -61,6 +64,10 @@ pub struct Configuration {
 
 /// The nodes of a run.
 pub(in crate::simulator) trait Deployment: Sized {
+    /// Whether a model follows every step of the brokers. It gets [`Observed`](super::Observed) events, and expects a command to take
+    /// effect when it arrives.
+    const IS_OBSERVED: bool = false;
+
     /// The number of brokers of each node.
     fn sizes(&self) -> Vec<usize>;
 
@@ -70,9 +77,17 @@ pub(in crate::simulator) trait Deployment: Sized {
     /// Whether some processes get a work budget so small that ordinary commands take several turns.
     fn has_small_budgets(&self) -> bool;
 
-    /// The source and the target node of the links that have unconfirmed messages, if faults aim at those.
-    fn routes_in_flight(_: &super::Hosts<Self>) -> Vec<(usize, usize)> {
-        Vec::new()
+    fn acceptors(&self) -> Acceptors {
+        Acceptors::default()
+    }
+
+    fn pair_options(&self, _: Broker) -> PairOptions {
+        PairOptions::default()
+    }
+
+    /// Whether each pair is offered changing sets of voters, as in a cluster whose nodes join and leave.
+    fn has_voters(&self) -> bool {
+        false
     }
 
     /// All brokers, by node.

@@ -10,9 +10,9 @@ use hind_model::outgoing::{Dial, Task};
 use super::acceptors::Protocol;
 use super::planted;
 use super::process::protocol_of;
-use super::{Deployment, HostEvent, Hosts, Incarnation, Logged};
+use super::{Call, Deployment, HostEvent, Hosts, Incarnation, Logged};
 use crate::simulator::clock::MILLISECOND;
-use crate::simulator::depth::model::ConnectionNumber;
+
 use crate::simulator::disk::Crash;
 use crate::simulator::network::{Direction, Link};
 
@@ -97,13 +97,7 @@ impl<D: Deployment> Hosts<D> {
         let (id, address) = (dial.id, &dial.address);
         let what = format_args!("dials {address} for {task}: {id:?}, link {link}");
         self.note(from.machine, what);
-        let stream = Link::new(
-            from.machine,
-            to,
-            ConnectionNumber(0),
-            self.now,
-            &mut self.random,
-        );
+        let stream = Link::new(self.now, &mut self.random);
         let wire = Wire {
             stream,
             machines: [from.machine, to],
@@ -131,10 +125,9 @@ impl<D: Deployment> Hosts<D> {
             return;
         }
         // A passive broker relays to the active one.
-        let relayed = machine
-            .process
-            .as_ref()
-            .and(self.active(machine.broker.node));
+        let relayed = self
+            .active(machine.broker.node)
+            .filter(|_| machine.is_listening() && machine.is_running());
         if machine.open_since.is_none() {
             let Some(active) = relayed.filter(|it| self.departure(at, *it) == self.now) else {
                 return self.signal(link, Side::Dialler, HostEvent::Closed(link, Side::Dialler));
@@ -149,22 +142,20 @@ impl<D: Deployment> Hosts<D> {
         }
         self.signal(link, Side::Dialler, HostEvent::Connected(link));
         let id = Side::Acceptor.connection(link);
-        self.call(acceptor, |process, now| process.accept(now, id, protocol));
+        self.call(acceptor, Call::Accept(id, protocol));
     }
 
     pub(super) fn connected(&mut self, link: u64) {
         if let Some(dialler) = self.end(link, Side::Dialler) {
             let id = Side::Dialler.connection(link);
-            self.call(dialler, |process, now| process.connected(now, id));
+            self.call(dialler, Call::Connected(id));
         }
     }
 
     pub(super) fn dial_timed_out(&mut self, link: u64) {
         if let Some(dialler) = self.end(link, Side::Dialler) {
             let id = Side::Dialler.connection(link);
-            self.call(dialler, |process, now| {
-                process.fail_dial(now, id, "timed out")
-            });
+            self.call(dialler, Call::DialTimeout(id));
         }
     }
 
@@ -186,11 +177,11 @@ impl<D: Deployment> Hosts<D> {
         }
     }
 
-    pub(super) fn arrive(&mut self, link: u64, side: Side, bytes: &[u8]) {
+    pub(super) fn arrive(&mut self, link: u64, side: Side, bytes: Bytes) {
         let wire = self.links.wires.get(&link).filter(|it| !it.stream.is_cut());
         if let Some(end) = wire.and_then(|it| it.ends[side as usize]) {
             let id = side.connection(link);
-            self.call(end, |process, now| process.bytes(now, id, bytes));
+            self.call(end, Call::Bytes(id, bytes));
         }
     }
 
@@ -207,7 +198,7 @@ impl<D: Deployment> Hosts<D> {
     pub(super) fn closed(&mut self, link: u64, side: Side) {
         if let Some(end) = self.end(link, side) {
             let id = side.connection(link);
-            self.call(end, |process, now| process.lost(now, id));
+            self.call(end, Call::Lost(id));
         }
     }
 

@@ -1,28 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One machine of a simulated cluster: starts and crashes its process, and executes the process's actions.
+//! One simulated machine: starts and crashes its process, and executes the process's actions.
 
-use hind_engine::notice::Notice;
-use hind_engine::notice::scale_down::ScaleDownEvent;
-use hind_engine::notice::site::{MirrorNotice, SiteEvent};
-use hind_engine::storage::request::Completion;
+use std::collections::VecDeque;
+
 use hind_engine::work::BUDGET;
-use hind_ha::Seed;
 use hind_ha::effect::HostCommand;
-use hind_ha::input::DiskUsage;
 use hind_ha::input::{Input, Operation};
+use hind_ha::pair::{Progress, Role};
+use hind_ha::{ClusteredSettings, Node, Seed};
 use hind_model::outgoing::Request;
 use hind_model::time::Now;
 
-use super::process::{Action, Process};
-use super::{Broker, is_forwarding};
-use super::{Deployment, HostEvent, Hosts, Incarnation, Logged};
-use crate::simulator::check::turn_work;
+use super::damage::Damage;
+use super::inspection::Inspection;
+use super::process::{Action, Call, Process, Setup};
+use super::{Broker, Deployment, HostEvent, Hosts, Incarnation, Logged, Observed, planted};
+use crate::simulator::check::{Violation, turn_work};
 use crate::simulator::clock::{self, MILLISECOND};
 use crate::simulator::disk::{Crash, Disk};
-use crate::simulator::settings::SEGMENT;
+use crate::simulator::network::Direction;
+use crate::simulator::planted::Planted;
 
 /// The time before the next turn of a job that has work left, in nanoseconds. Other inputs can come between the two.
 const TURN: u64 = 2_000;
+/// So many such turns in a row mean that a deadline stays due.
+const BUSY_TURNS_MAX: u64 = 200_000;
 
 /// A machine with its disk, and the broker's process on it.
 #[derive(Debug)]
@@ -39,15 +41,29 @@ pub(in crate::simulator) struct Machine {
     /// How far the wall clock is ahead of the true time, in milliseconds.
     pub clock_offset: i64,
     /// The disk is beyond the broker's usage limit.
-    is_disk_full: bool,
+    pub is_disk_full: bool,
+    /// When a disk that a fault has filled has room again.
+    pub(super) full_until: Option<u64>,
+    /// The calls that wait for a suspended process.
+    pub(super) suspended: Option<VecDeque<Call>>,
+    /// When a suspended process goes on.
+    pub(super) resumes_at: u64,
+    /// The broker was told to stop, its disk has failed, or it gives way to another.
+    pub(super) is_ending: bool,
+    /// What the broker has read at its last start.
+    pub(super) settings: Option<ClusteredSettings>,
+    pub(super) damage: Damage,
+    pub(super) inspection: Inspection,
     /// Since when the broker accepts connections.
     pub(super) open_since: Option<u64>,
     /// The time from which the operating system answers, with or without a broker.
     pub(super) answers_from: u64,
     /// The node id of the last process that has ended.
     pub(super) node_id: Option<String>,
-    incarnation: u64,
+    /// Identifies its process; unique within the run.
+    pub incarnation: u64,
     wake: Option<u64>,
+    busy_turns: u64,
 }
 
 impl Machine {
@@ -61,12 +77,51 @@ impl Machine {
             is_switched_off: false,
             clock_offset: 0,
             is_disk_full: false,
+            full_until: None,
+            suspended: None,
+            resumes_at: 0,
+            is_ending: false,
+            settings: None,
+            damage: Damage::default(),
+            inspection: Inspection::default(),
             open_since: None,
             answers_from: 0,
             node_id: None,
             incarnation: 0,
             wake: None,
+            busy_turns: 0,
         }
+    }
+
+    /// Whether its process runs and is not suspended.
+    pub fn is_running(&self) -> bool {
+        self.process.is_some() && self.suspended.is_none()
+    }
+
+    /// Whether its broker's port accepts connections.
+    pub fn is_listening(&self) -> bool {
+        self.process.as_ref().is_some_and(Process::is_listening)
+    }
+
+    /// The role of its broker, if that runs and is replicated.
+    pub fn role(&self) -> Option<&Role> {
+        self.process.as_ref()?.node().role()
+    }
+
+    /// Whether its broker is active and has a replica in sync.
+    pub fn has_replica(&self) -> bool {
+        matches!(self.role(), Some(Role::Active(active)) if active.progress == Progress::In)
+    }
+
+    /// Whether its broker is a replica that is counted in.
+    pub fn is_replica(&self) -> bool {
+        matches!(self.role(), Some(Role::Replica { counted: true }))
+    }
+
+    /// Whether its broker waits as a spare: it has a link to the active one, and stays idle.
+    pub fn is_spare(&self) -> bool {
+        let node = self.process.as_ref().map(Process::node);
+        matches!(self.role(), Some(Role::Idle)) && node.and_then(Node::served_elsewhere).is_some()
     }
 
     pub fn serves(&self) -> bool {
@@ -92,22 +147,19 @@ impl<D: Deployment> Hosts<D> {
         now
     }
 
-    /// Fills a disk beyond its broker's usage limit, or frees it.
-    pub fn set_disk_full(&mut self, at: usize, is_full: bool) {
-        self.machines[at].is_disk_full = is_full;
-        let usage = DiskUsage {
-            total: 1_000_000,
-            free: if is_full { 10_000 } else { 600_000 },
-        };
-        self.input(self.incarnation(at), Input::DiskUsage(usage));
-    }
-
     /// `hind activation force`.
     pub fn force(&mut self, at: usize) {
+        self.machines[at].damage.is_overruled = true;
         self.input(self.incarnation(at), Input::Operator(Operation::Force));
     }
 
-    fn stop_serving(&mut self, at: usize) {
+    /// Notes that a broker is about to disconnect its clients.
+    pub(super) fn ending(&mut self, at: usize) {
+        self.machines[at].is_ending = true;
+        self.observe(at, Observed::Ending);
+    }
+
+    pub(super) fn stop_serving(&mut self, at: usize) {
         if self.machines[at].open_since.take().is_some() {
             self.log.push_back((at, Logged::StopsServing));
         }
@@ -125,13 +177,22 @@ impl<D: Deployment> Hosts<D> {
         let incarnation = self.next_number();
         let machine = &mut self.machines[at];
         let configuration = self.layout.configuration(machine.broker);
-        machine.process = Some(Process::new(
-            configuration,
-            Seed(seed),
-            budget,
-            self.planted,
-        ));
-        machine.incarnation = incarnation;
+        let setup = Setup {
+            work_budget: budget,
+            pair: self.layout.pair_options(machine.broker),
+            acceptors: self.layout.acceptors(),
+            is_observed: D::IS_OBSERVED,
+            planted: self.planted,
+        };
+        machine.settings = Some(configuration.node.clone());
+        machine.process = Some(Process::new(configuration, Seed(seed), setup));
+        (machine.incarnation, machine.is_ending) = (incarnation, false);
+        machine.disk.planted = self.planted;
+        if self.planted == Some(Planted::ExpiresLate) {
+            machine.clock_offset = -20;
+        }
+        self.provide_arbiter(at);
+        self.observe(at, Observed::Started);
         self.note(at, format_args!("starts with a work budget of {budget}"));
         self.input(self.incarnation(at), Input::Start);
     }
@@ -139,6 +200,7 @@ impl<D: Deployment> Hosts<D> {
     /// Stops a broker in order. It is started again.
     pub fn stop(&mut self, at: usize) {
         self.count_fault(at, "cluster.stop");
+        self.ending(at);
         self.input(self.incarnation(at), Input::Operator(Operation::Stop));
     }
 
@@ -165,61 +227,21 @@ impl<D: Deployment> Hosts<D> {
             .for_each(|it| self.crash(it, Crash::Kill));
     }
 
-    /// A snapshot of the disks of a node.
-    pub fn copy_disks(&self, node: usize) -> Vec<Disk> {
-        let mut disks = Vec::from_iter(
-            self.machines_of(node)
-                .into_iter()
-                .map(|it| self.machines[it].disk.clone()),
-        );
-        disks.iter_mut().for_each(|it| it.crash(Crash::Kill));
-        disks
-    }
-
-    /// Kills the brokers of a node, and gives them these disks, or else empty ones.
-    pub fn replace_disks(&mut self, node: usize, disks: Vec<Disk>) {
-        self.kill_node(node);
-        let mut disks = disks.into_iter();
-        for at in self.machines_of(node) {
-            self.machines[at].disk = disks
-                .next()
-                .unwrap_or_else(|| Disk::new(SEGMENT, self.random.fork()));
-        }
-    }
-
-    /// Kills the passive brokers of a node, and gives them empty disks.
-    pub fn wipe_passive(&mut self, node: usize) {
-        for at in self.machines_of(node) {
-            if !self.machines[at].serves() {
-                self.crash(at, Crash::Kill);
-                self.machines[at].disk = Disk::new(SEGMENT, self.random.fork());
-            }
-        }
-    }
-
-    /// Counts a fault of a machine, and whether it hits messages on their way to or from it.
+    /// Counts a fault of a machine.
     pub fn count_fault(&mut self, at: usize, counter: &'static str) {
         self.counters.hit(counter);
         self.note(at, format_args!("{counter}"));
-        let node = self.machines[at].broker.node;
-        let routes = D::routes_in_flight(self);
-        if self.active(node) == Some(at) {
-            let from = routes.iter().any(|(from, _)| *from == node);
-            let to = routes.iter().any(|(_, to)| *to == node);
-            self.counters.add("cluster.fault_at_source", from.into());
-            self.counters.add("cluster.fault_at_target", to.into());
-        }
     }
 
-    fn end_process(&mut self, at: usize, crash: Crash) {
+    pub(super) fn end_process(&mut self, at: usize, crash: Crash) {
         self.note(at, format_args!("ends: {crash:?}"));
         self.counters.hit("cluster.process_ended");
         self.stop_serving(at);
         let ended = self.incarnation(at);
         let machine = &mut self.machines[at];
-        let identity = machine.process.as_ref().and_then(|it| it.node().identity());
-        machine.node_id = identity.map(|it| it.node_id.to_string());
-        (machine.process, machine.wake) = (None, None);
+        let process = machine.process.take().expect("only a running process ends");
+        machine.node_id = process.node().identity().map(|it| it.node_id.to_string());
+        (machine.suspended, machine.wake) = (None, None);
         machine.actions_left = None;
         machine.disk.crash(crash);
         let downtime = std::mem::replace(&mut machine.downtime, MILLISECOND);
@@ -228,21 +250,53 @@ impl<D: Deployment> Hosts<D> {
         }
         let clients = self.clients.extract_if(.., |_, machine| *machine == at);
         self.inbox.extend(clients.map(|(id, _)| (id, None)));
+        self.observe(at, Observed::Ended(crash, Box::new(process)));
+        self.damage_after_end(at);
+        self.cut_links_of(at);
         self.end_links(ended, crash);
         self.leave_peer(at, crash);
         self.start_after(at, downtime);
     }
 
     pub(super) fn input(&mut self, of: Incarnation, input: Input) {
-        self.call(of, |process, now| process.input(now, input));
+        self.call(of, Call::Input(Box::new(input)));
     }
 
-    /// Calls a process, if it still runs, and executes what it requests.
-    pub(super) fn call(&mut self, of: Incarnation, call: impl FnOnce(&mut Process, Now)) {
+    pub(super) fn input_at(&mut self, time: u64, of: Incarnation, input: Input) {
+        self.at(time, HostEvent::Call(of, Call::Input(Box::new(input))));
+    }
+
+    /// Calls a process, if it still runs, and executes what it requests. A suspended process gets the call when it resumes.
+    pub(super) fn call(&mut self, of: Incarnation, call: Call) {
+        let machine = &mut self.machines[of.machine];
+        match &mut machine.suspended {
+            Some(calls) if machine.incarnation == of.number => calls.push_back(call),
+            _ => self.call_now(of, call),
+        }
+    }
+
+    fn call_now(&mut self, of: Incarnation, call: Call) {
         let now = self.clocks(of.machine);
         if let Some(process) = self.process(of) {
-            call(process, now);
+            process.handle(now, call);
+            self.inspect(of.machine);
+            self.observe(of.machine, Observed::Called);
             self.execute_actions(of);
+        }
+    }
+
+    /// Passes the calls that have waited to a process, each in an event of its own.
+    pub(super) fn resume(&mut self, of: Incarnation) {
+        let machine = &mut self.machines[of.machine];
+        if machine.incarnation != of.number || machine.resumes_at > self.now {
+            return;
+        }
+        match machine.suspended.as_mut().and_then(VecDeque::pop_front) {
+            Some(call) => {
+                self.later(0, HostEvent::Resume(of));
+                self.call_now(of, call);
+            }
+            None => machine.suspended = None,
         }
     }
 
@@ -251,27 +305,16 @@ impl<D: Deployment> Hosts<D> {
         (machine.process.as_mut()).filter(|_| machine.incarnation == of.number)
     }
 
-    pub(super) fn disk_finished(
-        &mut self,
-        of: Incarnation,
-        finish: fn(&mut Disk) -> Vec<Completion>,
-    ) {
-        if self.process(of).is_none() {
-            return;
-        }
-        let completions = finish(&mut self.machines[of.machine].disk);
-        self.call(of, |process, now| {
-            for completion in completions {
-                process.input(now, Input::Disk(completion));
-            }
-        });
-    }
-
     pub(super) fn wake(&mut self, of: Incarnation) {
         let machine = &mut self.machines[of.machine];
         if machine.incarnation == of.number && machine.wake.is_some_and(|at| at <= self.now) {
             machine.wake = None;
-            self.call(of, Process::expire);
+            machine.busy_turns += 1;
+            if machine.busy_turns > BUSY_TURNS_MAX {
+                let what = "a deadline stays due".to_owned();
+                self.fail(of.machine, Violation::new("liveness", what));
+            }
+            self.call(of, Call::Expire);
         }
     }
 
@@ -292,40 +335,55 @@ impl<D: Deployment> Hosts<D> {
             return;
         };
         let machine = &mut self.machines[of.machine];
-        let (journal, bulk) = (machine.disk.begin(), machine.disk.begin_bulk());
+        planted::delete_pages(self.planted, machine);
+        if deadline.is_none_or(|at| at > self.now) {
+            machine.busy_turns = 0;
+        }
         let deadline = deadline.map(|at| at.max(self.now + TURN));
         if let Some(at) = deadline.filter(|at| machine.wake.is_none_or(|wake| *at < wake)) {
             machine.wake = Some(at);
             self.at(at, HostEvent::Wake(of));
         }
-        if let Some(duration) = journal {
-            self.later(duration, HostEvent::Disk(of));
-        }
-        if let Some(duration) = bulk {
-            self.later(duration, HostEvent::Bulk(of));
-        }
+        self.begin_disk(of);
     }
 
     fn execute(&mut self, of: Incarnation, action: Action) {
+        let at = of.machine;
         match action {
-            Action::Disk(request) => self.machines[of.machine].disk.submit(request),
+            Action::Disk(request) => self.submit_to_disk(at, request),
             Action::Bytes(id, bytes) if self.clients.contains_key(&id) => {
                 self.packets.push_back((id, bytes))
             }
-            Action::Close(id) if self.clients.remove(&id).is_some() => {
-                self.inbox.push_back((id, None))
+            Action::Bytes(id, bytes) if self.client_links.contains_key(&id) => {
+                self.observe(at, Observed::Sends(id, bytes.clone()));
+                self.carry(id, Direction::Down, bytes);
             }
             Action::Bytes(id, bytes) => self.send(id, bytes),
-            Action::Close(id) => self.close(id),
+            Action::Close(id, _) if self.clients.remove(&id).is_some() => {
+                self.inbox.push_back((id, None))
+            }
+            Action::Close(id, closure) if self.client_links.contains_key(&id) => {
+                self.close_link(at, id, closure)
+            }
+            Action::Close(id, _) => self.close(id),
+            // These clients send bad frames on purpose, and check the answer.
+            Action::Offence(id, _) if self.client_links.contains_key(&id) => {}
+            Action::Offence(_, what) => self.fail(at, Violation::new("protocol", what)),
+            Action::Breach(violation) => self.fail(at, violation),
+            Action::Deliver(protocol, expires) => {
+                self.observe(at, Observed::Delivers(protocol, expires))
+            }
+            Action::Noticed(id, waits) => self.observe(at, Observed::Noticed(id, waits)),
             Action::Client(id, event) => self.inbox.push_back((id, Some(event))),
             Action::Answer(answer) => self.answers.push_back(answer),
             Action::Host(command) => self.command(of, command),
             Action::Peer(request) => self.ask_peer(of, request),
+            Action::Arbiter(asked) => self.ask_arbiter(of, asked),
             Action::Notice(notice) => {
-                self.notice(of.machine, &notice);
-                self.log.push_back((of.machine, Logged::Notice(notice)));
+                self.notice(at, &notice);
+                self.log.push_back((at, Logged::Notice(notice)));
             }
-            Action::HaEvent(event) => self.ha_event(of.machine, &event),
+            Action::HaEvent(event) => self.ha_event(at, event),
         }
     }
 
@@ -335,14 +393,21 @@ impl<D: Deployment> Hosts<D> {
             HostCommand::Open => {
                 machine.open_since = Some(self.now);
                 self.log.push_back((of.machine, Logged::Serves));
-                if machine.is_disk_full {
+                self.note(of.machine, format_args!("serves"));
+                self.observe(of.machine, Observed::Serves);
+                self.check_start(of.machine);
+                self.compare_with_journal(of.machine);
+                if self.machines[of.machine].is_disk_full {
                     self.set_disk_full(of.machine, true);
                 }
             }
             HostCommand::Ajar => self.stop_serving(of.machine),
             HostCommand::Close => {
                 self.stop_serving(of.machine);
-                self.later(1_000 * MILLISECOND, HostEvent::Grace(of));
+                self.later(
+                    1_000 * MILLISECOND,
+                    HostEvent::Call(of, Call::EndConnections),
+                );
             }
             HostCommand::Outgoing(Request::Dial(dial)) => self.dial(of, dial),
             HostCommand::Outgoing(Request::HangUp(attempt)) => {
@@ -354,60 +419,15 @@ impl<D: Deployment> Hosts<D> {
             }
             HostCommand::Again => {
                 machine.disk.finish_all();
-                self.end_process(of.machine, Crash::Kill);
+                self.exit(of.machine, true);
             }
-            HostCommand::Exit(success) => {
-                assert!(success, "a broker with a sound disk has failed");
-                self.end_process(of.machine, Crash::Kill);
-            }
+            HostCommand::Exit(success) => self.exit(of.machine, success),
+            HostCommand::Listen(_) => {}
             HostCommand::Start(_)
-            | HostCommand::Listen(_)
             | HostCommand::Stop(_)
             | HostCommand::Lock(..)
             | HostCommand::Discover(_)
             | HostCommand::Manage(..) => unreachable!("no run uses management or discovery"),
-        }
-    }
-
-    fn notice(&mut self, at: usize, notice: &Notice) {
-        self.note(at, format_args!("{notice:?}"));
-        if let Notice::PagingStarted { address, .. } | Notice::AddressBlocked { address, .. } =
-            notice
-        {
-            self.filled.insert(address.clone());
-        }
-        match notice {
-            Notice::PagingStarted { address, .. } if is_forwarding(address) => {
-                self.counters.hit("cluster.forwarding_queue_paged");
-            }
-            // The host closes the acceptors.
-            Notice::ScaleDown(ScaleDownEvent::Began) => self.stop_serving(at),
-            Notice::ScaleDown(ScaleDownEvent::Done { moved, .. }) => {
-                self.counters.add("cluster.moved_by_scale_down", *moved);
-            }
-            Notice::ScaleDown(ScaleDownEvent::Failed { .. }) => {
-                self.counters.hit("cluster.scale_down_failed");
-            }
-            Notice::ScaleDown(ScaleDownEvent::Redirected { moved, .. }) => {
-                self.counters
-                    .add("cluster.redirected_after_scale_down", *moved);
-            }
-            Notice::ScaleDown(ScaleDownEvent::Forgotten { moved, .. }) => {
-                self.counters
-                    .add("cluster.rerouted_after_forgetting", *moved);
-            }
-            Notice::Site(event) => match &**event {
-                SiteEvent::Mirror(_, MirrorNotice::Repaired { sent, removed }) => {
-                    self.counters.add("mirror.sent_by_repair", *sent);
-                    self.counters.add("mirror.removed_by_repair", *removed);
-                }
-                SiteEvent::Mirror(_, MirrorNotice::Differs { .. }) => {
-                    self.counters.hit("mirror.differs")
-                }
-                _ => {}
-            },
-            Notice::AddressBlocked { .. } => self.counters.hit("cluster.address_blocked"),
-            _ => {}
         }
     }
 }

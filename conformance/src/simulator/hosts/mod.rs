@@ -1,11 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machines of a run with several nodes, and the networks between them, driven by one queue of events in virtual time.
+//! The machines of a run, and the networks between them, driven by one queue of events in virtual time.
 
-pub(super) mod acceptors;
+pub mod acceptors;
+mod arbiter;
+mod client_links;
 mod clients;
+mod damage;
 mod deployment;
+mod disks;
+mod faults;
+mod inspection;
 mod links;
 mod machine;
+mod notices;
+mod observed;
 mod planted;
 mod process;
 mod replication;
@@ -17,22 +25,26 @@ use bytes::Bytes;
 use hind_engine::management::query::Answered;
 use hind_engine::notice::Notice;
 use hind_ha::Node;
-use hind_ha::input::Input;
-use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
+use hind_ha::quorum::voter::{Ask, Reply};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 
-pub(super) use self::deployment::{Broker, Configuration, Deployment};
+use self::arbiter::{Arbiter, Step};
+use self::client_links::{ClientLink, LinkEvent};
+pub use self::deployment::Configuration;
+pub(super) use self::deployment::{Broker, Deployment};
 use self::links::{Links, Side};
 pub(super) use self::machine::Machine;
-use self::process::Process;
+pub(super) use self::observed::Observed;
+pub use self::process::{Action, Call, Closure, Process, Setup};
 use self::replication::PeerNetwork;
 use crate::simulator::check::Violation;
+use crate::simulator::check::topology::Published;
 use crate::simulator::counters::Counters;
-use crate::simulator::depth::world::{Failure, Options, Report};
-use crate::simulator::disk::Disk;
+use crate::simulator::disk::{Crash, Disk};
 use crate::simulator::planted::Planted;
 use crate::simulator::random::Random;
+use crate::simulator::run::{Failure, Options, Report};
 use crate::simulator::settings::SEGMENT;
 use crate::simulator::trace::Trace;
 
@@ -54,8 +66,16 @@ enum HostEvent {
     Bulk(Incarnation),
     /// A deadline may be due.
     Wake(Incarnation),
-    /// The time is over in which connections may finish after their broker has stopped serving.
-    Grace(Incarnation),
+    /// Something reaches a process.
+    Call(Incarnation, Call),
+    /// A process ends without warning.
+    Crash(Incarnation, Crash),
+    /// A suspended process may go on.
+    Resume(Incarnation),
+    /// The disk of this machine may have room again.
+    Room(usize),
+    /// An event on a client's link.
+    Client(ConnectionId, LinkEvent),
     /// The request for this link reaches its target.
     Accept(u64),
     /// The broker that has dialled learns that the link was accepted.
@@ -68,8 +88,10 @@ enum HostEvent {
     Closed(u64, Side),
     /// The brokers of this node try to connect to each other.
     Pair(usize),
-    /// An event on a replication link.
-    Peer(Incarnation, PeerLink, Box<PeerEvent>),
+    /// A request reaches a voter.
+    Question(Box<(Step, Ask)>),
+    /// A voter's reply reaches the machine that has asked.
+    Reply(Box<(Step, Reply)>),
 }
 
 /// What an operator can see of a broker.
@@ -103,6 +125,10 @@ pub(super) struct Hosts<D> {
     pub filled: BTreeSet<Arc<str>>,
     /// What has happened at each machine, oldest first.
     pub log: VecDeque<(usize, Logged)>,
+    /// Every step of the brokers, if the deployment [asks for that](Deployment::IS_OBSERVED).
+    pub observed: VecDeque<(usize, Observed)>,
+    /// Some requests to voters take seconds, and the voters of a cluster change.
+    pub has_unsteady_voters: bool,
     pub random: Random,
     pub counters: Counters,
     pub trace: Trace,
@@ -111,7 +137,14 @@ pub(super) struct Hosts<D> {
     sequence: u64,
     /// The machine of each client's connection.
     clients: BTreeMap<ConnectionId, usize>,
+    client_links: BTreeMap<ConnectionId, ClientLink>,
     links: Links,
+    /// By node.
+    arbiters: BTreeMap<usize, Arbiter>,
+    /// What the brokers of each replicated node have published.
+    published: BTreeMap<usize, Published>,
+    /// The first violation that has not been reported.
+    violation: Option<Violation>,
     peer_network: PeerNetwork,
     /// For each two machines, the time until which traffic from the first to the second is held.
     held_until: BTreeMap<(usize, usize), u64>,
@@ -132,13 +165,19 @@ impl<D: Deployment> Hosts<D> {
             handing_over: None,
             filled: BTreeSet::new(),
             log: VecDeque::new(),
+            observed: VecDeque::new(),
+            has_unsteady_voters: false,
             random,
             counters: Counters::default(),
             trace,
             events: BTreeMap::new(),
             sequence: 0,
             clients: BTreeMap::new(),
+            client_links: BTreeMap::new(),
             links: Links::default(),
+            arbiters: BTreeMap::new(),
+            published: BTreeMap::new(),
+            violation: None,
             peer_network: PeerNetwork::default(),
             held_until: BTreeMap::new(),
             planted,
@@ -161,7 +200,7 @@ impl<D: Deployment> Hosts<D> {
     pub fn step(&mut self, limit: u64) -> Result<bool, Violation> {
         let Some(next) = self.events.first_entry().filter(|it| it.key().0 <= limit) else {
             self.now = self.now.max(limit);
-            return Ok(false);
+            return self.violation.take().map_or(Ok(false), Err);
         };
         let ((time, _), event) = next.remove_entry();
         self.now = time;
@@ -170,14 +209,22 @@ impl<D: Deployment> Hosts<D> {
             HostEvent::Disk(of) => self.disk_finished(of, Disk::finish),
             HostEvent::Bulk(of) => self.disk_finished(of, Disk::finish_bulk),
             HostEvent::Wake(of) => self.wake(of),
-            HostEvent::Grace(of) => self.call(of, Process::end_connections),
+            HostEvent::Call(of, call) => self.call(of, call),
+            HostEvent::Crash(of, crash) if of == self.incarnation(of.machine) => {
+                self.crash(of.machine, crash)
+            }
+            HostEvent::Crash(..) => {}
+            HostEvent::Resume(of) => self.resume(of),
+            HostEvent::Room(machine) => self.free_disk(machine, time),
+            HostEvent::Client(id, event) => self.link_event(id, event),
             HostEvent::Accept(link) => self.accept(link),
             HostEvent::Connected(link) => self.connected(link),
             HostEvent::DialTimeout(link) => self.dial_timed_out(link),
-            HostEvent::Arrive(link, side, bytes) => self.arrive(link, side, &bytes),
+            HostEvent::Arrive(link, side, bytes) => self.arrive(link, side, bytes),
             HostEvent::Closed(link, side) => self.closed(link, side),
             HostEvent::Pair(node) => self.connect_pair(node),
-            HostEvent::Peer(of, link, event) => self.input(of, Input::Peer(link, *event)),
+            HostEvent::Question(it) => self.arbitrate(it.0, it.1),
+            HostEvent::Reply(it) => self.voted(it.0, it.1),
         }
         self.check().map(|()| true)
     }
@@ -187,8 +234,14 @@ impl<D: Deployment> Hosts<D> {
         let mut breaches = self.machines.iter_mut().map(|it| it.disk.breach.take());
         match breaches.find_map(|it| it) {
             Some(breach) => Err(Violation::new("disk", breach)),
-            None => Ok(()),
+            None => self.violation.take().map_or(Ok(()), Err),
         }
+    }
+
+    /// Makes the next [`Hosts::step`] fail, with the name of this machine.
+    fn fail(&mut self, at: usize, mut violation: Violation) {
+        violation.what = format!("{}: {}", self.machines[at].broker, violation.what);
+        self.violation.get_or_insert(violation);
     }
 
     /// The machine on which a node accepts clients. A broker that was superseded may not know it yet.
@@ -239,10 +292,11 @@ impl<D: Deployment> Hosts<D> {
 
     /// The result of a run that has sent so many messages, or has failed.
     pub fn report(
-        self,
+        mut self,
         options: &Options,
         result: Result<u64, Violation>,
     ) -> Result<Report, Failure> {
+        self.counters.merge(&self.disk_faults());
         match result {
             Ok(operations) => Ok(Report {
                 operations,

@@ -1,17 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The bugs that can be planted between a node and the machines of its connections to other brokers.
+//! The bugs that can be planted between a node and its connections, peers and disk.
 
 use std::sync::Arc;
 
+use bytes::BytesMut;
+use hind_core::codec::{Frame, Packet, Version, channel};
+use hind_engine::storage::request::{Completion, PageCompletion, PageRequest, Request};
 use hind_ha::Node;
+use hind_ha::identity::{Mark, NodeState};
+use hind_ha::input::Input;
+use hind_ha::peer::{Hello, Message, PeerEvent, PeerRole};
 use hind_model::command::{Command, ConsumerCommand, Deliveries, Outcome, Settle};
-use hind_model::event::{Event, Refusal};
+use hind_model::event::{Delivery, Event, Refusal};
 use hind_model::id::Ticket;
 use hind_model::message::properties::ROUTE_TO;
 use hind_model::outgoing::{Dial, Task};
 use hind_model::site::mirror::MirrorEvent;
 
-use super::Broker;
+use super::{Broker, Machine};
+use crate::simulator::disk::bulk::Name;
 use crate::simulator::planted::Planted;
 use crate::simulator::settings::FULL_FROM;
 
@@ -90,4 +97,88 @@ pub(super) fn change_command(planted: Option<Planted>, node: &Node, command: &mu
         }
         _ => {}
     }
+}
+
+/// Applies [`Planted::LedgerDrifts`] or [`Planted::ElectsReplacedReplica`] to an input. Returns a forged one that is to follow it.
+pub(super) fn change_input(
+    planted: Option<Planted>,
+    node: &Node,
+    input: &mut Input,
+) -> Option<Input> {
+    match (planted?, input) {
+        (
+            Planted::LedgerDrifts,
+            Input::Disk(Completion::Page(PageCompletion::Appended(_, bytes))),
+        ) => {
+            *bytes -= 1;
+            None
+        }
+        (
+            Planted::ElectsReplacedReplica,
+            Input::Peer(link, PeerEvent::Said(Message::Hello(hello))),
+        ) => {
+            let consent = pass_for_last_peer(hello, node.identity()?)?;
+            Some(Input::Peer(*link, PeerEvent::Said(consent)))
+        }
+        _ => None,
+    }
+}
+
+/// Applies [`Planted::DeliversAfterHandOver`]. Returns the delivery that is to precede this event.
+pub(super) fn repeat_delivery(
+    planted: Option<Planted>,
+    event: &Event,
+    last: &mut Option<Box<Delivery>>,
+) -> Option<Event> {
+    if let (Planted::DeliversAfterHandOver, Event::Deliver(delivery)) = (planted?, event) {
+        *last = Some(Box::new(delivery.clone()));
+    }
+    let again = last.take_if(|_| matches!(event, Event::Stopping))?;
+    Some(Event::Deliver(*again))
+}
+
+/// Applies [`Planted::DeletesPagesEarly`].
+pub(super) fn delete_pages(planted: Option<Planted>, machine: &mut Machine) {
+    let applies = planted == Some(Planted::DeletesPagesEarly) && machine.serves();
+    let Some(process) = machine.process.as_ref().filter(|_| applies) else {
+        return;
+    };
+    let pages = &process.node().engine().state().pages;
+    for file in Vec::from_iter(machine.disk.bulk.files()) {
+        if let (Name::Page(page), true) = file
+            && pages.get(page).is_none()
+        {
+            machine.disk.serve(Request::Page(PageRequest::Delete(page)));
+        }
+    }
+}
+
+/// Changes what a client says first over a new link: it seems to have received one packet less.
+pub(super) fn ask_for_one_more(input: &mut BytesMut) {
+    let Ok(Some(frame)) = Frame::take(input, usize::MAX) else {
+        return;
+    };
+    let rest = input.split();
+    if let Ok(Packet::ReattachSession(mut wanted)) = Packet::decode(&frame, Version::NEWEST) {
+        wanted.last_confirmed_command_id = (wanted.last_confirmed_command_id - 1).max(-1);
+        let wanted = Packet::ReattachSession(wanted);
+        wanted.encode(channel::SESSION, Version::NEWEST, input);
+    }
+    input.unsplit(rest);
+}
+
+/// If the `Hello` of a passive broker shows that the receiver has been replaced as replica, changes it into that of the
+/// receiver's last peer. Returns the consent that is to follow it.
+fn pass_for_last_peer(hello: &mut Hello, receiver: &NodeState) -> Option<Message> {
+    let (me, epoch) = (receiver.broker_id, receiver.epoch);
+    let in_sync = &receiver.history.last()?.in_sync;
+    let last_peer = *in_sync.iter().find(|broker| **broker != me)?;
+    let latest = hello.history.iter().rfind(|it| it.in_sync.len() > 1)?;
+    let is_replaced = latest.branch.epoch > epoch && !latest.in_sync.contains(&me);
+    if receiver.mark != Mark::In || !is_replaced || hello.role == PeerRole::Active {
+        return None;
+    }
+    (hello.broker, hello.role, hello.mark) = (last_peer, PeerRole::Idle, Mark::Out);
+    (hello.epoch, hello.history) = (epoch, receiver.history.clone());
+    Some(Message::Consent { epoch: epoch + 1 })
 }

@@ -3,20 +3,27 @@
 
 use std::collections::VecDeque;
 
+use hind_conformance::simulator::check::turn_work;
 use hind_conformance::simulator::clock;
 use hind_conformance::simulator::counters::Counters;
+use hind_conformance::simulator::depth::check::time;
 use hind_conformance::simulator::depth::context::Context;
 use hind_conformance::simulator::depth::model::Model;
+use hind_conformance::simulator::depth::settings;
 use hind_conformance::simulator::depth::stomp::workload;
 use hind_conformance::simulator::depth::stomp::{Client, Stage};
 use hind_conformance::simulator::disk::Disk;
+use hind_conformance::simulator::hosts::acceptors::Protocol;
+use hind_conformance::simulator::hosts::{Action, Call, Closure, Configuration, Process, Setup};
 use hind_conformance::simulator::network::LinkId;
-use hind_conformance::simulator::node::{HostAction, Process, Protocol};
 use hind_conformance::simulator::random::Random;
-use hind_conformance::simulator::settings;
+use hind_conformance::simulator::settings::SEGMENT;
 use hind_conformance::simulator::trace::Trace;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
+use hind_ha::Seed;
+use hind_ha::effect::HostCommand;
+use hind_ha::input::Input;
 use hind_model::id::ConnectionId;
 
 const CLIENTS: usize = 3;
@@ -65,10 +72,10 @@ impl Recording {
     /// The session of a seed.
     pub fn new(seed: u64, operations: usize) -> Self {
         let mut random = Random::new(seed);
-        let disk = Disk::new(settings::SEGMENT, random.fork());
+        let disk = Disk::new(SEGMENT, random.fork());
         let mut session = Session {
             now: 0,
-            process: Process::new(u128::from(seed), false, None, None),
+            process: start(seed.into()),
             clients: (0..CLIENTS).map(Client::new).collect(),
             model: Model::new(None, false),
             counters: Counters::default(),
@@ -79,7 +86,7 @@ impl Recording {
             links: 0,
             random,
         };
-        session.process.start(clock::at(0));
+
         session.settle();
         for _ in 0..operations {
             session.step();
@@ -98,7 +105,7 @@ impl Session {
     /// A client does something; the disk answers now, or lets a few more things pile up.
     fn step(&mut self) {
         self.now += self.random.between(20_000, 2_000_000);
-        self.process.expire(clock::at(self.now));
+        self.process.handle(clock::at(self.now), Call::Expire);
         let number = self.random.index(CLIENTS);
         match self.clients[number].stage {
             Stage::Away => self.connect(number),
@@ -113,21 +120,21 @@ impl Session {
 
     fn connect(&mut self, number: usize) {
         self.links += 1;
-        let link = LinkId(self.links);
+        let link = ConnectionId(self.links);
         let connection = self.model.connected();
-        let id = ConnectionId(link.0);
+
         self.process
-            .accept(clock::at(self.now), id, link, Protocol::Stomp);
+            .handle(clock::at(self.now), Call::Accept(link, Protocol::Stomp));
         let bytes = self.with(number, |client, cx| client.connect(link, connection, cx));
         self.process
-            .bytes(clock::at(self.now), ConnectionId(link.0), &bytes);
+            .handle(clock::at(self.now), Call::Bytes(link, bytes.into()));
     }
 
     fn send_frame(&mut self, number: usize) {
         let bytes = self.with(number, workload::step);
         let link = self.clients[number].link.expect("it is connected");
         self.process
-            .bytes(clock::at(self.now), ConnectionId(link.0), &bytes);
+            .handle(clock::at(self.now), Call::Bytes(link, bytes.into()));
     }
 
     fn with<T>(
@@ -150,21 +157,22 @@ impl Session {
     fn execute_actions(&mut self) {
         while let Some(action) = self.process.actions.pop_front() {
             match action {
-                HostAction::Disk(request) => self.waiting.push_back(request),
-                HostAction::Bytes(link, bytes) => {
+                Action::Disk(request) => self.waiting.push_back(request),
+                Action::Bytes(link, bytes) => {
                     let number = self.owner(link);
                     let received = self.with(number, |client, cx| client.receive(&bytes, cx));
                     received.unwrap_or_else(|violation| panic!("{violation}"));
                 }
-                HostAction::Breach(violation) => panic!("{violation}"),
-                HostAction::Close(link, orderly) => self.close(link, orderly),
-                HostAction::Exit(_) | HostAction::Again => panic!("nothing makes it end"),
-                HostAction::Open
-                | HostAction::Notice(_)
-                | HostAction::Deliver
-                | HostAction::Peer(_)
-                | HostAction::Arbiter(_)
-                | HostAction::HaEvent(_) => {}
+                Action::Breach(violation) => panic!("{violation}"),
+                Action::Close(link, closure) => self.close(link, closure == Closure::Orderly),
+                Action::Deliver(protocol, expires) => {
+                    let checked = time::on_dispatch(protocol, expires, clock::at(self.now));
+                    checked.unwrap_or_else(|violation| panic!("{violation}"));
+                }
+                Action::Host(HostCommand::Exit(_) | HostCommand::Again) => {
+                    panic!("nothing makes it end")
+                }
+                _ => {}
             }
         }
     }
@@ -196,36 +204,49 @@ impl Session {
                 model: self.model.clone(),
             });
             for completion in self.disk.serve(request) {
-                self.process.disk(clock::at(self.now), completion);
+                self.process
+                    .input(clock::at(self.now), Input::Disk(completion));
                 self.execute_actions();
             }
         }
     }
 }
 
+/// A process that has just started.
+fn start(seed: u128) -> Process {
+    let configuration = Configuration {
+        node: settings::node(None).into(),
+        sites: Default::default(),
+    };
+    let setup = Setup {
+        work_budget: turn_work::budget(seed),
+        pair: Default::default(),
+        acceptors: settings::acceptors(false),
+        is_observed: true,
+        planted: None,
+    };
+    let mut process = Process::new(configuration, Seed(seed), setup);
+    process.input(clock::at(0), Input::Start);
+    process
+}
+
 /// A broker that has recovered from this disk.
 pub fn recover(disk: &mut Disk) -> Result<Process, String> {
     let now = clock::at(0);
-    let mut process = Process::new(7, false, None, None);
-    process.start(now);
+    let mut process = start(7);
     while let Some(action) = process.actions.pop_front() {
         match action {
-            HostAction::Disk(request) => {
+            Action::Disk(request) => {
                 for completion in disk.serve(request) {
-                    process.disk(now, completion);
+                    process.input(now, Input::Disk(completion));
                 }
             }
-            HostAction::Open => return Ok(process),
-            HostAction::Notice(Notice::Damaged(why)) => return Err(why),
-            HostAction::Exit(_) | HostAction::Again => return Err("it ended".to_owned()),
-            HostAction::Notice(_)
-            | HostAction::Bytes(..)
-            | HostAction::Close(..)
-            | HostAction::Deliver
-            | HostAction::Breach(_)
-            | HostAction::Peer(_)
-            | HostAction::Arbiter(_)
-            | HostAction::HaEvent(_) => {}
+            Action::Host(HostCommand::Open) => return Ok(process),
+            Action::Notice(Notice::Damaged(why)) => return Err(why),
+            Action::Host(HostCommand::Exit(_) | HostCommand::Again) => {
+                return Err("it ended".to_owned());
+            }
+            _ => {}
         }
     }
     Err("it did not come to serve".to_owned())

@@ -30,48 +30,8 @@ use hind_amqp::codec::{DeliveryState, Frame, Outcome, Performative, ProtocolHead
 
 use super::check::Violation;
 
-/// From this seed on, only AMQP clients run, apart from the STOMP client that drains the queues at the end.
-pub const FIRST_SEED: u64 = 5_000_000;
-/// From this seed on, AMQP clients run beside those of other protocols.
-pub const FIRST_MIXED: u64 = 6_000_000;
-/// From this seed on, there are no AMQP clients.
-const END: u64 = 7_000_000;
 /// The number of AMQP clients.
 pub const CLIENTS: usize = 5;
-
-/// Whether a seed has clients of AMQP.
-pub fn is_in(seed: u64) -> bool {
-    (FIRST_SEED..END).contains(&seed)
-}
-
-/// Whether only AMQP clients run.
-pub fn is_alone(seed: u64) -> bool {
-    (FIRST_SEED..FIRST_MIXED).contains(&seed)
-}
-
-fn is_mixed(seed: u64) -> bool {
-    (FIRST_MIXED..END).contains(&seed)
-}
-
-/// Whether clients of MQTT work beside them.
-pub fn is_with_mqtt(seed: u64) -> bool {
-    is_mixed(seed) && seed % 4 == 1
-}
-
-/// Whether Core clients run beside them.
-pub fn is_with_core(seed: u64) -> bool {
-    is_mixed(seed) && matches!(seed % 8, 3 | 5 | 7)
-}
-
-/// Whether there is little memory, so that what they send and receive goes through pages.
-pub fn is_with_limits(seed: u64) -> bool {
-    is_in(seed) && seed % 4 == 2
-}
-
-/// Whether a full address may block, refuse or drop messages instead of paging them.
-pub fn is_pressed(seed: u64) -> bool {
-    is_in(seed) && seed % 8 == 6
-}
 
 fn broken<T>(what: String) -> Result<T, Violation> {
     Err(Violation::new("amqp", what))

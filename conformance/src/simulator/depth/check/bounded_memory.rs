@@ -8,38 +8,13 @@ use hind_engine::state::State;
 use hind_model::address::settings::AddressFullPolicy;
 
 use super::Violation;
+use crate::simulator::check::fold;
 use crate::simulator::depth::limits::Limits;
 use crate::simulator::depth::model::{Kind, Message, Model, TOPIC_NAMES};
 use crate::simulator::disk::Disk;
 use crate::simulator::disk::bulk::Name;
-use crate::simulator::node::Process;
+use crate::simulator::hosts::Process;
 use crate::simulator::settings;
-
-/// Checks that nothing waits at the gate once everything appended is stored.
-///
-/// # Errors
-/// Something waits for what has already happened.
-///
-/// # Panics
-/// If an invariant of the engine's own ledgers does not hold.
-pub fn at_any_time(process: &Process) -> Result<(), Violation> {
-    let node = process.node();
-    node.engine().state().check();
-    if node.activation().serves() {
-        node.engine().check_dispatch();
-    }
-    let waiting = node.engine().gate().waiting();
-    if waiting > 0 {
-        return broken(format!("{waiting} things wait at an open gate"));
-    }
-    if node.storage().backlog() > 0 {
-        return broken(format!(
-            "{} bytes count as not stored",
-            node.storage().backlog()
-        ));
-    }
-    Ok(())
-}
 
 /// Checks that the ledgers match the messages in memory, and that those stay within the limits of the run.
 ///
@@ -190,7 +165,7 @@ const QUEUE_WEIGHT: u64 = 1_024;
 /// # Panics
 /// If an invariant of the engine's own ledgers does not hold.
 pub fn at_rest(process: &Process, model: &Model, disk: &Disk) -> Result<(), Violation> {
-    at_any_time(process)?;
+    fold::nothing_waits(process.node())?;
     let engine = process.node().engine();
     if engine.client_count() > 0 {
         return broken(format!("{} clients are remembered", engine.client_count()));

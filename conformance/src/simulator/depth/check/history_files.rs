@@ -10,7 +10,7 @@ use hind_model::id::PageId;
 use super::Violation;
 use crate::simulator::disk::Disk;
 use crate::simulator::disk::bulk::Name;
-use crate::simulator::node::Process;
+use crate::simulator::hosts::Process;
 
 /// Checks the files, and returns their number. `may_be_lost`: the file was damaged, and need not be repaired yet.
 ///

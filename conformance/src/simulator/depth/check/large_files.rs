@@ -8,7 +8,7 @@ use hind_model::id::LargeId;
 use super::Violation;
 use crate::simulator::disk::Disk;
 use crate::simulator::disk::bulk::Name;
-use crate::simulator::node::Process;
+use crate::simulator::hosts::Process;
 
 /// Checks the files after every client has left and the disk is idle, and returns their number.
 ///

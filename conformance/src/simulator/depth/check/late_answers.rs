@@ -3,7 +3,7 @@
 
 use super::Violation;
 use crate::simulator::depth::{amqp, core};
-use crate::simulator::node::Protocol;
+use crate::simulator::hosts::acceptors::Protocol;
 
 /// Checks that a node which delivers to an AMQP client is still active.
 ///
@@ -40,6 +40,7 @@ pub fn on_bytes(protocol: Protocol, bytes: &[u8]) -> Result<(), Violation> {
             .map_while(|(kind, _)| (kind != REATTACHED).then_some(kind))
             .any(|kind| CORE.contains(&kind)),
         Protocol::Amqp => amqp::is_answer(bytes),
+        Protocol::OpenWire => unreachable!("no depth run has an OpenWire workload"),
     };
     if !is_answer {
         return Ok(());

@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Checks that a scheduled message is never delivered early, and an expired one never at all.
 
-use hind_model::event::Delivery;
 use hind_model::time::Now;
 
 use super::Violation;
 use crate::simulator::clock;
 use crate::simulator::depth::model::{End, Model, Uid};
-use crate::simulator::node::Protocol;
+use crate::simulator::hosts::acceptors::Protocol;
 
 /// Checks a message as the node dispatches it. The time is exact here, whereas a client must allow for later delays.
 ///
 /// # Errors
 /// It has expired.
-pub fn on_dispatch(protocol: Protocol, delivery: &Delivery, now: Now) -> Result<(), Violation> {
-    let expires = delivery.message.expiration;
+pub fn on_dispatch(protocol: Protocol, expires: u64, now: Now) -> Result<(), Violation> {
     // For MQTT the node itself holds it until its packet id is durable, or those of messages before it are.
     if protocol != Protocol::Mqtt && (1..now.wall).contains(&expires) {
         let what = format!("what expired at {expires} was dispatched at {}", now.wall);

@@ -27,27 +27,9 @@ pub mod workload;
 pub use client::{Client, ClientOutput, Stage};
 
 use super::check::Violation;
-use super::limits::Limits;
 
-/// Seeds from this one on have clients of Core beside those of STOMP.
-pub const FIRST_SEED: u64 = 3_000_000;
 /// The number of Core clients.
 pub const CLIENTS: usize = 4;
-
-/// Whether a seed has clients of Core.
-pub fn is_in(seed: u64) -> bool {
-    (FIRST_SEED..Limits::FIRST_OF_KINDS).contains(&seed)
-}
-
-/// Whether clients of MQTT work beside them.
-pub fn is_with_mqtt(seed: u64) -> bool {
-    is_in(seed) && seed % 4 == 1
-}
-
-/// Whether there is little memory, so that what they send and receive goes through pages.
-pub fn is_with_limits(seed: u64) -> bool {
-    is_in(seed) && seed % 4 == 2
-}
 
 /// The packet type and the length field of each frame.
 pub fn frames(bytes: &[u8]) -> impl Iterator<Item = (u8, usize)> {

@@ -15,7 +15,7 @@ use super::amqp::Amqp;
 use super::core::Core;
 use super::openwire::OpenWire;
 use super::{Codec, Hint, Protocol, malformed};
-use crate::simulator::node::identity;
+use crate::simulator::hosts::acceptors::{credentials, identity};
 
 /// A connection between a client and a broker.
 #[derive(Debug)]
@@ -81,7 +81,10 @@ impl Connection {
                 hints.push(Hint::Closed(None));
                 break;
             }
-            events.extend(out.login.map(|it| Event::LoggedIn(it.ticket, identity())));
+            events.extend(
+                out.login
+                    .map(|it| Event::LoggedIn(it.ticket, identity(&credentials("client")))),
+            );
             events.extend(out.commands.iter().filter_map(confirmation));
         }
         Ok(hints)

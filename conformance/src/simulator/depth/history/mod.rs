@@ -15,8 +15,6 @@ use hind_model::history::settings::{HistoryOverrides, JournalRetention};
 use super::model::{Message, QUEUES, TOPIC};
 use crate::simulator::random::Random;
 
-/// Added to any seed but a cluster's: the addresses keep histories, and further clients read them as streams.
-pub const SEEDS: u64 = 400_000_000;
 /// The addresses whose histories are read. The others have one too.
 pub const ADDRESSES: [&str; 5] = [QUEUES[0], QUEUES[1], QUEUES[2], QUEUES[3], TOPIC];
 
@@ -48,19 +46,18 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// The settings of a seed, if it is one with histories. Its clients are `pace` times slower than usual.
-    pub fn of(seed: u64, pace: u64) -> Option<Self> {
-        let mut random = Random::new(seed.rotate_left(32));
+    /// The settings of a run whose clients are `pace` times slower than usual.
+    pub fn drawn(pace: u64, random: &mut Random) -> Self {
         let limits = [
             Limit::None,
             Limit::Age(random.between(20, 400) * pace),
             Limit::Bytes(random.between(8_000, 200_000)),
             Limit::Total(random.between(50_000, 600_000)),
         ];
-        (seed / SEEDS % 2 == 1).then(|| Self {
-            limit: limits[(seed % 4) as usize],
+        Self {
+            limit: random.pick(&limits),
             page_size: random.between(1_000, 16_000),
-        })
+        }
     }
 
     /// The same with a limit that is so many times higher.

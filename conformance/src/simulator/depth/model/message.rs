@@ -222,7 +222,7 @@ impl Model {
 
     /// The group a message belongs to, if messages have groups in this run.
     pub fn group_of(&self, uid: Uid) -> Option<usize> {
-        let grouped = self.limits.as_ref().is_some_and(|limits| limits.kinds);
+        let grouped = self.limits.as_ref().is_some_and(|it| it.has_groups);
         grouped.then_some(uid.0 % 5)
     }
 }

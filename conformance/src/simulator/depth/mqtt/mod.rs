@@ -29,10 +29,6 @@ pub use model::{MqttModel, TopicGroup};
 
 use super::check::Violation;
 
-/// Seeds from this one on have clients of MQTT beside those of STOMP.
-pub const FIRST_SEED: u64 = 2_000_000;
-/// Seeds from this one on have little memory, too.
-pub const FIRST_LIMITED: u64 = 2_500_000;
 /// The number of MQTT clients with a workload. One more checks the retained messages at the end.
 pub const CLIENTS: usize = 5;
 /// Nanoseconds of a second.

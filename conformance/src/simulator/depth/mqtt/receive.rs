@@ -69,7 +69,8 @@ impl Client {
             Packet::UnsubAck(id, codes) => self.unsubscribed(id, &codes),
             Packet::PingResp => Ok(Vec::new()),
             Packet::Disconnect(reason) => {
-                let why = matches!(reason, 0x8b | 0x8d) && cx.ending;
+                // Server shutting down, keep alive timeout, use another server.
+                let why = matches!(reason, 0x8b | 0x8d | 0x9c) && cx.ending;
                 self.stage = Stage::Leaving;
                 match why {
                     true => Ok(Vec::new()),

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Connects the AMQP clients to the world's event loop and network.
 
-use super::{Phase, World, WorldEvent};
+use super::{Phase, World};
 use crate::simulator::check::Violation;
 use crate::simulator::depth::amqp::client::{Client, ClientOutput, Stage};
 use crate::simulator::depth::amqp::{self, workload};
 use crate::simulator::depth::context::Context;
 use crate::simulator::depth::limits::Limits;
+use crate::simulator::feature::{Feature, Features};
 use crate::simulator::network::{Direction, End, LinkId};
 use crate::simulator::random::Random;
 
@@ -22,15 +23,17 @@ pub(super) struct Amqp {
 }
 
 impl Amqp {
-    /// The clients of a seed.
-    pub fn of(seed: u64) -> Self {
-        let clients = match amqp::is_in(seed) {
+    /// The clients of a run with these features.
+    pub fn of(features: Features, random: &mut Random) -> Self {
+        let clients = match features.has(Feature::AmqpInDepth) {
             true => amqp::CLIENTS,
             false => 0,
         };
         Self {
             clients: (0..clients).map(Client::new).collect(),
-            is_alone: amqp::is_alone(seed),
+            is_alone: clients > 0
+                && !features.any(&[Feature::MqttInDepth, Feature::CoreInDepth])
+                && random.chance(50),
         }
     }
 
@@ -67,7 +70,7 @@ impl World {
         act: impl FnOnce(&mut Client, &mut Context<'_>) -> R,
     ) -> R {
         let mut client = std::mem::replace(&mut self.amqp.clients[number], Client::new(number));
-        let serves = self.machine.open;
+        let serves = self.view().open;
         let mut cx = self.cx();
         // A broker that is not active refuses clients.
         cx.ending |= !serves;
@@ -80,14 +83,14 @@ impl World {
     pub(super) fn amqp_act(&mut self, number: usize) -> Result<(), Violation> {
         let slow = match self.phase {
             Phase::Listen => 100,
-            Phase::Work => self.pace,
+            Phase::Work => self.hosts.layout.pace,
             Phase::Leave | Phase::Drain => 2,
         };
-        let pause = self.random.between(20_000, 400_000) * slow;
-        self.later(pause, WorldEvent::ClientStep(FIRST + number));
+        let pause = self.hosts.random.between(20_000, 400_000) * slow;
+        self.later(pause, FIRST + number);
         let stage = self.amqp.clients[number].stage;
         if stage == Stage::Away {
-            if self.machine.open && self.phase == Phase::Work && self.random.chance(30) {
+            if self.view().open && self.phase == Phase::Work && self.hosts.random.chance(30) {
                 self.amqp_connect(number);
             }
             return Ok(());
@@ -98,11 +101,11 @@ impl World {
         if self.amqp.clients[number].stage != Stage::Connected {
             return Ok(());
         }
-        let (phase, now) = (self.phase, self.now);
+        let (phase, now) = (self.phase, self.hosts.now);
         if phase == Phase::Listen {
             // A broker that has just lost its replica neither answers nor reads its clients.
-            let may_wait =
-                self.limits.as_ref().is_some_and(Limits::blocks) || self.layout.is_replicated();
+            let may_wait = self.model.limits.as_ref().is_some_and(Limits::blocks)
+                || self.hosts.layout.is_replicated();
             self.amqp.clients[number].idle.check(now, may_wait)?;
         }
         let output = self.with_amqp(number, |client, cx| {
@@ -127,17 +130,15 @@ impl World {
             return;
         };
         if !output.bytes.is_empty() {
-            self.amqp.clients[number].idle.on_send(self.now);
-            self.trace.line(
-                self.now,
+            self.amqp.clients[number].idle.on_send(self.hosts.now);
+            self.note(
                 format_args!("amqp{number}"),
                 format_args!("> {}", amqp::frames(&output.bytes)),
             );
-            self.carry(link, Direction::Up, output.bytes.into());
+            self.hosts.carry(link, Direction::Up, output.bytes.into());
         }
         if output.breaks {
-            self.trace.line(
-                self.now,
+            self.note(
                 format_args!("amqp{number}"),
                 format_args!("breaks its link"),
             );
@@ -148,10 +149,10 @@ impl World {
     fn amqp_connect(&mut self, number: usize) {
         let connection = self.model.connected();
         // Occasionally the client tries an inactive broker first.
-        let other = self.others.iter().find(|other| !other.open);
+        let other = self.other(|it| !it.open);
         let to = match other {
-            Some(other) if self.random.chance(10) => other.number,
-            _ => self.machine.number,
+            Some(other) if self.hosts.random.chance(10) => other,
+            _ => self.current,
         };
         let id = self.new_link(FIRST + number, to, connection);
         let bytes = self.with_amqp(number, |client, cx| client.connect(id, connection, cx));
@@ -186,16 +187,12 @@ impl World {
         // The broker that refused the connection may have become active since.
         let is_turned_away = client.stage == Stage::Connecting && end == End::Dismissed;
         let is_owed_a_word = end != End::Cut && !is_turned_away;
-        if silent && is_owed_a_word && self.machine.open && !self.machine.may_disconnect_clients() {
+        if silent && is_owed_a_word && self.view().keeps_clients() {
             let what = format!("amqp{number} was cut off without a word");
             return Err(Violation::new("amqp", what));
         }
         self.with_amqp(number, Client::disconnected);
-        self.trace.line(
-            self.now,
-            format_args!("amqp{number}"),
-            format_args!("link ended"),
-        );
+        self.note(format_args!("amqp{number}"), format_args!("link ended"));
         Ok(())
     }
 }

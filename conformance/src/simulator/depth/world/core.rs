@@ -3,14 +3,14 @@
 
 use std::fmt;
 
-use super::{Phase, World, WorldEvent};
+use super::{Link, Phase, World};
 use crate::simulator::check::Violation;
-use crate::simulator::depth::amqp;
 use crate::simulator::depth::context::Context;
 use crate::simulator::depth::core::branch::Progress;
 use crate::simulator::depth::core::client::{Client, ClientOutput, Stage};
 use crate::simulator::depth::core::{self, workload};
-use crate::simulator::network::{Direction, Link, LinkId};
+use crate::simulator::feature::{Feature, Features};
+use crate::simulator::network::{Direction, LinkId};
 
 /// The world's number for the first Core client.
 pub(super) const FIRST: usize = 100;
@@ -24,9 +24,9 @@ pub(super) struct Core {
 }
 
 impl Core {
-    /// The clients of a seed.
-    pub fn of(seed: u64) -> Self {
-        let clients = match core::is_in(seed) || amqp::is_with_core(seed) {
+    /// The clients of a run with these features.
+    pub fn of(features: Features) -> Self {
+        let clients = match features.has(Feature::CoreInDepth) {
             true => core::CLIENTS,
             false => 0,
         };
@@ -76,15 +76,15 @@ impl World {
     pub(super) fn core_act(&mut self, number: usize) {
         let slow = match self.phase {
             Phase::Listen => 100,
-            Phase::Work => 2 * self.pace,
+            Phase::Work => 2 * self.hosts.layout.pace,
             Phase::Leave | Phase::Drain => 2,
         };
-        let pause = self.random.between(20_000, 400_000) * slow;
-        self.later(pause, WorldEvent::ClientStep(FIRST + number));
-        let (phase, now) = (self.phase, self.now);
+        let pause = self.hosts.random.between(20_000, 400_000) * slow;
+        self.later(pause, FIRST + number);
+        let (phase, now) = (self.phase, self.hosts.now);
         let stage = self.core.clients[number].stage;
         match stage {
-            Stage::Away if self.machine.open && self.core_wants_to_connect(number) => {
+            Stage::Away if self.view().open && self.core_wants_to_connect(number) => {
                 self.core_connect(number)
             }
             Stage::Connected => {
@@ -117,14 +117,14 @@ impl World {
     fn core_wants_to_connect(&mut self, number: usize) -> bool {
         // A transaction manager repeats its recovery scan. This one scans once, so it waits until its last PREPARE has run.
         let mut branches = self.core.clients[number].branches.iter();
-        let process = self.machine.process.as_ref();
+        let process = self.machine().process.as_ref();
         if branches.any(|it| it.progress == Progress::Unknown)
             && process.is_some_and(|it| it.node().engine().deferred_bytes() > 0)
         {
             return false;
         }
         match self.phase {
-            Phase::Work => self.random.chance(30),
+            Phase::Work => self.hosts.random.chance(30),
             Phase::Listen | Phase::Leave | Phase::Drain => {
                 self.core.clients[number].must_reconnect()
             }
@@ -136,17 +136,15 @@ impl World {
             return;
         };
         if !output.bytes.is_empty() {
-            self.core.clients[number].last_sent = self.now;
-            self.trace.line(
-                self.now,
+            self.core.clients[number].last_sent = self.hosts.now;
+            self.note(
                 format_args!("core{number}"),
                 format_args!("> {}", kinds(&output.bytes)),
             );
-            self.carry(link, Direction::Up, output.bytes.into());
+            self.hosts.carry(link, Direction::Up, output.bytes.into());
         }
         if output.closes {
-            self.trace.line(
-                self.now,
+            self.note(
                 format_args!("core{number}"),
                 format_args!("closes its link"),
             );
@@ -157,17 +155,16 @@ impl World {
     fn core_connect(&mut self, number: usize) {
         let lost = self.core.clients[number].lost();
         let connection = lost.unwrap_or_else(|| self.model.connected());
-        let id = self.new_link(FIRST + number, self.machine.number, connection);
+        let id = self.new_link(FIRST + number, self.current, connection);
         let bytes = self.with_core(number, |client, cx| match lost {
             Some(_) => client.start_reattach(id, cx),
             None => client.connect(id, connection, cx),
         });
-        self.trace.line(
-            self.now,
+        self.note(
             format_args!("core{number}"),
             format_args!("connects{}", if lost.is_some() { " again" } else { "" }),
         );
-        self.carry(id, Direction::Up, bytes.into());
+        self.hosts.carry(id, Direction::Up, bytes.into());
     }
 
     /// Bytes of the broker arrive at a client.
@@ -189,17 +186,13 @@ impl World {
         }
         let client = &self.core.clients[number];
         if !cut && client.is_broken_off(&self.model) {
-            self.counters.hit("event.broken_off");
-        } else if !cut && self.machine.open && !self.machine.may_disconnect_clients() {
+            self.hosts.counters.hit("event.broken_off");
+        } else if !cut && self.view().keeps_clients() {
             let what = format!("core{number} was cut off without a word");
             return Err(Violation::new("core", what));
         }
         self.with_core(number, Client::disconnected);
-        self.trace.line(
-            self.now,
-            format_args!("core{number}"),
-            format_args!("link ended"),
-        );
+        self.note(format_args!("core{number}"), format_args!("link ended"));
         Ok(())
     }
 }

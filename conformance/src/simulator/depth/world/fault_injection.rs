@@ -1,132 +1,67 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Injects the faults of the plan.
+//! Chooses the machine and the duration for each fault of the plan, and breaks the links of clients.
 
-use std::collections::VecDeque;
-
-use super::process::{DISK_FREE, DISK_NEARLY_FULL};
-use super::{CLIENTS, World, WorldEvent, clocks};
+use super::{CLIENTS, World};
 use crate::simulator::check::Violation;
+use crate::simulator::clock::MILLISECOND;
 use crate::simulator::depth::plan::PlannedFault;
 use crate::simulator::disk::Crash;
-use crate::simulator::disk::fault::Fault;
-use crate::simulator::network::{Direction, LinkId};
+use crate::simulator::disk::loss::Loss;
+use crate::simulator::feature::Feature::{self, *};
+use crate::simulator::network::LinkId;
 
 impl World {
     /// Injects a fault into a random machine.
     pub(super) fn inject_fault(&mut self, planned: PlannedFault) -> Result<(), Violation> {
-        self.trace
-            .line(self.now, format_args!("world"), format_args!("{planned:?}"));
-        self.select_random_machine();
-        let happened = self.inject_here(planned);
-        self.select_active_machine();
-        happened
-    }
-
-    /// Injects a fault into the current machine.
-    fn inject_here(&mut self, planned: PlannedFault) -> Result<(), Violation> {
+        let at = self.hosts.random.index(self.views.len());
         match planned {
-            PlannedFault::Disk(fault) => return self.disk_fault(fault),
-            PlannedFault::Kill => {
-                self.machine.actions_left = Some((self.random.below(60), Crash::Kill))
+            // Only a single fault can be survived: it comes when the last one has been repaired.
+            PlannedFault::Host(LostFiles | WipeBackup) if !self.hosts.can_lose_files(at) => {
+                self.plan.postpone(planned, self.operations)
             }
-            PlannedFault::PowerLoss => {
-                self.machine.actions_left = Some((self.random.below(60), Crash::PowerLoss))
-            }
-            PlannedFault::Stop => return self.stop(),
-            PlannedFault::Pause => self.suspend(),
-            PlannedFault::Reset => self.lose_link(true),
+            PlannedFault::Host(fault) => self.inject_into_host(fault, at),
+            PlannedFault::Disk(fault) => self.hosts.arm(at, fault),
+            PlannedFault::Break => self.lose_link(true),
             PlannedFault::Vanish => self.lose_link(false),
-            PlannedFault::Fold => self.machine.fold_due = true,
-            PlannedFault::Loss => self.lose_files(),
-            PlannedFault::Cut => self.partition(),
-            PlannedFault::PeerReset => self.reset_peer_link(),
+            PlannedFault::Fold => self.hosts.compare_with_journal(at),
         }
-        Ok(())
+        self.follow_hosts()
     }
 
-    fn disk_fault(&mut self, fault: Fault) -> Result<(), Violation> {
+    fn inject_into_host(&mut self, fault: Feature, at: usize) {
+        let random = &mut self.hosts.random;
+        let duration = match fault {
+            Suspend => random.between(100_000, 30 * MILLISECOND),
+            FullDisk => random.between(500_000, 5 * MILLISECOND),
+            Reset => random.between(0, 2_000) * MILLISECOND,
+            Partition | Witness => random.between(5, 6_000) * MILLISECOND,
+            SplitBrain => random.between(4_000, 7_000) * MILLISECOND,
+            _ => self.downtime(),
+        };
         match fault {
-            Fault::Slow
-            | Fault::FailedWrite
-            | Fault::FailedSync
-            | Fault::Full
-            | Fault::Exhausted(..)
-            | Fault::PageFlipped
-            | Fault::PageCut
-            | Fault::PageUnreadable
-            | Fault::BodyFlipped
-            | Fault::BodyCut
-            | Fault::BodyGone => self.machine.disk.armed.arm(fault),
-            Fault::FailedRead => {
-                self.machine.disk.armed.arm(fault);
-                self.machine.actions_left = Some((0, Crash::Kill));
+            WipeBackup => {
+                return self
+                    .hosts
+                    .lose_files(at, &[Loss::Wiped, Loss::Restored], duration);
             }
-            Fault::BitFlip => {
-                self.machine.flip_next = true;
-                self.machine.actions_left = Some((0, Crash::PowerLoss));
+            Stop => self.views[at].open = false,
+            // One of the brokers may be killed before they meet again.
+            Reset if self.has(Pair) && self.has(Kill) && self.hosts.random.chance(50) => {
+                let after = self.hosts.random.below(300 * MILLISECOND);
+                self.hosts.crash_after(at, Crash::Kill, after);
             }
-            Fault::Torn => self.machine.crash_while_writing = true,
-            Fault::NearlyFull => return self.fill_disk(),
+            _ => {}
         }
-        Ok(())
+        self.hosts.inject(fault, at, duration);
     }
 
-    /// Reports the disk as nearly full, and as free again a little later.
-    fn fill_disk(&mut self) -> Result<(), Violation> {
-        let now = clocks(self);
-        if let Some(process) = self.machine.process.as_mut().filter(|_| self.machine.open) {
-            process.usage(now, DISK_NEARLY_FULL);
-            self.machine.disk.armed.hit(Fault::NearlyFull);
-            let after = self.random.between(500_000, 5_000_000);
-            self.later(after, WorldEvent::Room(self.machine.incarnation));
-            self.note_short_disk(true);
-            self.execute_actions()?;
-        }
-        Ok(())
-    }
-
-    pub(super) fn free_disk(&mut self, incarnation: u64) -> Result<(), Violation> {
-        let now = clocks(self);
-        match &mut self.machine.process {
-            Some(process) if incarnation == self.machine.incarnation => {
-                process.usage(now, DISK_FREE);
-                self.execute_actions()?;
-                self.note_short_disk(false);
-                Ok(())
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn stop(&mut self) -> Result<(), Violation> {
-        let now = clocks(self);
-        if let Some(process) = &mut self.machine.process {
-            self.machine.ending = true;
-            self.machine.open = false;
-            self.counters.hit("crash.stop");
-            process.stop(now);
-            self.execute_actions()?;
-        }
-        Ok(())
-    }
-
-    fn suspend(&mut self) {
-        if self.machine.suspended.is_none() && self.machine.process.is_some() {
-            self.counters.hit("mishap.pause");
-            self.machine.suspended = Some(VecDeque::new());
-            let after = self.random.between(100_000, 30_000_000);
-            self.later(after, WorldEvent::Resume(self.machine.incarnation));
-        }
-    }
-
-    pub(super) fn resume(&mut self, incarnation: u64) -> Result<(), Violation> {
-        if incarnation != self.machine.incarnation {
-            return Ok(());
-        }
-        for event in self.machine.suspended.take().into_iter().flatten() {
-            self.handle(event)?;
-        }
-        Ok(())
+    /// Draws how long a broker stays down, in nanoseconds.
+    pub(super) fn downtime(&mut self) -> u64 {
+        let factor = match self.has(Pair) {
+            true => self.hosts.random.pick(&[1, 50, 1_000]),
+            false => 1,
+        };
+        factor * self.hosts.random.between(500_000, 4 * MILLISECOND)
     }
 
     /// Breaks a random link. With `is_reset`, the broker gets a reset; otherwise it must time the client out.
@@ -141,19 +76,18 @@ impl World {
         if connected.is_empty() {
             return;
         }
-        let id = self.random.pick(&connected);
-        self.counters.hit(if is_reset {
+        let id = self.hosts.random.pick(&connected);
+        self.hosts.counters.hit(if is_reset {
             "mishap.reset"
         } else {
             "mishap.vanish"
         });
-        self.cut(id);
-        self.forget_unread(id);
-        let after = self.random.between(10_000, 1_000_000);
-        self.later(after, WorldEvent::Closed(id, Direction::Down));
-        if is_reset {
-            let after = self.random.between(10_000, 1_000_000);
-            self.later(after, WorldEvent::Closed(id, Direction::Up));
-        }
+        let client = self.links[&id].client;
+        self.note(
+            format_args!("world"),
+            format_args!("cuts off client {client}"),
+        );
+        self.hosts.cut_link(id, is_reset);
+        self.was_cut(id);
     }
 }

@@ -8,13 +8,12 @@ use std::sync::Arc;
 use hind_model::event::Event;
 use hind_model::topology::Topology;
 
-use super::layout::{MACHINES_MAX, address, machine_at};
-use super::machine::Machine;
 use crate::simulator::check::Violation;
-use crate::simulator::check::topology::{Published, Publisher};
 use crate::simulator::clock::{self, MILLISECOND};
 use crate::simulator::counters::Counters;
 use crate::simulator::depth::hints::{Broker, Client, Protocol};
+use crate::simulator::depth::layout::{MACHINES_MAX, address, machine_at};
+use crate::simulator::hosts::Machine;
 use crate::simulator::random::Random;
 
 /// The time between a client's attempts to connect.
@@ -29,17 +28,13 @@ pub(super) struct Hints {
     clients: Vec<Client>,
     /// When the clients act next.
     pub due: u64,
-    published: Published,
-    /// For each machine, the incarnation that has published last, and its topology.
-    latest: [Option<(u64, Arc<Topology>)>; MACHINES_MAX],
     pub counters: Counters,
 }
 
 /// What the clients meet at one moment.
 #[derive(Debug)]
 pub(super) struct Brokers<'a> {
-    /// In the order of their numbers.
-    pub machines: Vec<&'a Machine>,
+    pub machines: &'a [Machine],
     pub is_settled: bool,
     /// Several brokers may serve, and number their updates independently.
     pub may_fork: bool,
@@ -53,8 +48,7 @@ impl Hints {
             random: Random::new(!seed),
             clients: Vec::new(),
             due: if machines > 1 { 0 } else { u64::MAX },
-            published: Published::default(),
-            latest: Default::default(),
+
             counters: Counters::default(),
         };
         for index in 0..3 * Protocol::ALL.len() {
@@ -72,30 +66,16 @@ impl Hints {
         Client::new(Protocol::ALL[index / 3], url)
     }
 
-    /// Checks the topology of a machine if that has changed, and sends it to the clients that are connected there.
-    pub fn publish(&mut self, from: &Machine, may_fork: bool, now: u64) -> Result<(), Violation> {
-        let Some((process, topology)) = from
-            .process
-            .as_ref()
-            .and_then(|it| Some((it, it.topology()?)))
-        else {
-            return Ok(());
-        };
-        let latest = &mut self.latest[from.number];
-        let before = latest.as_ref().filter(|(by, _)| *by == from.incarnation);
-        if before.is_some_and(|(_, before)| Arc::ptr_eq(before, topology)) {
-            return Ok(());
-        }
-        let publisher = Publisher {
-            address: address(from.number),
-            state: process.node().identity().expect("it has read its node id"),
-            was_active: before.is_some_and(|(_, before)| before.is_here),
-            may_fork,
-        };
-        *latest = Some((from.incarnation, Arc::clone(topology)));
-        self.published.update(&publisher, topology)?;
+    /// Sends the new topology of a process to the clients that are connected there.
+    pub fn publish(
+        &mut self,
+        incarnation: u64,
+        topology: &Arc<Topology>,
+        may_fork: bool,
+        now: u64,
+    ) -> Result<(), Violation> {
         let clients = self.clients.iter_mut();
-        for client in clients.filter(|it| it.connected_to() == Some(from.incarnation)) {
+        for client in clients.filter(|it| it.connected_to() == Some(incarnation)) {
             client.notify(Event::Topology(Arc::clone(topology)), clock::at(now))?;
             if !topology.is_here {
                 client.notify(Event::Stopping, clock::at(now))?;
@@ -133,7 +113,7 @@ fn reconnect(
     brokers: &Brokers<'_>,
     counters: &mut Counters,
 ) -> Result<(), Violation> {
-    let must_succeed = brokers.is_settled && brokers.machines.iter().any(|it| serves(it));
+    let must_succeed = brokers.is_settled && brokers.machines.iter().any(serves);
     for _ in 0..if must_succeed { ATTEMPTS_MAX } else { 1 } {
         let is_redirected = client.is_redirected();
         let target = client.next_address();
@@ -175,7 +155,8 @@ fn knows_backup(client: &Client, topology: &Topology) -> Result<(), Violation> {
 
 fn serves(machine: &Machine) -> bool {
     machine.process.as_ref().is_some_and(|process| {
-        process.node().activation().serves() && process.topology().is_some_and(|it| it.is_here)
+        process.node().activation().serves()
+            && process.topology.as_ref().is_some_and(|it| it.is_here)
     })
 }
 
@@ -187,9 +168,9 @@ impl Brokers<'_> {
         let process = machine.process.as_ref();
         let process =
             process.filter(|it| it.redirects && it.is_listening() && machine.is_running())?;
-        let topology = process.topology().cloned().unwrap_or_default();
+        let topology = process.topology.clone().unwrap_or_default();
         let named = topology.active.as_deref().and_then(machine_at);
-        let answers = named.is_some_and(|it| serves(self.machines[it]));
+        let answers = named.is_some_and(|it| serves(&self.machines[it]));
         let is_confirmed =
             !topology.is_here && answers && process.node().served_elsewhere().is_some();
         Some(Broker {

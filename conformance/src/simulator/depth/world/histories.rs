@@ -5,9 +5,8 @@ use hind_engine::notice::history::HistoryEvent;
 use hind_engine::storage::file::is_history;
 use hind_model::id::PageId;
 
-use super::machine::Machine;
-use super::{Phase, World, WorldEvent, clocks};
-use crate::simulator::clock::MILLISECOND;
+use super::{NODE, Phase, World};
+use crate::simulator::clock::{self, MILLISECOND};
 use crate::simulator::depth::check::{self, Violation};
 use crate::simulator::depth::context::Context;
 use crate::simulator::depth::history::ledger::Ledger;
@@ -16,6 +15,8 @@ use crate::simulator::depth::history::retention::Retention;
 use crate::simulator::depth::history::{ADDRESSES, Settings};
 use crate::simulator::depth::model::TOPIC;
 use crate::simulator::disk::bulk::Name;
+use crate::simulator::feature::Feature::BitRot;
+use crate::simulator::hosts::{Machine, Process};
 use crate::simulator::network::{Direction, LinkId};
 use crate::simulator::random::Random;
 
@@ -30,21 +31,18 @@ const SPOILED_MAX: usize = 4;
 /// The histories of a run that has them.
 #[derive(Debug)]
 pub(super) struct Histories {
-    pub settings: Settings,
     pub retention: Retention,
     pub readers: Vec<Reader>,
     ledgers: Vec<Ledger>,
 }
 
 impl Histories {
-    /// Those of a seed. It draws nothing for a seed without histories.
-    pub fn of(seed: u64, pace: u64, random: &mut Random) -> Option<Self> {
-        Settings::of(seed, pace).map(|settings| Self {
-            settings,
+    pub fn new(settings: Settings, random: &mut Random) -> Self {
+        Self {
             retention: Retention::new(settings.limit),
             readers: Reader::all(random),
             ledgers: Ledger::all(),
-        })
+        }
     }
 }
 
@@ -75,23 +73,24 @@ impl World {
         let (link, sweeps) =
             self.with_reader(client, |it, _, _| (it.link(), it.sweeps_from.is_some()));
         let works = self.phase == Phase::Work;
-        let pause = self.random.between(100_000, 1_500_000) * if works { self.pace } else { 20 };
-        self.later(pause, WorldEvent::ClientStep(client));
-        if works && self.random.chance(2) {
+        let pause = self.hosts.random.between(100_000, 1_500_000)
+            * if works { self.hosts.layout.pace } else { 20 };
+        self.later(pause, client);
+        if works && self.has(BitRot) && self.hosts.random.chance(2) {
             self.spoil_history();
         }
         self.select_machine_of(link);
         match link {
-            Some(link) if works && self.random.chance(5) => self.hang_up(client, link),
+            Some(link) if works && self.hosts.random.chance(5) => self.hang_up(client, link),
             Some(link) => {
                 let bytes = self.with_reader(client, |reader, _, cx| reader.step(cx));
-                self.carry(link, Direction::Up, bytes.into());
+                self.hosts.carry(link, Direction::Up, bytes.into());
             }
-            None if self.machine.open && (works || sweeps) => {
+            None if self.view().open && (works || sweeps) => {
                 let connection = self.model.connected();
-                let link = self.new_link(client, self.machine.number, connection);
+                let link = self.new_link(client, self.current, connection);
                 let bytes = self.with_reader(client, |it, ledger, cx| it.connect(link, ledger, cx));
-                self.carry(link, Direction::Up, bytes.into());
+                self.hosts.carry(link, Direction::Up, bytes.into());
             }
             None => {}
         }
@@ -118,46 +117,52 @@ impl World {
         });
     }
 
-    /// Looks at the histories of the current broker, if it is the active one.
-    pub(super) fn observe_histories(&mut self) -> Result<(), Violation> {
-        let (now, is_late) = (clocks(self), self.is_late());
-        let (Some(histories), Some(process)) = (&mut self.histories, &self.machine.process) else {
+    /// Looks at the histories of the current broker, or of its process that has just `ended`, if it is the active one.
+    pub(super) fn observe_histories(&mut self, ended: Option<&Process>) -> Result<(), Violation> {
+        let (machine, is_late) = (&self.hosts.machines[self.current], self.is_late());
+        let process = ended.or(machine.process.as_ref());
+        let (
+            Some(Histories {
+                retention, ledgers, ..
+            }),
+            Some(process),
+        ) = (&mut self.histories, process)
+        else {
             return Ok(());
         };
         if is_late || !process.node().activation().serves() {
             return Ok(());
         }
-        (histories.retention).observe(
+        // The call that frees the disk may still delete for it.
+        let short = process.is_disk_full.then_some(machine.incarnation);
+        retention.short = short.or(retention.short);
+        retention.observe(
             process.node(),
-            self.machine.incarnation,
-            now,
-            &mut histories.ledgers,
+            machine.incarnation,
+            clock::at(self.hosts.now),
+            ledgers,
             &self.model,
-            &mut self.counters,
-        )
-    }
-
-    /// Notes whether the current broker is told that its disk is nearly full.
-    pub(super) fn note_short_disk(&mut self, is_short: bool) {
-        if let Some(histories) = &mut self.histories {
-            histories.retention.short = is_short.then_some(self.machine.incarnation);
-        }
+            &mut self.hosts.counters,
+        )?;
+        retention.short = short;
+        Ok(())
     }
 
     /// Damages the file of a history under an active broker whose replica has a good copy. All such faults hit one machine.
     fn spoil_history(&mut self) {
-        let bulk = &self.machine.disk.bulk;
-        let is_single_fault = !self.plan.loses_files()
-            && !self.may_fork()
+        let bulk = &self.machine().disk.bulk;
+        let is_single_fault = !self.hosts.layout.loses_files()
+            && !self.hosts.may_fork(NODE)
             && self
-                .others
+                .hosts
+                .machines
                 .iter()
-                .all(|it| it.disk.bulk.damage().is_empty());
-        if !is_single_fault || !self.machine.has_replica() || bulk.damage().len() >= SPOILED_MAX {
+                .all(|it| it.broker.rank == self.current || it.disk.bulk.damage().is_empty());
+        if !is_single_fault || !self.machine().has_replica() || bulk.damage().len() >= SPOILED_MAX {
             return;
         }
         let has_copy = |name: &Name| {
-            let mut replicas = self.others.iter().filter(|it| it.is_replica());
+            let mut replicas = self.hosts.machines.iter().filter(|it| it.is_replica());
             replicas.any(|it| it.disk.bulk.files().any(|file| file == (*name, true)))
         };
         let sealed = bulk
@@ -171,14 +176,10 @@ impl World {
                 .filter(has_copy),
         );
         if !names.is_empty() {
-            let name = self.random.pick(&names);
-            self.machine.disk.bulk.spoil(name);
-            self.counters.hit("lost.history_spoiled");
-            self.trace.line(
-                self.now,
-                format_args!("disk"),
-                format_args!("spoils {name:?}"),
-            );
+            let name = self.hosts.random.pick(&names);
+            self.hosts.machines[self.current].disk.bulk.spoil(name);
+            self.hosts.counters.hit("lost.history_spoiled");
+            self.note(format_args!("disk"), format_args!("spoils {name:?}"));
         }
     }
 
@@ -190,14 +191,13 @@ impl World {
             HistoryEvent::Missed { .. } => ("history.reader_overtaken", None),
             _ => ("history.other_event", None),
         };
-        self.counters.hit(counter);
-        self.trace.line(
-            self.now,
-            format_args!("node"),
-            format_args!("says {event:?}"),
-        );
-        let is_lost = |page| self.machine.has_lost(page, self.plan.loses_files());
-        if page.is_some_and(|it| !is_lost(it) || self.machine.has_replica()) {
+        self.hosts.counters.hit(counter);
+
+        let is_lost = |page| {
+            self.machine()
+                .has_lost(page, self.hosts.layout.loses_files())
+        };
+        if page.is_some_and(|it| !is_lost(it) || self.machine().has_replica()) {
             let what =
                 format!("it gives up a file that is sound here or on its replica: {event:?}");
             return Err(Violation::new("damage", what));
@@ -256,11 +256,18 @@ impl World {
         for ledger in &histories.ledgers {
             let found =
                 ledger.at_rest(&self.model, |uid| self.mqtt.mqtt_model.topic(uid) == topic)?;
-            self.counters.add("check.history_promises", found);
+            self.hosts.counters.add("check.history_promises", found);
         }
         let files = self.settle(|world| {
-            let (is_alone, loses) = (!world.layout.is_replicated(), world.plan.loses_files());
-            let keepers = world.machines().filter(|it| it.open || it.is_replica());
+            let (is_alone, loses) = (
+                !world.hosts.layout.is_replicated(),
+                world.hosts.layout.loses_files(),
+            );
+            let keepers = world
+                .hosts
+                .machines
+                .iter()
+                .filter(|it| world.views[it.broker.rank].open || it.is_replica());
             let running = keepers.filter_map(|it| Some((it, it.process.as_ref()?)));
             let check = |(machine, process): (&Machine, _)| {
                 // The readers have made the active broker repair its files. A replica does so at its next scrub.
@@ -272,20 +279,20 @@ impl World {
             };
             running.map(check).sum()
         })?;
-        self.counters.add("check.history_files", files);
+        self.hosts.counters.add("check.history_files", files);
         Ok(())
     }
 
     /// Runs until a check passes. Fails with its violation if that takes too long.
     fn settle<T>(&mut self, check: impl Fn(&Self) -> Result<T, Violation>) -> Result<T, Violation> {
-        let stuck = self.now + SETTLING_MAX;
+        let stuck = self.hosts.now + SETTLING_MAX;
         loop {
             match check(self) {
-                Err(_) if self.now < stuck => {}
+                Err(_) if self.hosts.now < stuck => {}
                 result => return result,
             }
-            let next = self.now + 50 * MILLISECOND;
-            while self.now < next {
+            let next = self.hosts.now + 50 * MILLISECOND;
+            while self.hosts.now < next {
                 self.step()?;
             }
         }

@@ -1,102 +1,58 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The simulator's event loop, with the machines, links and clients that it drives.
+//! The brokers, clients and model of a depth run, and the loop that advances them.
 //!
-//! Virtual time jumps from event to event, and the seed determines all of them. This file has the events and the loop.
-//! `process.rs` hosts the broker's process, `fault_injection.rs` injects faults, and `run.rs` has the phases of a run.
+//! `run.rs` has the phases of a run, and `observation.rs` tells the model what the brokers do.
 
 mod amqp;
-mod arbiter;
 mod core;
 mod fault_injection;
 mod hints;
 mod histories;
-mod layout;
-mod loss;
-mod machine;
 mod mqtt;
+mod observation;
 mod pages;
-mod peers;
-mod process;
 mod run;
 mod stomp;
+mod view;
 
-pub use layout::{CLOSED_PORTS, PAIRS, SPARES};
-pub use run::{Failure, Options, Report, replay_command, run};
+pub use run::run;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::amqp::Amqp;
-use self::arbiter::{Arbiter, Step};
 use self::core::Core;
 use self::hints::{Brokers, Hints};
 use self::histories::Histories;
-use self::layout::{Layout, isolation_of};
-use self::machine::Machine;
 use self::mqtt::Mqtt;
-use self::peers::PeerNetwork;
-use bytes::Bytes;
-use hind_ha::arbiter::Answer;
-use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
-use hind_ha::quorum::voter::{Ask, Reply};
-use hind_model::id::ConnectionId;
-use hind_model::time::Instant;
-
+use self::view::View;
 use super::check::Violation;
 use super::context::Context;
-use super::limits::Limits;
+use super::layout::Layout;
 use super::model::{ConnectionNumber, Model};
 use super::plan::Plan;
 use super::stomp::Client;
-use crate::simulator::clock;
-use crate::simulator::counters::Counters;
-use crate::simulator::disk::{Crash, Disk};
-use crate::simulator::network::{Direction, Link, LinkId};
-use crate::simulator::node::Protocol;
+use crate::simulator::feature::{Feature, Features};
+use crate::simulator::hosts::Hosts;
+use crate::simulator::hosts::acceptors::Protocol;
+use crate::simulator::network::{End, LinkId};
 use crate::simulator::random::Random;
-use crate::simulator::trace::Trace;
+use crate::simulator::run::Options;
 
+/// The only node of a run.
+const NODE: usize = 0;
 /// The number of STOMP clients with a workload.
 const CLIENTS: usize = 6;
 /// A run longer than this in virtual time is stuck.
 const TIME_MAX: u64 = 3_600_000_000_000;
-/// So many events at one instant mean that a deadline stays due.
-const SIMULTANEOUS_MAX: u64 = 200_000;
 
-/// A scheduled event of the simulation.
-#[derive(Debug)]
-enum WorldEvent {
-    /// A client takes its next step.
-    ClientStep(usize),
-    /// A client's link reaches the broker.
-    Accept(LinkId),
-    /// Bytes reach an end of a link.
-    Arrive(LinkId, Direction, Bytes),
-    /// An end of a link learns that it ended: the broker's (`Up`) or the client's (`Down`).
-    Closed(LinkId, Direction),
-    /// The disk has finished what it did for this incarnation of the process.
-    Disk(u64),
-    /// A page or large-message operation has finished for this incarnation.
-    Bulk(u64),
-    /// A deadline of this incarnation is due.
-    Wake(u64),
-    /// This incarnation ends without warning.
-    Crash(u64, Crash),
-    /// The operator starts the broker of this machine.
-    Restart(usize),
-    /// An event from a peer arrives at this incarnation.
-    Peer(u64, PeerLink, Box<PeerEvent>),
-    /// A request reaches a voter.
-    Question(Box<Step<Ask>>),
-    /// A voter's reply reaches this incarnation.
-    Reply(u64, Box<Step<Reply>>),
-    /// The arbiter request of that time is answered, or times out, for this incarnation.
-    Answer(u64, Instant, Box<Answer>),
-    /// The brokers try to connect to each other.
-    Dial,
-    /// A suspended process goes on.
-    Resume(u64),
-    /// The disk of this incarnation has room again.
-    Room(u64),
+/// What the model knows of a client's link.
+#[derive(Clone, Copy, Debug)]
+struct Link {
+    client: usize,
+    machine: usize,
+    connection: ConnectionNumber,
+    /// The broker has ended it while it served, so it has read what came before.
+    is_served: bool,
 }
 
 /// The phase of a run, which decides what clients do.
@@ -115,16 +71,11 @@ enum Phase {
 /// The whole state of a run.
 #[derive(Debug)]
 struct World {
-    now: u64,
-    /// The events so far at this instant.
-    simultaneous: u64,
-    sequence: u64,
-    events: BTreeMap<(u64, u64), WorldEvent>,
-    random: Random,
+    hosts: Hosts<Layout>,
+    /// When each client takes its next step.
+    timers: BTreeSet<(u64, usize)>,
     plan: Plan,
-    loses_directories: bool,
     phase: Phase,
-    limits: Option<Limits>,
     /// Client operations so far.
     operations: u64,
     clients: Vec<Client>,
@@ -134,150 +85,87 @@ struct World {
     hints: Hints,
     histories: Option<Histories>,
     links: BTreeMap<LinkId, Link>,
-    last_link: u64,
-    /// The current machine; see [`machine`].
-    machine: Box<Machine>,
-    /// The other machines, in no order.
-    others: Vec<Box<Machine>>,
-    layout: Layout,
-    /// The network between the machines.
-    peer_network: PeerNetwork,
-    /// Their arbiter, if they use one.
-    arbiter: Arbiter,
+    /// By machine.
+    views: Vec<View>,
+    /// The current machine; see [`view`].
+    current: usize,
     /// The machine that served clients last, if its process is still running.
     serving: Option<usize>,
-    /// Processes so far.
-    incarnations: u64,
-    /// How much slower clients are than those of a broker alone.
-    pace: u64,
-    /// Counts the opportunities for the memory check, which runs at every 16th.
+    /// Counts the opportunities for the memory check.
     looks: u64,
     model: Model,
-    counters: Counters,
-    trace: Trace,
 }
 
 impl World {
-    fn new(options: &Options) -> Self {
+    fn new(options: &Options, features: Features) -> Self {
         let mut random = Random::new(options.seed);
-        let mut disk = Disk::new(crate::simulator::settings::SEGMENT, random.fork());
-        disk.planted = options.planted;
-        let kind = options.seed % PAIRS;
-        let limits = Limits::of(kind).filter(|_| !options.unlimited);
-        // What was in a damaged file is known by the properties of messages, which those of MQTT do not have here.
-        let has_mqtt = Mqtt::of(kind).len() > 0;
-        let damage = limits.is_some() && !has_mqtt && isolation_of(options.seed).is_none();
-        let mut plan = Plan::new(&mut random, damage);
-        plan.add_exhaustion(options.seed, &mut random);
-        if loss::loses_files(options.seed) {
-            plan.add_losses(&mut random);
-        }
-        let mut layout = Layout::of(options.seed, &mut random);
-        let (replicated, mut pace) = (layout.is_replicated(), 1);
-        if replicated {
-            plan.add_cuts(&mut random);
-            pace = random.pick(&[5, 30, 120]);
-            layout.failback = random.chance(50);
-        }
-        if layout.is_extended {
-            plan.add_failures_of_set(layout.machines, &mut random);
-        }
-        let others = (1..layout.machines).map(|number| {
-            let mut disk = Disk::new(crate::simulator::settings::SEGMENT, random.fork());
-            disk.planted = options.planted;
-            Machine::new(number, disk)
-        });
-        let others = others.collect();
+        let layout = Layout::new(features, options.planted, &mut random);
         Self {
-            now: 0,
-            simultaneous: 0,
-            sequence: 0,
-            events: BTreeMap::new(),
-            plan,
-            loses_directories: loss::loses_directories(options.seed),
+            timers: BTreeSet::new(),
+            plan: Plan::new(features, layout.machines, &mut random),
             phase: Phase::Work,
-            limits: limits.clone(),
             operations: 0,
             clients: (0..=CLIENTS).map(Client::new).collect(),
-            mqtt: Mqtt::of(kind),
-            core: Core::of(kind),
-            amqp: Amqp::of(kind),
+            mqtt: Mqtt::of(features),
+            core: Core::of(features),
+            amqp: Amqp::of(features, &mut random),
             hints: Hints::new(options.seed, layout.machines),
-            histories: Histories::of(options.seed, pace, &mut random),
+            histories: layout.history.map(|it| Histories::new(it, &mut random)),
             links: BTreeMap::new(),
-            last_link: 0,
-            machine: Machine::new(0, disk),
-            others,
-            layout,
-            peer_network: PeerNetwork::default(),
-            arbiter: Arbiter::of(options.seed),
+            views: vec![View::default(); layout.machines],
+            current: 0,
             serving: None,
-            incarnations: 0,
-            pace,
             looks: 0,
-            model: Model::new(limits, replicated),
-            counters: Counters::default(),
-            trace: options.trace(),
-            random,
+            model: Model::new(layout.limits.clone(), layout.is_replicated()),
+            hosts: Hosts::new(layout, random, options.trace(), options.planted),
         }
     }
 
-    /// Schedules an event `after` nanoseconds from now.
-    fn later(&mut self, after: u64, event: WorldEvent) {
-        self.at(self.now + after, event);
+    fn has(&self, feature: Feature) -> bool {
+        self.hosts.layout.features.has(feature)
     }
 
-    fn at(&mut self, time: u64, event: WorldEvent) {
-        self.sequence += 1;
-        self.events.insert((time, self.sequence), event);
+    /// Adds a line to the trace.
+    fn note(&mut self, actor: std::fmt::Arguments<'_>, what: std::fmt::Arguments<'_>) {
+        self.hosts.trace.line(self.hosts.now, actor, what);
+    }
+
+    /// Schedules a client's next step `after` nanoseconds from now.
+    fn later(&mut self, after: u64, client: usize) {
+        self.timers.insert((self.hosts.now + after, client));
     }
 
     /// A client dials a broker: the link on which it will be accepted.
-    fn new_link(&mut self, client: usize, to: usize, connection: ConnectionNumber) -> LinkId {
-        self.last_link += 1;
-        let id = LinkId(self.last_link);
-        let mut link = Link::new(client, to, connection, self.now, &mut self.random);
-        let arrival = link.arrival(Direction::Up, self.now, &mut self.random);
-        self.links.insert(id, link);
-        self.at(arrival, WorldEvent::Accept(id));
+    fn new_link(&mut self, client: usize, machine: usize, connection: ConnectionNumber) -> LinkId {
+        let id = self.hosts.open_link(machine, protocol_of(client).0);
+        self.links.insert(
+            id,
+            Link {
+                client,
+                machine,
+                connection,
+                is_served: false,
+            },
+        );
         id
     }
 
-    /// Runs the next event.
+    /// Runs the next event of the hosts, or the next step of a client.
     fn step(&mut self) -> Result<(), Violation> {
-        let Some(((time, _), event)) = self.events.pop_first() else {
-            return Err(Violation::new(
-                "liveness",
-                "nothing happens any more".to_owned(),
-            ));
-        };
-        assert!(time >= self.now, "time does not go back");
-        if time > TIME_MAX {
-            return Err(Violation::new(
-                "liveness",
-                format!("no end in sight: {:?}", self.phase),
-            ));
-        }
-        self.simultaneous = if time > self.now {
-            0
-        } else {
-            self.simultaneous + 1
-        };
-        if self.simultaneous > SIMULTANEOUS_MAX {
-            let what = format!("time stands still at {event:?}");
+        let &(due, client) = self
+            .timers
+            .first()
+            .expect("clients always take another step");
+        if due > TIME_MAX {
+            let what = format!("no end in sight: {:?}", self.phase);
             return Err(Violation::new("liveness", what));
         }
-        self.now = time;
-        self.select_machine(&event);
-        if let Some(waiting) = &mut self.machine.suspended
-            && concerns_process(&event)
-        {
-            waiting.push_back(event);
-        } else {
-            self.handle(event)?;
+        if !self.hosts.step(due)? {
+            self.timers.pop_first();
+            self.act(client)?;
         }
-        self.select_active_machine();
-        match self.hints.due <= self.now {
+        self.follow_hosts()?;
+        match self.hints.due <= self.hosts.now {
             true => self.follow_hints(),
             false => Ok(()),
         }
@@ -285,81 +173,24 @@ impl World {
 
     /// The clients that follow hints take their step.
     fn follow_hints(&mut self) -> Result<(), Violation> {
-        let all = std::iter::once(&self.machine).chain(&self.others);
-        let mut machines: Vec<&Machine> = all.map(|machine| &**machine).collect();
-        machines.sort_by_key(|machine| machine.number);
         let brokers = Brokers {
-            machines,
+            machines: &self.hosts.machines,
             // A spare behind a partition still redirects to the broker that was active before.
-            is_settled: self.is_settled() && !self.peer_network.holds_traffic(self.now),
-            may_fork: self.may_fork(),
-            now: self.now,
+            is_settled: self.hosts.is_settled(NODE) && !self.hosts.is_partitioned(),
+            may_fork: self.hosts.may_fork(NODE),
+            now: self.hosts.now,
         };
         self.hints.act(&brokers)
     }
 
-    fn handle(&mut self, event: WorldEvent) -> Result<(), Violation> {
-        match event {
-            WorldEvent::ClientStep(client) => self.act(client),
-            WorldEvent::Accept(link) => self.accept(link),
-            WorldEvent::Arrive(link, Direction::Up, bytes) => self.arrive_up(link, &bytes),
-            WorldEvent::Arrive(link, Direction::Down, bytes) => self.arrive_down(link, &bytes),
-            WorldEvent::Closed(link, Direction::Up) => self.closed_up(link),
-            WorldEvent::Closed(link, Direction::Down) => self.closed_down(link),
-            WorldEvent::Disk(incarnation) => self.disk_finished(incarnation, Disk::finish),
-            WorldEvent::Bulk(incarnation) => self.disk_finished(incarnation, Disk::finish_bulk),
-            WorldEvent::Wake(incarnation) => self.woken(incarnation),
-            WorldEvent::Crash(incarnation, crash) => {
-                if incarnation == self.machine.incarnation && self.machine.process.is_some() {
-                    self.crash(crash);
-                }
-                Ok(())
-            }
-            WorldEvent::Restart(_) => self.start(),
-            WorldEvent::Resume(incarnation) => self.resume(incarnation),
-            WorldEvent::Room(incarnation) => self.free_disk(incarnation),
-            WorldEvent::Peer(incarnation, link, event)
-                if incarnation == self.machine.incarnation =>
-            {
-                self.peer(link, *event)
-            }
-            WorldEvent::Peer(..) => Ok(()),
-            WorldEvent::Question(step) => {
-                self.arbitrate(*step);
-                Ok(())
-            }
-            WorldEvent::Reply(incarnation, step) if incarnation == self.machine.incarnation => {
-                self.voted(*step)
-            }
-            WorldEvent::Reply(..) => Ok(()),
-            WorldEvent::Answer(incarnation, at, answer)
-                if incarnation == self.machine.incarnation =>
-            {
-                self.arbitrated(at, *answer)
-            }
-            WorldEvent::Answer(..) => Ok(()),
-            WorldEvent::Dial => self.connect_peers(),
-        }
-    }
-
     fn cx(&mut self) -> Context<'_> {
         Context {
-            now: self.now,
+            now: self.hosts.now,
             model: &mut self.model,
-            random: &mut self.random,
-            counters: &mut self.counters,
-            ending: self.machine.may_disconnect_clients(),
-            trace: &mut self.trace,
-        }
-    }
-
-    /// Sends bytes into a link; into a cut one they go nowhere.
-    fn carry(&mut self, id: LinkId, way: Direction, bytes: Bytes) {
-        let Some(link) = self.links.get_mut(&id).filter(|link| !link.is_cut()) else {
-            return;
-        };
-        for (at, chunk) in link.carry(way, bytes, self.now, &mut self.random) {
-            self.at(at, WorldEvent::Arrive(id, way, chunk));
+            random: &mut self.hosts.random,
+            counters: &mut self.hosts.counters,
+            ending: self.views[self.current].may_disconnect_clients(),
+            trace: &mut self.hosts.trace,
         }
     }
 
@@ -376,7 +207,7 @@ impl World {
                 self.core_act(number);
                 Ok(())
             }
-            (Protocol::Amqp, number) => self.amqp_act(number),
+            (_, number) => self.amqp_act(number),
         }
     }
 
@@ -390,71 +221,49 @@ impl World {
     }
 
     fn arrive_down(&mut self, id: LinkId, bytes: &[u8]) -> Result<(), Violation> {
-        let Some(link) = self.links.get(&id).filter(|link| !link.is_cut()) else {
-            return Ok(());
-        };
+        let link = self.links[&id];
         match protocol_of(link.client) {
             (Protocol::Stomp, histories::FIRST..) => self.reader_arrive(link.client, bytes),
             (Protocol::Stomp, number) => self.stomp_arrive(number, bytes),
             (Protocol::Mqtt, number) => self.mqtt_arrive(number, bytes),
             (Protocol::Core, number) => self.core_arrive(number, bytes),
-            (Protocol::Amqp, number) => self.amqp_arrive(number, bytes),
+            (_, number) => self.amqp_arrive(number, bytes),
         }
     }
 
     /// A client learns that its link has ended.
-    fn closed_down(&mut self, id: LinkId) -> Result<(), Violation> {
-        let Some(link) = self.links.get(&id) else {
-            return Ok(());
+    fn closed_down(&mut self, id: LinkId, is_cut: bool) -> Result<(), Violation> {
+        let link = self.links[&id];
+        let end = match (is_cut, link.is_served) {
+            (true, _) => End::Cut,
+            (false, true) => End::Served,
+            (false, false) => End::Dismissed,
         };
         match protocol_of(link.client) {
             (Protocol::Stomp, histories::FIRST..) => {
                 self.reader_closed(link.client, id);
                 Ok(())
             }
-            (Protocol::Stomp, number) => self.stomp_closed(number, id, link.is_cut()),
-            (Protocol::Mqtt, number) => self.mqtt_closed(number, id, link.end()),
-            (Protocol::Core, number) => self.core_closed(number, id, link.is_cut()),
-            (Protocol::Amqp, number) => self.amqp_closed(number, id, link.end()),
+            (Protocol::Stomp, number) => self.stomp_closed(number, id, is_cut),
+            (Protocol::Mqtt, number) => self.mqtt_closed(number, id, end),
+            (Protocol::Core, number) => self.core_closed(number, id, is_cut),
+            (_, number) => self.amqp_closed(number, id, end),
         }
     }
 
-    /// Breaks a link. The bytes in flight are lost, unless the client reattaches and resends them.
-    fn cut(&mut self, id: LinkId) {
-        if let Some(link) = self.links.get_mut(&id) {
-            link.cut();
-            if !self.core.reattaches(link) {
-                self.model.ended(link.connection, false);
-            }
+    /// A link was cut. The bytes in flight are lost, unless the client reattaches and resends them.
+    fn was_cut(&mut self, id: LinkId) {
+        let link = &self.links[&id];
+        if !self.core.reattaches(link) {
+            self.model.ended(link.connection, false);
         }
     }
 
     /// A client breaks its link: what the broker has not read is lost, and each end notices in its own time.
     fn break_link(&mut self, id: LinkId) {
-        self.cut(id);
-        self.forget_unread(id);
-        for way in [Direction::Up, Direction::Down] {
-            let after = self.random.between(10_000, 1_000_000);
-            self.later(after, WorldEvent::Closed(id, way));
-        }
+        self.hosts.cut_link(id, true);
+        self.was_cut(id);
     }
-}
-
-/// Whether this is something a suspended process would have to deal with.
-fn concerns_process(event: &WorldEvent) -> bool {
-    matches!(
-        event,
-        WorldEvent::Accept(_)
-            | WorldEvent::Arrive(_, Direction::Up, _)
-            | WorldEvent::Closed(_, Direction::Up)
-            | WorldEvent::Peer(..)
-            | WorldEvent::Answer(..)
-            | WorldEvent::Reply(..)
-            | WorldEvent::Disk(_)
-            | WorldEvent::Bulk(_)
-            | WorldEvent::Wake(_)
-            | WorldEvent::Room(_)
-    )
 }
 
 /// A client's protocol, and its index among the clients of that protocol. Readers of histories keep their numbers.
@@ -470,14 +279,4 @@ fn protocol_of(client: usize) -> (Protocol, usize) {
     found.map_or((Protocol::Stomp, client), |(first, protocol)| {
         (protocol, client - first)
     })
-}
-
-/// A link's number is also the broker's number for the connection.
-fn connection_id(link: LinkId) -> ConnectionId {
-    ConnectionId(link.0)
-}
-
-/// Both clocks now.
-fn clocks(world: &World) -> hind_model::time::Now {
-    clock::at(world.now)
 }

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Connects the MQTT clients to the world's event loop and network.
 
-use super::{CLIENTS, Phase, World, WorldEvent};
+use super::{CLIENTS, Phase, World};
 use crate::simulator::check::Violation;
-use crate::simulator::depth::amqp;
 use crate::simulator::depth::context::Context;
-use crate::simulator::depth::core;
 use crate::simulator::depth::mqtt::client::{Client, ClientOutput, ConnectOptions, Stage};
 use crate::simulator::depth::mqtt::{self, MqttModel, SECOND, workload};
+use crate::simulator::feature::{Feature, Features};
 use crate::simulator::network::{Direction, End, LinkId};
 
 /// The world's number for the first MQTT client.
@@ -23,10 +22,9 @@ pub(super) struct Mqtt {
 }
 
 impl Mqtt {
-    /// The clients of a seed.
-    pub fn of(seed: u64) -> Self {
-        let own = (mqtt::FIRST_SEED..core::FIRST_SEED).contains(&seed);
-        let clients = match own || core::is_with_mqtt(seed) || amqp::is_with_mqtt(seed) {
+    /// The clients of a run with these features.
+    pub fn of(features: Features) -> Self {
+        let clients = match features.has(Feature::MqttInDepth) {
             true => mqtt::CLIENTS + 1,
             false => 0,
         };
@@ -83,16 +81,16 @@ impl World {
     /// Runs one step of a client.
     pub(super) fn mqtt_act(&mut self, number: usize) -> Result<(), Violation> {
         let slow = match self.phase {
-            Phase::Work => 2 * self.pace,
+            Phase::Work => 2 * self.hosts.layout.pace,
             Phase::Listen => 100,
             Phase::Leave | Phase::Drain => 1,
         };
-        let pause = self.random.between(20_000, 400_000) * slow;
-        self.later(pause, WorldEvent::ClientStep(FIRST + number));
+        let pause = self.hosts.random.between(20_000, 400_000) * slow;
+        self.later(pause, FIRST + number);
         let phase = self.phase;
         let stage = self.mqtt.clients[number].stage;
         match stage {
-            Stage::Away if self.machine.open && self.mqtt_wants_to_connect(number) => {
+            Stage::Away if self.view().open && self.mqtt_wants_to_connect(number) => {
                 self.mqtt_connect(number)
             }
             Stage::Connected => {
@@ -113,22 +111,17 @@ impl World {
             return;
         };
         if !output.bytes.is_empty() {
-            self.mqtt.clients[number].last_sent = self.now;
+            self.mqtt.clients[number].last_sent = self.hosts.now;
             let (kind, length) = (output.bytes[0] >> 4, output.bytes.len());
             let id = output.bytes.get(2..4).unwrap_or_default();
-            self.trace.line(
-                self.now,
+            self.note(
                 format_args!("mq{number}"),
                 format_args!("> type {kind}, {length} bytes, {id:?}"),
             );
-            self.carry(link, Direction::Up, output.bytes.into());
+            self.hosts.carry(link, Direction::Up, output.bytes.into());
         }
         if output.breaks {
-            self.trace.line(
-                self.now,
-                format_args!("mq{number}"),
-                format_args!("breaks its link"),
-            );
+            self.note(format_args!("mq{number}"), format_args!("breaks its link"));
             self.break_link(link);
         }
     }
@@ -138,8 +131,8 @@ impl World {
         let (possible, ended) = (client.known.possible, client.has_ended());
         let judges = client.checks_retained();
         match self.phase {
-            Phase::Work => !judges && self.random.chance(30),
-            Phase::Listen => !judges && self.random.chance(2),
+            Phase::Work => !judges && self.hosts.random.chance(30),
+            Phase::Listen => !judges && self.hosts.random.chance(2),
             Phase::Leave => self.mqtt.ends_sessions && !ended,
             Phase::Drain => possible || judges,
         }
@@ -147,7 +140,7 @@ impl World {
 
     fn mqtt_connect(&mut self, number: usize) {
         let connection = self.model.connected();
-        let id = self.new_link(FIRST + number, self.machine.number, connection);
+        let id = self.new_link(FIRST + number, self.current, connection);
         let phase = self.phase;
         let bytes = self.with_mqtt(number, |client, mqtt_model, cx| {
             let (clean, expiry) = match phase {
@@ -169,12 +162,11 @@ impl World {
         });
         let known = self.mqtt.clients[number].known;
         let asks = self.mqtt.clients[number].asks();
-        self.trace.line(
-            self.now,
+        self.note(
             format_args!("mq{number}"),
             format_args!("> CONNECT {asks:?} {known:?}"),
         );
-        self.carry(id, Direction::Up, bytes.into());
+        self.hosts.carry(id, Direction::Up, bytes.into());
     }
 
     /// Bytes of the broker arrive at a client.
@@ -204,16 +196,11 @@ impl World {
             return Ok(());
         }
         let unasked = matches!(client.stage, Stage::Connected | Stage::Connecting);
-        if unasked && end != End::Cut && self.machine.open && !self.machine.may_disconnect_clients()
-        {
+        if unasked && end != End::Cut && self.view().keeps_clients() {
             let what = format!("mq{number} was cut off without a word");
             return Err(Violation::new("mqtt", what));
         }
-        self.trace.line(
-            self.now,
-            format_args!("mq{number}"),
-            format_args!("link ended"),
-        );
+        self.note(format_args!("mq{number}"), format_args!("link ended"));
         self.with_mqtt(number, |client, mqtt_model, cx| {
             client.disconnected(end, mqtt_model, cx);
         });
@@ -228,14 +215,14 @@ impl World {
         }
         let mqtt_model = &mut self.mqtt.mqtt_model;
         mqtt_model.observe(&self.model);
-        mqtt_model.at_rest(&self.model, self.now, &mut self.counters)?;
+        mqtt_model.at_rest(&self.model, self.hosts.now, &mut self.hosts.counters)?;
         for topic in 0..mqtt::CLIENTS {
             let possible = mqtt_model.retained.possible(topic, &self.model.messages);
             let name = format!("home/{topic}");
             let judge = &self.mqtt.clients[mqtt::CLIENTS];
             let found = judge.found.iter().rfind(|(on, _)| *on == name);
             let found = found.and_then(|(_, uid)| *uid);
-            self.counters.hit(match found {
+            self.hosts.counters.hit(match found {
                 None => "check.mqtt_nothing_retained",
                 Some(_) => "check.mqtt_retained",
             });

@@ -3,11 +3,12 @@
 
 use std::fmt;
 
-use super::{CLIENTS, Phase, World, WorldEvent};
+use super::{CLIENTS, Phase, World};
 use crate::simulator::check::Violation;
 use crate::simulator::depth::limits::Limits;
 use crate::simulator::depth::stomp::workload;
 use crate::simulator::depth::stomp::{Client, Stage};
+use crate::simulator::feature::Feature::MinInSync;
 use crate::simulator::network::{Direction, LinkId};
 
 impl World {
@@ -15,17 +16,20 @@ impl World {
     pub(super) fn stomp_act(&mut self, number: usize) -> Result<(), Violation> {
         let idle = self.phase != Phase::Work && self.clients[number].stage == Stage::Away;
         let idle = idle || self.phase == Phase::Listen;
-        let pause = self.random.between(20_000, 400_000) * if idle { 100 } else { self.pace };
-        self.later(pause, WorldEvent::ClientStep(number));
+        let pause = self.hosts.random.between(20_000, 400_000)
+            * if idle { 100 } else { self.hosts.layout.pace };
+        self.later(pause, number);
         self.select_machine_of(self.clients[number].link);
         if self.phase == Phase::Listen && self.clients[number].stage == Stage::Connected {
             // A broker that has just lost its replica neither answers nor reads its clients.
-            let may_wait =
-                self.limits.as_ref().is_some_and(Limits::blocks) || self.layout.is_replicated();
-            self.clients[number].heart_beat.check(self.now, may_wait)?;
+            let may_wait = self.model.limits.as_ref().is_some_and(Limits::blocks)
+                || self.hosts.layout.is_replicated();
+            self.clients[number]
+                .heart_beat
+                .check(self.hosts.now, may_wait)?;
         }
         match self.clients[number].stage {
-            Stage::Away if self.machine.open && self.wants_to_connect(number) => {
+            Stage::Away if self.view().open && self.wants_to_connect(number) => {
                 self.connect(number)
             }
             Stage::Connected => self.stomp_send(number)?,
@@ -53,7 +57,7 @@ impl World {
         let phase = self.phase;
         // With `min-in-sync` 2, receipts may wait for a replica for longer than the connection TTL.
         let must_beat =
-            self.layout.min_in_sync > 1 && self.clients[number].heart_beat.is_idle(self.now);
+            self.has(MinInSync) && self.clients[number].heart_beat.is_idle(self.hosts.now);
         let mut client = std::mem::replace(&mut self.clients[number], Client::new(number));
         let mut cx = self.cx();
         let bytes = match phase {
@@ -64,33 +68,31 @@ impl World {
             Phase::Drain => workload::drain(&mut client, &mut cx),
         };
         if !bytes.is_empty() {
-            client.heart_beat.on_send(self.now);
+            client.heart_beat.on_send(self.hosts.now);
         }
         let link = client.link;
         self.clients[number] = client;
         if let Some(link) = link.filter(|_| !bytes.is_empty()) {
-            self.trace.line(
-                self.now,
+            self.note(
                 format_args!("c{number}"),
                 format_args!("> {}", head(&bytes)),
             );
-            self.carry(link, Direction::Up, bytes.into());
+            self.hosts.carry(link, Direction::Up, bytes.into());
         }
         Ok(())
     }
 
     fn connect(&mut self, number: usize) {
         let connection = self.model.connected();
-        let id = self.new_link(number, self.machine.number, connection);
+        let id = self.new_link(number, self.current, connection);
         let mut client = std::mem::replace(&mut self.clients[number], Client::new(number));
         let bytes = client.connect(id, connection, &mut self.cx());
         self.clients[number] = client;
-        self.trace.line(
-            self.now,
+        self.note(
             format_args!("c{number}"),
             format_args!("> {}", head(&bytes)),
         );
-        self.carry(id, Direction::Up, bytes.into());
+        self.hosts.carry(id, Direction::Up, bytes.into());
     }
 
     /// Bytes of the broker arrive at a client.
@@ -108,28 +110,21 @@ impl World {
         id: LinkId,
         cut: bool,
     ) -> Result<(), Violation> {
-        let client = &mut self.clients[number];
+        let client = &self.clients[number];
         if client.link != Some(id) {
             return Ok(());
         }
-        let silent = client.stage == Stage::Connected
-            && !cut
-            && self.machine.open
-            && !self.machine.may_disconnect_clients();
-        if silent && client.is_broken_off(&self.model, self.now) {
-            self.counters.hit("event.broken_off");
+        let silent = client.stage == Stage::Connected && !cut && self.view().keeps_clients();
+        if silent && client.is_broken_off(&self.model, self.hosts.now) {
+            self.hosts.counters.hit("event.broken_off");
         } else if silent {
             return Err(Violation::new(
                 "protocol",
                 format!("c{number} was cut off without a word"),
             ));
         }
-        self.trace.line(
-            self.now,
-            format_args!("c{number}"),
-            format_args!("link ended"),
-        );
-        client.disconnected();
+        self.note(format_args!("c{number}"), format_args!("link ended"));
+        self.clients[number].disconnected();
         Ok(())
     }
 }
