@@ -173,23 +173,3 @@ install_tools() {
 
 # interop PATH OPTION…: runs a file or folder of conformance/interop.
 interop() { run_pytest "$(cd conformance/interop && realpath "$1")" "${@:2}"; }
-
-# The first seed of each kind of simulation beside the plain one; conformance/src/simulator/README.md lists the kinds.
-seed_kinds=(1000000 2000000 3000000 4000000 5000000 6000000 10000000 11000000 12000000 13000000 14000000 15000000 16000000
-    20000000 30000000 40000000 43000000 50000000 60000000 63000000 64000000 65000000 66000000 1000000000
-    1500000 11500000 15500000 20500000 31500000 41500000 50500000)
-# The kinds with spares, closed ports or histories. They are many, so each gets a tenth as many seeds.
-set_seed_kinds=(110000000 120000000 130000000 140000000 150000000 210000000 240000000
-    310000000 311000000 313000000 315000000 320000000 340000000 350000000 310500000
-    400000000 401000000 410000000 411500000 420000000)
-
-# seeds PLAIN EACH COMMAND…: runs the simulator with PLAIN plain seeds and EACH seeds of every other kind, but not with those
-# that the long tests run.
-seeds() {
-    local first tested count
-    for first in 0 "${seed_kinds[@]}" "${set_seed_kinds[@]}"; do
-        tested=$(awk -v first="$first" '$1 == first { print $2 }' conformance/src/simulator/tested_seeds.txt)
-        count=$((first == 0 ? $1 : first < 100000000 || first == 1000000000 ? $2 : $2 / 10))
-        if ((${tested:=0} < count)); then "${@:3}" --seeds "$((first + tested))..$((first + count))"; fi
-    done
-}

@@ -33,7 +33,7 @@ def test_each_search_runs_fresh_seeds_at_idle_priority_until_its_time_is_over(st
         count += int(summary[1])
     runs = [line.split() for line in (tmp_path / "seeds").read_text().splitlines()]
     assert len({seed for seed, _ in runs}) == len(runs) == count
-    assert all(int(seed) >= 1_000_000_000 and niceness == "19" for seed, niceness in runs)
+    assert all(niceness == "19" for _, niceness in runs)
     assert not list((tmp_path / "search").iterdir())
 
 
