@@ -150,7 +150,8 @@ impl Features {
     pub(super) fn drawn(random: &mut Random) -> Self {
         use Feature::*;
         let count = random.pick(&[3, 5, 7, 7, 10, 14]);
-        let mut drawn = Self::from_iter((0..count).map(|_| TABLE[random.index(TABLE.len())].0));
+        let mut drawn =
+            Self::from_iter((0..count).map(|_| TABLE[random.index(Witness as usize)].0));
         if random.chance(60) {
             drawn |= random.pick(&[Kill, PowerLoss, Stop, Reset]);
         }

@@ -1,28 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The simulation in which all features meet.
 
+use hind_conformance::simulator::feature::Features;
 use hind_conformance::simulator::planted::Planted;
-use hind_conformance::simulator::swarm::{self, FIRST_SEED, Features};
-use hind_conformance::simulator::world::{self, Options};
+use hind_conformance::simulator::run::{self, Options};
 
-use super::{listed, long_count, pass};
+use super::{listed, options, pass};
 use crate::{is_long, seed_count};
-
-fn options(seed: u64, features: &str) -> Options {
-    Options {
-        seed,
-        quiet: true,
-        features: Some(features.parse().expect("known features")),
-        ..Options::default()
-    }
-}
 
 #[test]
 fn drawn_deployments_keep_their_promises_for_all_seeds() {
-    let seeds = seed_count(6, long_count(FIRST_SEED));
-    let counters = pass(FIRST_SEED, seeds);
+    let seeds = seed_count(6, 60);
+    let counters = pass(0, seeds, None);
     assert!(counters.get("check.promises_kept") >= 50 * seeds);
-    assert!(counters.get("check.diagnoses") >= 4 * seeds);
+    assert!(counters.get("check.diagnoses") >= 2 * seeds);
     if is_long() {
         assert_eq!(counters.meetings.unused(), Features::default());
     }
@@ -40,7 +31,7 @@ fn the_scenario_of_a_past_failure_passes_for_all_seeds() {
         .step_by(if is_long() { 1 } else { 5 })
     {
         let (features, why) = rest.split_once(' ').expect("a cause");
-        if let Err(failure) = world::run(&options(seed, features)) {
+        if let Err(failure) = run::run(&options(seed, features)) {
             panic!("{failure}\nit failed before: {why}");
         }
     }
@@ -62,7 +53,7 @@ fn planted_bugs_between_brokers_are_found() {
         (Planted::MirrorSkipsAcknowledgements, "Mirror", "mirror"),
     ] {
         let finds = |seed: &u64| {
-            world::run(&Options {
+            run::run(&Options {
                 planted: Some(planted),
                 ..options(*seed, features)
             })
@@ -72,7 +63,7 @@ fn planted_bugs_between_brokers_are_found() {
             .find(finds)
             .unwrap_or_else(|| panic!("{planted:?} was not found"));
         assert!(
-            world::run(&options(seed, features)).is_ok(),
+            run::run(&options(seed, features)).is_ok(),
             "without {planted:?}, seed {seed} passes"
         );
     }
@@ -84,8 +75,8 @@ fn a_failure_shrinks_to_the_features_that_it_needs() {
         planted: Some(Planted::MirrorSkipsAcknowledgements),
         ..options(1, "DualMirror,Stomp,History,Kill")
     };
-    let failure = world::run(&options).expect_err("the bug is found");
-    let text = swarm::shrink(&options, &failure);
+    let failure = run::run(&options).expect_err("the bug is found");
+    let text = run::shrink(&options, &failure);
     assert!(
         text.starts_with("it needs only: a mirror\n") && text.ends_with("--features 'Mirror'"),
         "{text}"

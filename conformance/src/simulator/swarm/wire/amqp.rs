@@ -11,9 +11,9 @@ use hind_amqp::codec::{
 };
 
 use super::{Login, Message, Purpose, Reply, Wire, text};
-use crate::simulator::amqp::client::frame;
-use crate::simulator::amqp::message::{APPLICATION_PROPERTIES, DATA, MESSAGE_ANNOTATIONS};
-use crate::simulator::amqp::subscribe::{SELECTOR, attach, source};
+use crate::simulator::depth::amqp::client::frame;
+use crate::simulator::depth::amqp::message::{APPLICATION_PROPERTIES, DATA, MESSAGE_ANNOTATIONS};
+use crate::simulator::depth::amqp::subscribe::{SELECTOR, attach, source};
 
 /// The payload of a transfer frame.
 const PART: usize = 1_900;

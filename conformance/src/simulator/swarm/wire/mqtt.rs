@@ -4,7 +4,7 @@
 use bytes::BytesMut;
 
 use super::{Login, Message, Purpose, Reply, Wire};
-use crate::simulator::mqtt::packet::{
+use crate::simulator::depth::mqtt::packet::{
     Connect, Decoder, Packet, Publish, Step, Subscribe, Version::V5, step,
 };
 

@@ -4,7 +4,7 @@
 use bytes::BytesMut;
 
 use super::{Login, Message, Purpose, Reply, Unit, Wire};
-use crate::simulator::stomp::frame::{Decoder, Frame, Version};
+use crate::simulator::depth::stomp::frame::{Decoder, Frame, Version};
 
 #[derive(Debug)]
 pub struct Stomp {
