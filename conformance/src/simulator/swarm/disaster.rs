@@ -86,7 +86,7 @@ fn lose_site(world: &mut World, keeps_data: bool) -> Result<(), Violation> {
         .begin(world.hosts.now, 0, Event::Failure(failure));
     let main = machines(world, Site::Main);
     faults::switch_off(&mut world.hosts, &main, Crash::PowerLoss);
-    faults::stop(&mut world.hosts);
+    world.hosts.stop_faults();
     world.assign(0, |_, _| Duty::Leave);
     // Prepared branches are not mirrored.
     for sent in world

@@ -2,21 +2,21 @@
 //! Chooses where and when a fault hits, and plays the faults that have several steps.
 
 use super::consumer::Duty;
-use super::oracle::{Event, Failure};
+use super::oracle::{Event, Failure, OPEN};
 use super::traffic::{self, QUOTA};
 use super::world::World;
 use super::{Hosts, inspection};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
-use crate::simulator::disk::fault::Fault;
+
 use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::hosts::is_forwarding;
 use crate::simulator::random::Random;
 
-pub const FAULTS: [Feature; 13] = [
-    Kill, PowerLoss, Stop, Reset, Partition, SlowDisk, FullDisk, ClockStep, CrashLoop, SplitBrain,
-    Force, ScaleDown, ForgetNode,
+pub const FAULTS: [Feature; 18] = [
+    Kill, PowerLoss, Stop, Reset, Partition, SlowDisk, Suspend, DiskErrors, Exhaustion, LostFiles,
+    Witness, FullDisk, ClockStep, CrashLoop, SplitBrain, Force, ScaleDown, ForgetNode,
 ];
 /// The faults that wait for messages in flight between two nodes.
 const AIMED: [Feature; 5] = [Kill, PowerLoss, Stop, Reset, Partition];
@@ -87,7 +87,9 @@ pub fn inject(fault: Feature, world: &mut World) -> Result<(), Violation> {
     });
     let victim = active.unwrap_or_else(|| hosts.random.pick(&machines));
     let duration = hosts.random.pick(&[2, 100, 800, 3_000]) * MILLISECOND;
-    hosts.note(victim, format_args!("is hit by {fault:?}"));
+    if matches!(fault, CrashLoop | Force | ForgetNode) {
+        hosts.note(victim, format_args!("is hit by {fault:?}"));
+    }
     if !matches!(fault, Kill | PowerLoss | SplitBrain | ScaleDown | Force) {
         world.oracle.effective |= fault;
     }
@@ -101,14 +103,18 @@ pub fn inject(fault: Feature, world: &mut World) -> Result<(), Violation> {
             set_clock(world, victim, offset);
         }
         FullDisk => {
+            // A suspended broker learns late that its disk has space again.
+
             world
                 .oracle
                 .incidents
                 .begin(hosts.now, node, Event::FullDisk)
-                .until = hosts.now + duration;
-            hosts.set_disk_full(victim, true);
-            world.run_for(duration)?;
-            world.hosts.set_disk_full(victim, false);
+                .until = if hosts.layout.scenario.has(Suspend) {
+                OPEN
+            } else {
+                hosts.now + duration
+            };
+            hosts.inject(fault, victim, duration);
         }
         CrashLoop => {
             for _ in 0..12 {
@@ -121,7 +127,7 @@ pub fn inject(fault: Feature, world: &mut World) -> Result<(), Violation> {
         Force => force(world)?,
         ScaleDown => scale_down(world, victim, duration)?,
         ForgetNode => forget(world, victim)?,
-        _ => hit(hosts, fault, victim, duration),
+        _ => hosts.inject(fault, victim, duration),
     }
     Ok(())
 }
@@ -167,16 +173,7 @@ fn sender(hosts: &Hosts) -> Option<usize> {
 
 /// Parts a broker from its peers for so long that one of them takes over.
 fn split(world: &mut World, victim: usize) -> Result<(), Violation> {
-    let until = world.hosts.now + 7_000 * MILLISECOND;
-    for other in world
-        .hosts
-        .machines_of(0)
-        .into_iter()
-        .filter(|it| *it != victim)
-    {
-        world.hosts.hold(victim, other, until);
-        world.hosts.hold(other, victim, until);
-    }
+    world.hosts.inject(SplitBrain, victim, 7_000 * MILLISECOND);
     world.run_for(100 * MILLISECOND)?;
     world.assign(0, |_, _| Duty::Leave);
     world.run_for(5_500 * MILLISECOND)?;
@@ -226,7 +223,7 @@ fn force(world: &mut World) -> Result<(), Violation> {
 
 /// Another fault of the run may hit while messages move.
 fn scale_down(world: &mut World, victim: usize, duration: u64) -> Result<(), Violation> {
-    hit(&mut world.hosts, Stop, victim, duration);
+    world.hosts.inject(Stop, victim, duration);
     let (fault, limit) = (
         world.hosts.random.pick(&AIMED),
         world.hosts.now + 300 * MILLISECOND,
@@ -243,7 +240,7 @@ fn scale_down(world: &mut World, victim: usize, duration: u64) -> Result<(), Vio
             let ends = [source, hosts.active(0).unwrap_or(source)];
             let victim = hosts.random.pick(&ends);
             hosts.counters.hit("cluster.fault_in_scale_down");
-            hit(hosts, fault, victim, duration);
+            hosts.inject(fault, victim, duration);
             break;
         }
     }
@@ -261,46 +258,4 @@ fn forget(world: &mut World, victim: usize) -> Result<(), Violation> {
         .begin(world.hosts.now, 1, Event::Failure(Failure::ForgottenNode));
     world.hosts.forget(0, 1);
     Ok(())
-}
-
-fn hit(hosts: &mut Hosts, fault: Feature, victim: usize, duration: u64) {
-    let others = (0..hosts.machines.len()).filter(|it| *it != victim);
-    let machine = &mut hosts.machines[victim];
-    match fault {
-        Kill | PowerLoss => {
-            let crash = if fault == Kill {
-                Crash::Kill
-            } else {
-                Crash::PowerLoss
-            };
-            (machine.downtime, machine.actions_left) =
-                (duration, Some((hosts.random.below(12), crash)));
-        }
-        Stop | ScaleDown => {
-            machine.downtime = duration;
-            hosts.stop(victim);
-        }
-        SlowDisk => machine.disk.armed.arm(Fault::Slow),
-        Reset => {
-            for other in others {
-                hosts.reset_links(victim, other);
-                hosts.reset_links(other, victim);
-            }
-        }
-        Partition => {
-            for (from, to) in others.flat_map(|it| [(victim, it), (it, victim)]) {
-                if hosts.random.chance(70) {
-                    hosts.hold(from, to, hosts.now + duration);
-                }
-            }
-        }
-        _ => unreachable!("{fault:?} is no fault"),
-    }
-}
-
-/// Calls off the crashes that have not happened yet.
-pub fn stop(hosts: &mut Hosts) {
-    for machine in &mut hosts.machines {
-        (machine.actions_left, machine.downtime) = (None, MILLISECOND);
-    }
 }

@@ -123,7 +123,9 @@ pub fn listings(hosts: &Hosts, site: Site) -> Vec<Listing> {
             nodes.clone().filter_map(move |node| {
                 let content = Content::of(
                     inspection::state(hosts, node)?,
-                    &place.queue(node, scenario)?,
+                    &place
+                        .queue(node, scenario)
+                        .or_else(|| place.mqtt_queue(scenario))?,
                 );
                 Some(Listing {
                     place,

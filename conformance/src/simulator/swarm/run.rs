@@ -242,7 +242,7 @@ fn quiet_traffic(world: &mut World) -> Result<(), Violation> {
 
 /// Ends a round: the clients leave, and the brokers must recover and bring their mirrors up to date.
 fn settle(world: &mut World, operator: &mut Operator, quiet_ms: u64) -> Result<(), Violation> {
-    faults::stop(&mut world.hosts);
+    world.hosts.stop_faults();
     faults::reset_clocks(world);
     world.assign(0, |_, _| Duty::Leave);
     world.wait("the brokers have settled", quiet_ms, |it| {

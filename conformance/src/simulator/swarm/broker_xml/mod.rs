@@ -65,6 +65,7 @@ impl Deployment for Instances {
                 .pair
                 .insert(broker.pair(scenario.choices(Pair).chance(50)));
             pair.peer_address.take_if(|_| node.brokers > 2);
+            pair.isolation.take_if(|_| scenario.has(Witness));
             if scenario.has(SplitBrain) && broker.node == 0 {
                 pair.isolation = Some(IsolationPolicy::Available);
             }

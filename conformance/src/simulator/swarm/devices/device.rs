@@ -7,11 +7,11 @@ use hind_model::id::ConnectionId;
 
 use super::Hosts;
 use crate::simulator::clock::MILLISECOND;
-use crate::simulator::feature::Feature::ScaleDown;
-use crate::simulator::hosts::acceptors::Protocol;
-use crate::simulator::mqtt::packet::{
+use crate::simulator::depth::mqtt::packet::{
     self, Connect, Decoder, Packet, Publish, Step, Subscribe, Version,
 };
+use crate::simulator::feature::Feature::ScaleDown;
+use crate::simulator::hosts::acceptors::Protocol;
 use crate::simulator::swarm::consumer::Duty;
 use crate::simulator::swarm::scenario::Site;
 

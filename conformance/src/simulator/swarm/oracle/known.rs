@@ -76,13 +76,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "stomp_subscriber_hides_queue",
-        issue: 87,
-        features: "SameName,Stomp",
-        checks: &["names"],
-        signature: Signature::Run(|_, scenario, _| scenario.has(SameName)),
-    },
-    KnownFault {
         name: "mirror_splits_transaction",
         issue: 88,
         features: "SyncMirror,Workers,Stomp",
@@ -222,7 +215,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
         name: "mirror_restored_under_slow_clock",
         issue: 88,
-        features: "DualMirror,LoseSource,ClockStep",
+        features: "DualMirror,LoseSource,ClockStep,Kill",
         checks: &["mirror", "stuck"],
         signature: Signature::Run(|oracle, scenario, _| {
             scenario.has(ClockStep)

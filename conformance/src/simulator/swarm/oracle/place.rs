@@ -91,6 +91,17 @@ impl Place {
             || self.kind == Kind::First && scenario.addresses[self.address].remote_queue().is_some()
     }
 
+    /// The queue of an MQTT subscription, on whichever nodes that is.
+    pub fn mqtt_queue(self, scenario: &Scenario) -> Option<String> {
+        let owner = match self.kind {
+            Kind::Session => "device",
+            Kind::Shared => "team",
+            _ => return None,
+        };
+        let address = &scenario.addresses[self.address];
+        Some(format!("{}.{}", address.part(owner), address.name()))
+    }
+
     /// Its queue on a node.
     pub fn queue(self, node: usize, scenario: &Scenario) -> Option<String> {
         let (address, node) = (&scenario.addresses[self.address], scenario.nodes[node]);

@@ -12,9 +12,9 @@ use hind_amqp::codec::{
 };
 
 use super::{Headers, Login, Message, Purpose, Received, Reply, Unit, Wire, properties, text};
-use crate::simulator::amqp::client::frame;
-use crate::simulator::amqp::message::{APPLICATION_PROPERTIES, DATA, MESSAGE_ANNOTATIONS};
-use crate::simulator::amqp::subscribe::{SELECTOR, attach, source};
+use crate::simulator::depth::amqp::client::frame;
+use crate::simulator::depth::amqp::message::{APPLICATION_PROPERTIES, DATA, MESSAGE_ANNOTATIONS};
+use crate::simulator::depth::amqp::subscribe::{SELECTOR, attach, source};
 
 /// The payload of a transfer frame.
 const PART: usize = 1_900;

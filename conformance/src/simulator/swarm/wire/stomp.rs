@@ -4,7 +4,7 @@
 use bytes::BytesMut;
 
 use super::{Headers, Login, Message, Purpose, Received, Reply, Unit, Wire, properties};
-use crate::simulator::stomp::frame::{Decoder, Frame, Version};
+use crate::simulator::depth::stomp::frame::{Decoder, Frame, Version};
 
 #[derive(Debug)]
 pub struct Stomp {
