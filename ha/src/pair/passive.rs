@@ -82,7 +82,9 @@ impl Pair {
         let Some(node) = active.node.filter(|_| may) else {
             // A5: the active broker first has to move above this broker's epoch and voter set.
             let last = view.state.history.last();
-            if last.is_some_and(|entry| entry.branch.epoch > active.epoch) {
+            let is_ahead = last.is_some_and(|entry| entry.branch.epoch > active.epoch);
+            // R5: it does so only for its partner. A spare that kept its mark would win the next election with old data.
+            if is_ahead || view.state.mark != Mark::Out {
                 self.asks_to_merge(view);
             }
             return;

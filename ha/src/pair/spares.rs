@@ -6,7 +6,7 @@
 //! active broker                     passive broker
 //!    Spare ───────────────────────▶   gives up its join, its merge and its right to take over
 //!    ◀─────────────────────── Waits
-//!    ◀───────────────────── HasTail   only if it has records to merge
+//!    ◀───────────────────── HasTail   only if it has records to merge, or A5 keeps it from storing `OUT`
 //!    Vacancy, Hello ──────────────▶   joins
 //! ```
 

@@ -425,6 +425,51 @@ fn a_spare_with_acknowledged_messages_gets_the_place_to_merge_them() {
 }
 
 #[test]
+fn a_spare_whose_consent_was_lost_does_not_win_a_later_election_with_its_old_data() {
+    let mut set = Set::start(Layout {
+        isolation: Available,
+        ..PLAIN
+    });
+    set.isolated = Some(A);
+    set.pass(3_000);
+    set.kill(&[B, C]);
+    for side in [B, C] {
+        set.brokers[side].crash_and_come_up();
+        set.up[side] = true;
+    }
+    set.connect();
+    // One of the two stores a higher epoch, and both end before its consent arrives.
+    let consents = |it: &PeerRequest| matches!(it, PeerRequest::Say(_, Message::Consent { .. }));
+    let stale = [B, C].repeat(5).into_iter().find(|side| {
+        let requests = std::mem::take(&mut set.brokers[*side].peers);
+        let has_consented = requests.iter().any(consents);
+        for request in requests.into_iter().filter(|_| !has_consented) {
+            set.carry(*side, request);
+        }
+        has_consented
+    });
+    let stale = stale.expect("one of them consents");
+    set.kill(&[B, C]);
+    set.isolated = None;
+    for side in [B + C - stale, stale] {
+        set.restart(side);
+        set.pass(6_000);
+    }
+    set.send(A);
+
+    set.kill(&[A, B, C]);
+    set.brokers[stale].crash_and_come_up();
+    set.up[stale] = true;
+    set.restart(B + C - stale);
+    set.pass(3_000);
+    let active = set.roles().iter().position(|it| *it == "active");
+    let active = &set.brokers[active.expect("one of them is active")];
+    assert_eq!(active.queue_len("q"), Some(1));
+    let is_merge = |it: &HaEvent| matches!(it, HaEvent::TookOver(_));
+    assert!(!active.ha_events.iter().any(is_merge));
+}
+
+#[test]
 fn a_spare_is_not_forced_beside_an_active_broker() {
     let mut set = Set::start(PLAIN);
     set.brokers[C].input(Input::Operator(Operation::Force));
