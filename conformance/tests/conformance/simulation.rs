@@ -503,8 +503,8 @@ fn features_that_do_not_fit_are_refused_by_name() {
 #[test]
 fn a_failed_depth_run_shrinks_to_the_features_that_it_needs() {
     let options = Options {
-        planted: Some(Planted::ExpiresLate),
-        ..options(0, "MqttInDepth,Kill,Suspend")
+        planted: Some(Planted::ForgetsAcknowledgements),
+        ..options(0, "StompInDepth,Kill,Suspend")
     };
     let text = run::shrink(&options, &run::run(&options).expect_err("the bug is found"));
     assert!(text.ends_with("--features 'StompInDepth'"), "{text}");
