@@ -49,7 +49,7 @@ pub(in crate::simulator) struct Machine {
     /// When a suspended process goes on.
     pub(super) resumes_at: u64,
     /// The broker was told to stop, its disk has failed, or it gives way to another.
-    pub(super) is_ending: bool,
+    pub is_ending: bool,
     /// What the broker has read at its last start.
     pub(super) settings: Option<ClusteredSettings>,
     pub(super) damage: Damage,

@@ -142,7 +142,8 @@ impl World {
     fn take_over(&mut self) {
         let (at, may_fork) = (self.current, self.hosts.may_fork(NODE));
         self.views[at].open = true;
-        self.views[at].ending &= !may_fork;
+        // A broker can give way in the turn in which it becomes active.
+        self.views[at].ending &= !may_fork || self.hosts.machines[at].is_ending;
         // What the other one has accepted may be missing here until they meet.
         self.model.forked |= may_fork && self.hosts.counters.get("event.open") > 0;
         let before = self.serving.replace(at);
