@@ -527,6 +527,17 @@ def write_stamps(program: Path, folder: Path) -> None:
         broker.save(folder / "stamps")
 
 
+def write_counts(program: Path, folder: Path) -> None:
+    """Address settings that preserve delivery counts, which management has set, replaced, unset and removed."""
+    with Instance(program, free_offset()) as broker:
+        client = Stomp(broker.port())
+        for match, value in (("kept.#", False), ("kept.#", True), ("kept.not", False), ("unset", True), ("unset", None), ("removed", True)):
+            client.manage("broker", "addAddressSettings", match, json.dumps({"preserveDeliveryCountOnRedistribution": value}))
+        client.manage("broker", "removeAddressSettings", "removed")
+        broker.kill9()
+        broker.save(folder / "counts")
+
+
 def write_history(program: Path, folder: Path) -> None:
     """A killed broker with sealed and open pages of histories, a large body, a trimmed history, and a stored and a removed offset."""
     def expect(stream: str, bodies: list[Any], first: int) -> None:
@@ -713,7 +724,8 @@ def main() -> None:
                  "owner": lambda: write_owner(options.hind, folder), "drained": lambda: write_drained(options.hind, folder)}
         writers, names = writers | added, list(added)
     if options.level == 5:
-        writers["owners"], names = lambda: write_owners(options.hind, folder), ["owners"]
+        added = {"owners": lambda: write_owners(options.hind, folder), "counts": lambda: write_counts(options.hind, folder)}
+        writers, names = writers | added, list(added)
     if not set(options.only or []) <= set(writers):
         parser.error(f"--only takes some of: {' '.join(writers)}")
     missing = [writers[name] for name in options.only or names if not (folder / name).exists()]

@@ -47,7 +47,7 @@ pub(super) fn store_setting(
     )
 }
 
-/// [`store_setting`] with the address settings that Artemis lacks. They are a record of their own, so that an older release never
+/// [`store_setting`] with the address settings that Artemis lacks. They are records of their own, so that an older release never
 /// meets address settings that it cannot parse.
 ///
 /// # Errors
@@ -58,10 +58,11 @@ pub(super) fn store_with_additions(
     from: ConnectionId,
     setting: SettingKey<'_>,
     text: String,
-    additions: Additions,
+    mut additions: Additions,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    if additions.preserves_count.is_some() && !turn.storage.allows(Level::FIFTH) {
+    let preserves_count = additions.preserves_count.take();
+    if preserves_count.is_some() && !turn.storage.allows(Level::FIFTH) {
         return Err(Refusal::LimitReached(
             "format level: storing preserveDeliveryCountOnRedistribution needs a backup of this release that is in sync; set it in broker.xml instead",
         ));
@@ -93,7 +94,15 @@ pub(super) fn store_with_additions(
             };
             Some(router.store.row_record(row, 0, turn))
         }
-        false => additions_removal(router.store, setting),
+        false => row_removal(router.store, setting, RowKey::Stamps),
+    });
+    unit.extend(match preserves_count {
+        Some(is_on) => {
+            let pattern = setting.name.into();
+            let row = Row::PreservedCount { pattern, is_on };
+            Some(router.store.row_record(row, 0, turn))
+        }
+        None => row_removal(router.store, setting, RowKey::PreservedCount),
     });
     router.store.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, setting.kind, turn);
@@ -117,17 +126,20 @@ pub(super) fn remove_setting(
         return false;
     };
     let mut unit = vec![Record::SettingRemoved(record.id)];
-    unit.extend(additions_removal(router.store, setting));
+    unit.extend(row_removal(router.store, setting, RowKey::Stamps));
+    unit.extend(row_removal(router.store, setting, RowKey::PreservedCount));
     router.store.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, setting.kind, turn);
     true
 }
 
-/// The record that removes the additions of a setting, if it has any.
-fn additions_removal(store: &Store, setting: SettingKey<'_>) -> Option<Record> {
-    let removal = store
-        .cluster_entries()
-        .removal(RowKey::Stamps(setting.name));
+/// The record that removes one row of a setting's additions, if it has that.
+fn row_removal<'a>(
+    store: &Store,
+    setting: SettingKey<'a>,
+    key: fn(&'a str) -> RowKey<'a>,
+) -> Option<Record> {
+    let removal = store.cluster_entries().removal(key(setting.name));
     removal.filter(|_| setting.kind == SettingKind::Address)
 }
 

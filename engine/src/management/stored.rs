@@ -10,7 +10,6 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 use hind_model::settings::ClusterSettings;
 
-use crate::additions::Additions;
 use crate::bridge::group_name;
 use crate::connector_url;
 use crate::failure::Failure;
@@ -50,13 +49,9 @@ pub fn address(
 
 /// `preserveDeliveryCountOnRedistribution` of a match that has a record of [`address`].
 #[doc(hidden)]
-pub fn preserves_count(id: SettingId, pattern: &str, value: bool) -> Record {
-    let additions = Additions {
-        preserves_count: Some(value),
-        ..Additions::default()
-    };
+pub fn preserves_count(id: SettingId, pattern: &str, is_on: bool) -> Record {
     let pattern = pattern.into();
-    entry(id, 0, Row::Stamps { pattern, additions })
+    entry(id, 0, Row::PreservedCount { pattern, is_on })
 }
 
 /// The security settings of a match, from comma-separated roles in the order of the parameters of `addSecuritySettings`.

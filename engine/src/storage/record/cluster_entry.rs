@@ -5,6 +5,7 @@ use std::borrow::Cow;
 
 use hind_model::id::SettingId;
 
+use super::kind;
 use super::row::Row;
 use crate::storage::layout::{Reader, Sink};
 
@@ -23,11 +24,13 @@ pub enum Table {
     MirrorSpans = 8,
     RouterTargets = 9,
     Stamps = 10,
+    /// Has a record kind of its own, because it needs level 5.
+    PreservedCounts = 11,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -39,6 +42,7 @@ impl Table {
         Self::MirrorSpans,
         Self::RouterTargets,
         Self::Stamps,
+        Self::PreservedCounts,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -71,9 +75,21 @@ impl ClusterEntry {
         (self.row.key().text(), self.row.value())
     }
 
+    pub(super) fn kind(&self) -> u8 {
+        match self.table() {
+            Table::PreservedCounts => kind::PRESERVED_COUNT,
+            _ => kind::CLUSTER_ENTRY,
+        }
+    }
+
     pub(super) fn encode(&self, out: &mut impl Sink) {
-        let (key, value) = self.texts();
         out.u64(self.id.0);
+        if let Row::PreservedCount { pattern, is_on } = &*self.row {
+            out.u8(u8::from(*is_on));
+            out.text(pattern);
+            return;
+        }
+        let (key, value) = self.texts();
         out.u8(self.table() as u8);
         out.u64(self.time);
         out.text(&key);
@@ -86,5 +102,13 @@ impl ClusterEntry {
         let (time, key, value) = (from.u64()?, from.shared_text()?, from.shared_text()?);
         from.end()?;
         Some(Self::new(id, time, Row::parse(table, &key, &value)?))
+    }
+
+    pub(super) fn decode_preserved_count(mut from: Reader<'_>) -> Option<Self> {
+        let id = SettingId(from.u64()?);
+        let is_on = from.u8().filter(|it| *it <= 1)? == 1;
+        let pattern = from.shared_text()?;
+        from.end()?;
+        Some(Self::new(id, 0, Row::PreservedCount { pattern, is_on }))
     }
 }

@@ -54,8 +54,9 @@ pub const MIRRORS: u8 = 47;
 pub const OFFSET_OWNER: u8 = 48;
 pub const DRAINED: u8 = 49;
 pub const OWNER: u8 = 50;
+pub const PRESERVED_COUNT: u8 = 51;
 /// The highest kind of this build.
-pub const LAST: u8 = OWNER;
+pub const LAST: u8 = PRESERVED_COUNT;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {
@@ -107,7 +108,7 @@ impl Record {
             Self::SettingRemoved(_) => SETTING_REMOVED,
             Self::DuplicateIdsCleared(_) => DUPLICATE_IDS_CLEARED,
             Self::Merged(_) => MERGED,
-            Self::ClusterEntry(_) => CLUSTER_ENTRY,
+            Self::ClusterEntry(entry) => entry.kind(),
             Self::RemoteBinding(_) => REMOTE_BINDING,
             Self::RemoteBindingRemoved(_) => REMOTE_BINDING_REMOVED,
             Self::CommitPart(_) => COMMIT_PART,

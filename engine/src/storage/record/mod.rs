@@ -387,6 +387,9 @@ impl Record {
             kind::MIRRORS => Self::Mirrors(Box::new(MirrorsRecord::decode(from)?)),
             kind::DRAINED => Self::Drained(DrainedRecord::decode(from)?),
             kind::OWNER => Self::Owner(OwnerRecord::decode(from)?),
+            kind::PRESERVED_COUNT => {
+                Self::ClusterEntry(ClusterEntry::decode_preserved_count(from)?)
+            }
             kind::DUPLICATE_IDS_CLEARED => {
                 let address = from.shared_text()?;
                 from.end()?;

@@ -74,6 +74,11 @@ pub(crate) enum Row {
         pattern: Arc<str>,
         additions: Additions,
     },
+    /// `preserve-delivery-count-on-redistribution` of a match, which [`Row::Stamps`] never holds.
+    PreservedCount {
+        pattern: Arc<str>,
+        is_on: bool,
+    },
 }
 
 /// What tells a [`Row`] from all others.
@@ -91,6 +96,7 @@ pub(crate) enum RowKey<'a> {
     MirrorSpan(PageId, &'a str),
     RouterTarget { router: &'a str, key: &'a str },
     Stamps(&'a str),
+    PreservedCount(&'a str),
 }
 
 /// The target that takes the messages of a node.
@@ -223,6 +229,7 @@ impl<'a> RowKey<'a> {
             Self::MirrorSpan(..) => Table::MirrorSpans,
             Self::RouterTarget { .. } => Table::RouterTargets,
             Self::Stamps(_) => Table::Stamps,
+            Self::PreservedCount(_) => Table::PreservedCounts,
         }
     }
 
@@ -234,7 +241,8 @@ impl<'a> RowKey<'a> {
             | Self::ScaleDown(text)
             | Self::Connector(text)
             | Self::Bridge(text)
-            | Self::Stamps(text) => text.into(),
+            | Self::Stamps(text)
+            | Self::PreservedCount(text) => text.into(),
             Self::SessionMove(it, client_id) => {
                 format!("{} {} {client_id}", it.time, it.node).into()
             }
@@ -275,6 +283,7 @@ impl Row {
             Self::MirrorSpan(page, span) => RowKey::MirrorSpan(*page, &span.origin),
             Self::RouterTarget { router, key, .. } => RowKey::RouterTarget { router, key },
             Self::Stamps { pattern, .. } => RowKey::Stamps(pattern),
+            Self::PreservedCount { pattern, .. } => RowKey::PreservedCount(pattern),
         }
     }
 
@@ -310,6 +319,7 @@ impl Row {
             }
             Self::MirrorSpan(_, span) => format!("{} {}", span.first, span.last).into(),
             Self::Stamps { additions, .. } => additions.stored().into(),
+            Self::PreservedCount { is_on, .. } => is_on.to_string().into(),
         }
     }
 
@@ -361,6 +371,8 @@ impl Row {
                 pattern: key.into(),
                 additions: Additions::from_stored(value)?,
             },
+            // It is not stored as texts.
+            Table::PreservedCounts => return None,
         })
     }
 

@@ -398,6 +398,11 @@ fn all() -> Vec<Record> {
         of: 69,
         user: "device".into(),
     }));
+    records.extend([false, true].map(|is_on| {
+        let pattern = "orders.#".into();
+        let row = Row::PreservedCount { pattern, is_on };
+        Record::ClusterEntry(ClusterEntry::new(SettingId(70), 0, row))
+    }));
     records
 }
 

@@ -73,7 +73,9 @@ impl State {
             self.put_override(record.kind, &record.name, None);
         }
         let entry = self.cluster_entries.get(id);
-        let stamps = entry.filter(|it| it.table() == Table::Stamps).cloned();
+        let stamps = entry
+            .filter(|it| matches!(it.table(), Table::Stamps | Table::PreservedCounts))
+            .cloned();
         self.cluster_entries.remove(id);
         if let Some(stamps) = stamps {
             self.apply_stamps(&stamps);
@@ -81,10 +83,10 @@ impl State {
         live.dead(Key::Setting(id));
     }
 
-    /// Applies the address settings again whose stamps or history settings an entry has added or removed. Compaction may
+    /// Applies the address settings again whose [`Additions`] an entry has added or removed. Compaction may
     /// move the two records past each other.
     pub(super) fn apply_stamps(&mut self, entry: &ClusterEntry) {
-        if let Row::Stamps { pattern, .. } = &*entry.row
+        if let Row::Stamps { pattern, .. } | Row::PreservedCount { pattern, .. } = &*entry.row
             && let Some(setting) = self.made.named(SettingKind::Address, pattern)
         {
             let text = Arc::clone(&setting.text);
@@ -197,10 +199,15 @@ impl State {
 }
 
 fn stored_additions(entries: &ClusterEntries, pattern: &str) -> Additions {
-    match entries.row(RowKey::Stamps(pattern)) {
+    let mut stored = match entries.row(RowKey::Stamps(pattern)) {
         Some(Row::Stamps { additions, .. }) => *additions,
         _ => Additions::default(),
-    }
+    };
+    stored.preserves_count = match entries.row(RowKey::PreservedCount(pattern)) {
+        Some(Row::PreservedCount { is_on, .. }) => Some(*is_on),
+        _ => None,
+    };
+    stored
 }
 
 /// Overrides the setting of a match; `None` restores the configured one, if there is one. A text that cannot be parsed, because

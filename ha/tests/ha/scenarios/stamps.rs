@@ -360,9 +360,8 @@ fn management_stores_stamps_only_if_the_backup_can_read_them() {
 }
 
 /// `conformance/golden/README.md` describes the data.
-#[test]
-fn the_golden_data_of_stamps_keeps_its_meaning() {
-    let folder = "../conformance/golden/level-3/stamps/journal";
+fn golden(name: &str) -> Broker {
+    let folder = format!("../conformance/golden/{name}/journal");
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(folder);
     let read = |name: &str| fs::read(folder.join(name)).ok();
     let mut broker = Broker::start(announced());
@@ -371,6 +370,26 @@ fn the_golden_data_of_stamps_keeps_its_meaning() {
     broker.state = read("node.state").map(Bytes::from);
     broker.manifest = read("journal.manifest");
     broker.crash_and_restart();
+    broker
+}
+
+#[test]
+fn the_golden_data_of_preserved_counts_keeps_its_meaning() {
+    let mut broker = golden("level-5/counts");
+    broker.connect(1, "a");
+    broker.consume(1, 1, "replies", Some(Anycast));
+    broker.told(1);
+    let found = ["kept.a", "kept.not", "unset", "removed"].map(|it| {
+        let settings = broker.result("broker", "getAddressSettingsAsJSON", &format!("[{it:?}]"));
+        let (_, value) = settings.split_once(r#"OnRedistribution\":"#)?;
+        Some(value.starts_with("true"))
+    });
+    assert_eq!(found, [Some(true), Some(false), None, None]);
+}
+
+#[test]
+fn the_golden_data_of_stamps_keeps_its_meaning() {
+    let mut broker = golden("level-3/stamps");
     assert_eq!(broker.stamps_for("stamped.new"), Stamp::ALL);
     assert_eq!(
         broker.stamps_for("stamped.anonymous"),

@@ -32,11 +32,6 @@ const GOLDEN: &[(Table, &str, &str)] = &[
     (MirrorSpans, "1 a node", "2 3"),
     (RouterTargets, "r\0k\0", "node"),
     (Stamps, "a.#", r#"{"stampNodeId":true,"historyMaxAge":-1}"#),
-    (
-        Stamps,
-        "b",
-        r#"{"preserveDeliveryCountOnRedistribution":true}"#,
-    ),
 ];
 
 #[test]
@@ -82,6 +77,7 @@ fn a_malformed_row_is_refused() {
         (MirrorAcknowledgements, "1 x node", "6 0 0 0 site"),
         (MirrorSpans, "1 node", "2"),
         (RouterTargets, "r", "node"),
+        (PreservedCounts, "a", "true"),
         (Stamps, "a", r#"{"stampNodeId":1}"#),
     ] {
         assert_eq!(Row::parse(table, key, value), None, "{key:?} {value:?}");
