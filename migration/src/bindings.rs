@@ -55,7 +55,7 @@ impl Bindings {
                     continue;
                 }
                 _ => {
-                    cx.skip(journal.unknown(item))?;
+                    cx.skip_unknown(journal.unknown(item))?;
                     continue;
                 }
             };

@@ -98,7 +98,7 @@ impl Branches {
                 kind::DUPLICATE_ID | kind::PAGE_TRANSACTION => continue,
                 kind if is_of_message(kind) || kind::is_bookkeeping(kind) => continue,
                 _ => {
-                    cx.skip(journal.unknown(item))?;
+                    cx.skip_unknown(journal.unknown(item))?;
                     continue;
                 }
             };

@@ -6,7 +6,7 @@ use std::io;
 use hind_model::id::LargeId;
 use hind_model::message::Message;
 
-use crate::message::{Reader, Stored};
+use crate::message::{Malformed, Reader, Stored};
 use crate::{Error, FileName, Options, Progress, Sink, Source, Summary, Unreadable};
 
 /// Artemis counts its ids from 0, so one from here on is damage. It also leaves Hind room to count on.
@@ -37,6 +37,20 @@ impl Context<'_> {
             self.summary.skipped.push(unreadable);
         }
         Ok(())
+    }
+
+    /// [`Self::skip`] for a layout that a later release of Artemis may have added.
+    pub fn skip_unknown(&mut self, unreadable: Unreadable) -> Result<(), Error> {
+        self.skip(unreadable)
+            .inspect_err(|_| self.sink.stop_at_unknown_layout())
+    }
+
+    /// [`Self::skip`] for a message that could not be decoded.
+    pub fn skip_message(&mut self, unreadable: Unreadable, cause: &Malformed) -> Result<(), Error> {
+        match cause.is_unknown_layout {
+            true => self.skip_unknown(unreadable),
+            false => self.skip(unreadable),
+        }
     }
 
     pub fn warn(&mut self, warning: String) {

@@ -5,12 +5,6 @@ use std::{fmt, io};
 
 use crate::source::FileName;
 
-/// The words by which [`Unreadable::what`] names a layout that a later release of Artemis may have added. The type is released,
-/// and cannot gain a field for that.
-pub(crate) const UNKNOWN_PERSISTER: &str = "has the unknown persister id";
-pub(crate) const UNKNOWN_RECORD: &str = "has the unknown type";
-pub(crate) const UNKNOWN_PAGE_ENTRY: &str = "is a large message of the unknown kind";
-
 /// A record or file of Artemis that cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unreadable {
@@ -23,13 +17,6 @@ pub struct Unreadable {
 }
 
 impl Unreadable {
-    /// Whether the record has a layout that this release does not know, and so is probably intact.
-    #[doc(hidden)]
-    pub fn has_unknown_layout(&self) -> bool {
-        let marks = [UNKNOWN_PERSISTER, UNKNOWN_RECORD, UNKNOWN_PAGE_ENTRY];
-        marks.iter().any(|it| self.what.contains(it))
-    }
-
     pub(crate) fn at(file: &FileName, offset: u64, what: impl Into<String>) -> Self {
         let (file, what) = (file.clone(), what.into());
         Self { file, offset, what }

@@ -107,7 +107,7 @@ fn read_other_records(
             kind::DUPLICATE_ID | kind::HEURISTIC => {}
             kind::PAGE_ACKNOWLEDGE | kind::PAGE_COMPLETE | kind::PAGE_TRANSACTION => {}
             kind if is_of_message(kind) || kind::is_bookkeeping(kind) => {}
-            _ => cx.skip(journal.unknown(item))?,
+            _ => cx.skip_unknown(journal.unknown(item))?,
         }
     }
     if retries > 0 {

@@ -31,4 +31,8 @@ pub trait Sink {
 
     /// Called at least once for each file.
     fn progress(&mut self, progress: Progress);
+
+    /// Called before the import fails at a record whose layout this release does not know, and which is so probably intact.
+    #[doc(hidden)]
+    fn stop_at_unknown_layout(&mut self) {}
 }

@@ -10,7 +10,6 @@ mod payloads;
 use smallvec::SmallVec;
 
 use crate::Unreadable;
-use crate::error::UNKNOWN_RECORD;
 use crate::fields::Fields;
 use files::File;
 pub(crate) use load::load;
@@ -79,7 +78,7 @@ impl Journal {
 
     /// The error for a record that has no meaning where it is.
     pub fn unknown(&self, item: &Item) -> Unreadable {
-        let what = format!("record {} {UNKNOWN_RECORD} {}", item.id, item.kind);
+        let what = format!("record {} has the unknown type {}", item.id, item.kind);
         self.unreadable(item.place, what)
     }
 }

@@ -39,7 +39,7 @@ impl<'a> Payloads<'a> {
             Ok(stored) => Ok(Some(stored)),
             Err(malformed) => {
                 let what = format!("message {}: {malformed}", item.id);
-                cx.skip(self.journal.unreadable(item.place, what))?;
+                cx.skip_message(self.journal.unreadable(item.place, what), &malformed)?;
                 Ok(None)
             }
         }

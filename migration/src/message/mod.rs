@@ -12,7 +12,6 @@ use hind_model::message::Message;
 use hind_model::message::properties::SCHEDULED_DELIVERY;
 use hind_model::time::{Instant, Now};
 
-use crate::error::UNKNOWN_PERSISTER;
 use crate::{Error, Sink, Source};
 
 /// The most that a message may hold in memory, in bytes. A record of the journal or of a page takes at most 1 GiB.
@@ -33,11 +32,31 @@ pub enum Layout {
 
 /// The bytes are not a stored message.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Malformed(String);
+pub struct Malformed {
+    what: String,
+    /// They are probably intact, in a layout that this release does not know.
+    pub(crate) is_unknown_layout: bool,
+}
+
+impl Malformed {
+    pub(crate) fn new(what: String) -> Self {
+        Self {
+            what,
+            is_unknown_layout: false,
+        }
+    }
+
+    pub(crate) fn unknown_layout(what: String) -> Self {
+        Self {
+            what,
+            is_unknown_layout: true,
+        }
+    }
+}
 
 impl fmt::Display for Malformed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.what)
     }
 }
 
@@ -45,8 +64,12 @@ impl std::error::Error for Malformed {}
 
 impl From<Invalid> for Malformed {
     fn from(invalid: Invalid) -> Self {
-        Self(match invalid {
-            Invalid::Layout(id) => format!("a message {UNKNOWN_PERSISTER} {id}"),
+        Self::new(match invalid {
+            Invalid::Layout(id) => {
+                return Self::unknown_layout(format!(
+                    "a message has the unknown persister id {id}"
+                ));
+            }
             Invalid::Core => "a Core message is malformed".into(),
             Invalid::AmqpRecord => "the fields around an AMQP message are malformed".into(),
             Invalid::AmqpEncoding(id) => format!("the AMQP encoding of message {id} is malformed"),
@@ -115,7 +138,7 @@ impl Reader {
             0
         };
         if message.size() - leaves > HELD_MAX {
-            return Err(Malformed(too_large(&message)));
+            return Err(Malformed::new(too_large(&message)));
         }
         Ok(Stored { message, file })
     }

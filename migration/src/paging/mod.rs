@@ -15,9 +15,8 @@ use rustc_hash::FxHashSet;
 use crate::bindings::Bindings;
 use crate::branches::Branches;
 use crate::context::Context;
-use crate::error::UNKNOWN_PAGE_ENTRY;
 use crate::fields::Fields;
-use crate::message::{Layout, Reader, Stored};
+use crate::message::{Layout, Malformed, Reader, Stored};
 use crate::queues::{Origin, Queues};
 use crate::references::{Routes, new_route};
 use crate::{Error, Unreadable};
@@ -34,26 +33,31 @@ struct Paged {
 }
 
 impl Paged {
-    fn read(reader: &mut Reader, mut content: Bytes) -> Result<Self, String> {
-        const CUT_OFF: &str = "the entry is cut off";
-        let transaction = content.try_get_i64().or(Err(CUT_OFF))?.try_into().ok();
-        let layout = match content.try_get_i8().or(Err(CUT_OFF))? {
+    fn read(reader: &mut Reader, mut content: Bytes) -> Result<Self, Malformed> {
+        let cut_off = || Malformed::new("the entry is cut off".into());
+        let transaction = content
+            .try_get_i64()
+            .map_err(|_| cut_off())?
+            .try_into()
+            .ok();
+        let layout = match content.try_get_i8().map_err(|_| cut_off())? {
             0 | 2 => Layout::Persister,
             -1 | 1 => content
                 .try_get_i32()
                 .map(|_| Layout::CoreLarge)
-                .or(Err(CUT_OFF))?,
-            other => return Err(format!("the entry {UNKNOWN_PAGE_ENTRY} {other}")),
+                .map_err(|_| cut_off())?,
+            other => {
+                let what = format!("the entry is a large message of the unknown kind {other}");
+                return Err(Malformed::unknown_layout(what));
+            }
         };
-        let stored = reader
-            .read(layout, &mut content)
-            .map_err(|it| it.to_string())?;
+        let stored = reader.read(layout, &mut content)?;
         let mut from = Fields(&content);
-        let queues = 0..from.count().ok_or(CUT_OFF)?;
+        let queues = 0..from.count().ok_or_else(cut_off)?;
         let routes: Option<Routes> = queues
             .map(|_| from.u64().map(QueueId).map(new_route))
             .collect();
-        let mut routes = routes.ok_or(CUT_OFF)?;
+        let mut routes = routes.ok_or_else(cut_off)?;
         routes.sort_unstable_by_key(|route| route.queue);
         routes.dedup_by_key(|route| route.queue);
         Ok(Self {
@@ -153,7 +157,7 @@ impl Pages<'_> {
                     }
                 }
                 Err(what) if address.queues.iter().copied().any(is_live) => {
-                    cx.skip(unreadable(what))?
+                    cx.skip_message(unreadable(what.to_string()), &what)?;
                 }
                 Err(_) => {}
             }

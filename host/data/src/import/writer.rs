@@ -74,6 +74,7 @@ impl Pass<'_> {
             body: None,
             sizes: Sizes::default(),
             synced: 0,
+            met_unknown_layout: false,
         };
         let mut files = Files {
             directories: self.directories,
@@ -82,7 +83,7 @@ impl Pass<'_> {
         let summary = hind_migration::import(&mut files, &options, &mut writer);
         let summary = summary.map_err(|error| match error {
             Error::Io(error) => error,
-            Error::Unreadable(what) if what.has_unknown_layout() => io::Error::other(format!(
+            Error::Unreadable(what) if writer.met_unknown_layout => io::Error::other(format!(
                 "cannot read {what}. Nothing is imported. A release of Artemis after 2.58 has probably written it. Use a newer \
                  Hind, or start Artemis again and move the messages to a new instance with `hind transfer`"
             )),
@@ -116,6 +117,7 @@ struct Writer<'a, 'b> {
     sizes: Sizes,
     /// The size of the journal at its last sync.
     synced: u64,
+    met_unknown_layout: bool,
 }
 
 fn proceed(stopping: &AtomicBool) -> io::Result<()> {
@@ -259,6 +261,10 @@ impl OpenPage {
 }
 
 impl Sink for Writer<'_, '_> {
+    fn stop_at_unknown_layout(&mut self) {
+        self.met_unknown_layout = true;
+    }
+
     fn record(&mut self, record: Record) -> io::Result<()> {
         match record {
             Record::IdCounter(next) => self.append(&Record::IdCounter(next.max(self.pages + 1))),
