@@ -184,6 +184,19 @@ def test_pairs_keep_the_stateful_sets_that_their_claims_are_named_after(release:
     assert release.helm("template", "hind", str(CHART), values=pairs).count("kind: StatefulSet") == 1
 
 
+@pytest.mark.parametrize("is_new", [True, False])
+def test_an_upgrade_changes_the_passive_ports_only_on_request(release: Release, is_new: bool) -> None:
+    def closed(manifest: str) -> set[str]:
+        return set(re.findall(r'<acceptor name="(\w+)">[^<]*whilePassive=closed', manifest))
+
+    pair, expected = {"replicated": True}, {True: {"artemis", "mqtt", "stomp"}, False: {"artemis"}}
+    release.deploy(pair, CHART if is_new else EARLIER_CHARTS / "af398302.tgz")
+    for values, closes in [({}, is_new), ({}, is_new), ({"closePassivePorts": not is_new}, not is_new), ({}, not is_new)]:
+        release.deploy(pair | values)
+        assert closed(release.helm("get", "manifest", "hind")) == expected[closes]
+    assert closed(release.helm("template", "hind", str(CHART), values=pair)) == expected[False]
+
+
 def test_an_earlier_pair_grows_by_a_stateful_set_for_each_new_pair(release: Release) -> None:
     release.deploy({"replicated": True}, EARLIER_CHARTS / "f18f6152.tgz")
     # This gives the chart the earlier one's defaults, which lack the new values.

@@ -11,6 +11,9 @@ allowScaleDown: false
 # Gives each pair its own StatefulSet, which keeps its brokers on two workers. It names the claims, so it cannot change later.
 # Null means true, except for existing pairs that share a StatefulSet, and in `helm template`, which cannot see them.
 statefulSetPerPair: null
+# Closes the STOMP and MQTT ports of a passive broker, so that clients try their next address. Otherwise it redirects them.
+# Null means true for a new release, no change for an existing one, and false in `helm template`, which cannot tell them apart.
+closePassivePorts: null
 # With `OnDelete`, a pod gets new values only when it is deleted or evicted.
 updateStrategy: RollingUpdate
 # Runs a pod that refuses a harmful rollback or upgrade. Null means true, except in `helm template`. Set it to true for Argo CD.

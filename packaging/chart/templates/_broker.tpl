@@ -11,7 +11,7 @@
     <bindings-directory>data/bindings</bindings-directory>
     <paging-directory>data/paging</paging-directory>
     <large-messages-directory>data/large-messages</large-messages-directory>
-    {{- include "hind.acceptors" $values | nindent 4 }}
+    {{- include "hind.acceptors" .root | nindent 4 }}
     {{- if include "hind.hasPeers" .root }}{{ include "hind.cluster" . | nindent 4 }}{{ end }}
     {{- if $values.replicated }}{{ include "hind.haPolicy" . | nindent 4 }}{{ end }}
     {{- include "hind.securitySettings" $values.broker | nindent 4 }}
@@ -22,16 +22,34 @@
 </configuration>
 {{- end -}}
 
+{{/* `true` or `false`. An existing release keeps what it has; the charts up to 0.4.0 left the ports open, and no record. */}}
+{{- define "hind.closesPassivePorts" -}}
+{{- include "hind.find" . -}}
+{{- if kindIs "bool" .Values.closePassivePorts -}}
+  {{- .Values.closePassivePorts -}}
+{{- else -}}
+  {{- $record := lookup "v1" "ConfigMap" .Release.Namespace (print (include "hind.name" .) "-nodes") -}}
+  {{- if or .Found.StatefulSet (and $record .Found.PersistentVolumeClaim) -}}
+    {{- dig "data" "closePassivePorts" "false" $record -}}
+  {{- else -}}
+    {{- .Found.live -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "hind.acceptors" -}}
+{{- $closes := eq (include "hind.closesPassivePorts" .) "true" -}}
+{{- with .Values -}}
 {{- $tls := ternary ";sslEnabled=true;keyStoreType=PEMCFG;keyStorePath=tls.pemcfg;sslAutoReload=true" "" (not (empty .tls.secretName)) -}}
 {{- /* Most Core, STOMP and MQTT clients need a closed port to move on. The probes use the web port, and a replica connects to its peer. */ -}}
 {{- $passive := ternary ";whilePassive=closed" "" .replicated -}}
 <acceptors>
   <acceptor name="artemis">tcp://0.0.0.0:{{ int .ports.core }}?supportAdvisory=false;suppressInternalManagementObjects=false{{ $passive }}{{ $tls }}</acceptor>
   {{- range $name, $port := omit .ports "core" }}{{ if $port }}
-  <acceptor name="{{ $name }}">tcp://0.0.0.0:{{ int $port }}?protocols={{ upper $name }}{{ if ne $name "amqp" }}{{ $passive }}{{ end }}{{ $tls }}</acceptor>
+  <acceptor name="{{ $name }}">tcp://0.0.0.0:{{ int $port }}?protocols={{ upper $name }}{{ if and $closes (ne $name "amqp") }}{{ $passive }}{{ end }}{{ $tls }}</acceptor>
   {{- end }}{{ end }}
 </acceptors>
+{{- end -}}
 {{- end -}}
 
 {{/* Connectors name pods, not addresses, because a new pod has a new address. start.sh fills in the password. */}}

@@ -11,3 +11,4 @@ data:
   nodes: {{ .Values.nodes | quote }}
   replicated: {{ .Values.replicated | quote }}
   layout: {{ include "hind.layout" . | quote }}
+  closePassivePorts: {{ include "hind.closesPassivePorts" . | quote }}
