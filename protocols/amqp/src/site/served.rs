@@ -126,7 +126,7 @@ impl Served {
             .as_ref()
             .and_then(|it| wanted_routing(&it.capabilities));
         CreateQueue {
-            routing,
+            routing: routing.or(Some(RoutingType::Anycast)),
             filter: String::new(),
             auto_created: true,
             shared: false,

@@ -13,7 +13,7 @@ use hind_amqp::outgoing::{self, Dialled};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::Factor;
 use hind_model::command::{Command, ConsumerCommand, Outcome as EngineOutcome, ResourceCommand};
-use hind_model::event::{Event, Refusal};
+use hind_model::event::{AddressFacts, Answer, Event, Refusal};
 use hind_model::ha::cluster::Peers;
 use hind_model::id::ConsumerId;
 use hind_model::outgoing::{Dial, Order, OutgoingId, Retry, Task, Timeouts};
@@ -147,6 +147,31 @@ fn the_federation_of_an_artemis_is_served_and_its_remote_policies_are_adopted() 
     let answers = offered(driver.frames());
     assert_eq!(answers.len(), 5);
     assert_eq!(answers, offered(Sent::all(&recorded("<").concat())));
+}
+
+#[test]
+fn a_federated_queue_without_a_capability_is_created_as_anycast() {
+    let mut driver = Driver::new();
+    feed(&mut driver, &recorded(">"));
+    let properties =
+        b"\xa3\x21federated-queue-source-properties\xc1\x0f\x02\xa1\x0bauto-create\x41";
+    driver.sends_frame(&Attach {
+        desired_capabilities: Symbols(vec!["AMQ_FEDERATION_QUEUE_RECEIVER"]),
+        properties: Some(driver::map(1, properties)),
+        ..driver::receives_from("new::new", 9)
+    });
+    let query = driver.asked().iter().find_map(ticket).expect("a query");
+    let missing = Answer::Address(AddressFacts {
+        exists: false,
+        routing: Vec::new(),
+        queues: Vec::new(),
+        settings: Arc::default(),
+    });
+    driver.notify(Event::Answer(query, Box::new(missing)));
+    let [ResourceCommand::CreateQueue(queue)] = &resources(driver.asked())[..] else {
+        panic!("the link needs one queue");
+    };
+    assert_eq!(queue.routing, Some(RoutingType::Anycast));
 }
 
 #[test]
