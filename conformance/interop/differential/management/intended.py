@@ -105,4 +105,5 @@ DIFFERENCES = [
     Difference("has no duplicate id and no schedule", "messages/scheduled/dead-letter-red", "@.to *", as_in("ready")),
     Difference("`_AMQ_ORIG_ADDRESS` is the address alone", "messages/origin-fqqn/retry-one|messages/send-to-queue/diverted", "* delivers",
                without(r"::\S+")),
+    Difference("`countMessages` with a filter examines all messages", "messages/page-size-2/count-*", "result*", as_in("ready")),
 ]

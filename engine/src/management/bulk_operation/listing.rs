@@ -17,6 +17,11 @@ use crate::management::operation::Outcome;
 /// A call of a scan ends when the bodies of its messages have this many bytes in memory.
 const SCANNED_BYTES_MAX: usize = 512 * 1024;
 
+/// A count by a property is truncated when its distinct values take this many bytes. Each counts as at least
+/// [`COUNTED_VALUE_BYTES_MIN`], which limits their number too.
+const COUNTED_BYTES_MAX: usize = 16 * 1024 * 1024;
+const COUNTED_VALUE_BYTES_MIN: usize = 128;
+
 /// The shape of the result.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::management) enum Form {
@@ -66,6 +71,7 @@ pub(in crate::management) struct Listing {
     /// Makes it a [scan](super::scan) that starts there, of messages in any state.
     pub position: Option<ScanPosition>,
     scanned_bytes: usize,
+    counted_bytes: usize,
     form: Form,
     filter: Option<Selector>,
     rows: Vec<Json>,
@@ -87,6 +93,7 @@ impl Listing {
             value_size_max: None,
             position: None,
             scanned_bytes: 0,
+            counted_bytes: 0,
             form,
             filter,
             rows: Vec::new(),
@@ -173,7 +180,14 @@ impl Listing {
                     .all_properties()
                     .find(|(name, _)| *name == *property);
                 let value = found.map_or("null".into(), |(_, it)| shown(it, None).to_word());
-                *self.counts.entry(value).or_default() += 1;
+                if let Some(count) = self.counts.get_mut(&value) {
+                    *count += 1;
+                } else if self.counted_bytes < COUNTED_BYTES_MAX {
+                    self.counted_bytes += value.len().max(COUNTED_VALUE_BYTES_MIN);
+                    self.counts.insert(value, 1);
+                } else {
+                    self.is_truncated = true;
+                }
             }
             Form::CountByOrigin => self.origins.add(message, self.rows_max),
             Form::Body(part) => part.found(message),

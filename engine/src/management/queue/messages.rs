@@ -148,10 +148,13 @@ impl Call<'_, '_> {
     }
 
     fn count(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
-        match total(&form, with.text(0), self.router.store.message_count(id)) {
-            Some(total) => Ok(total),
-            None => self.list_ready(id, form, with.text(0)),
+        if let Some(total) = total(&form, with.text(0), self.router.store.message_count(id)) {
+            return Ok(total);
         }
+        let mut listing = self.listing(id, form, with.text(0))?;
+        // A partial count is of no use. The pass takes a portion per turn, and ends at the message that is the newest now.
+        listing.examined_max = usize::MAX;
+        self.start_bulk_operation(id, Task::List(listing))
     }
 
     /// `browse(page, pageSize, filter)`; pages count from 1.

@@ -266,7 +266,7 @@ fn messages_stay_if_their_target_is_missing_disabled_or_full() {
 fn only_a_listing_that_stops_at_the_browse_page_size_is_marked_as_truncated() {
     for (count, mark) in [(200, None), (201, Some(Value::Boolean(true)))] {
         let mut broker = with_orders(count);
-        for operation in ["listMessagesAsJSON", "countMessages", "browse"] {
+        for operation in ["listMessagesAsJSON", "browse"] {
             let ask = Operation(operation, r#"["colour = 'blue'"]"#);
             broker.send(1, super::request("queue.orders", &ask), None);
             let reply = broker.reply().expect("a reply");
@@ -274,4 +274,11 @@ fn only_a_listing_that_stops_at_the_browse_page_size_is_marked_as_truncated() {
             assert_eq!(marked, mark, "{operation} of {count}");
         }
     }
+}
+
+#[test]
+fn a_count_with_a_filter_examines_all_messages() {
+    let mut broker = with_orders(300);
+    let count = broker.on_orders("countMessages", r#"["colour IS NOT NULL"]"#);
+    assert_eq!(count, "300");
 }
