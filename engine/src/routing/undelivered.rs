@@ -18,6 +18,10 @@ use crate::settings::store_and_forward::is_store_and_forward;
 use crate::store::Store;
 use crate::turn::Turn;
 
+/// Begins the names of the queues on which `CopyKahaDb.java` lets scheduled topic messages wait. On any other queue, a producer
+/// must not decide when its message leaves the expiry address.
+const CLASSIC_WAITING_PREFIX: &str = "classic.scheduled.";
+
 /// Why a message is copied to another address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Cause {
@@ -136,7 +140,7 @@ pub(crate) fn undelivered_settings(
 pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u64>) -> Message {
     let expired = expired.map(|wall| (properties::ACTUAL_EXPIRY, time(wall)));
     let mut copy = copy_with(message, queue, expired.as_slice());
-    if expired.is_some() {
+    if expired.is_some() && queue.is_some_and(|it| it.starts_with(CLASSIC_WAITING_PREFIX)) {
         apply_next_expiration(&mut copy);
     }
     if copy.properties.get(properties::DEAD_REASON).is_some() {

@@ -146,6 +146,26 @@ fn what_expires_on_delivery_is_delivered_from_the_expiry_queue_in_the_same_turn(
 }
 
 #[test]
+fn only_a_message_that_waits_for_a_topic_of_classic_names_its_next_expiration() {
+    for (queue, expected) in [("classic.scheduled.news", 9_000_000), ("q", 0)] {
+        let settings = AddressSettingsOverrides {
+            expiry_address: Some(Some("EXP".to_owned())),
+            ..AddressSettingsOverrides::default()
+        };
+        let mut broker = Broker::with(&[(queue, settings)]);
+        broker.connect(1, "a");
+        broker.consume(1, 9, "EXP", Some(Anycast));
+        let next = Value::Long(9_000_000);
+        let mut late = with_property(message(queue, "x"), "_HIND_NEXT_EXPIRATION", next);
+        late.expiration = broker.now.wall + 10;
+        broker.send(1, late, Some(Anycast));
+        broker.pass(60_000);
+        broker.close(1, 9);
+        assert_eq!(expiration(&broker, "EXP"), expected, "{queue}");
+    }
+}
+
+#[test]
 fn a_schedule_does_not_outlive_its_queue() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
