@@ -22,6 +22,7 @@ use crate::keys::ConsumerKey;
 use crate::paging::non_destructive::restart_depaging;
 use crate::paging::search::forget_left_behind;
 use crate::plugin_log::{Change, log_consumer};
+use crate::queue::Queue;
 use crate::queue::browse::Browser;
 use crate::queue::consumer::{Consumer, Settled};
 use crate::queue::role_filter::RoleFilter;
@@ -226,10 +227,8 @@ impl Consumers {
         let (queue_id, selector) = self.open_source(router, from, open, selector, turn)?;
         let has_client_session = router.clients.client_session_of(from);
         let queue = router.store.queue(queue_id);
-        let own_subscription = queue
-            .is_some_and(|queue| {
-let is_named = matches!(&open.subscription, Subscription::Named { queue: name, .. } if name == queue.name());
-(is_named && queue.is_configured()) || *queue.record().filter == *filter_for(router.clients, from, open) });
+        let own_subscription =
+            queue.is_some_and(|it| replaces_selector(router.clients, from, open, it));
         let selector = selector.filter(|_| !own_subscription);
         let roles = role_filter(router.store, router.clients, from, open, selector.as_ref())
             .filter(|_| !is_stream);
@@ -287,6 +286,22 @@ let is_named = matches!(&open.subscription, Subscription::Named { queue: name, .
         }
         Ok(queue_id)
     }
+}
+
+/// Whether the queue is the consumer's subscription, whose filter takes the place of its selector. Any other queue with the same
+/// filter may hold messages from before it had that.
+fn replaces_selector(
+    clients: &Clients,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    queue: &Queue,
+) -> bool {
+    let is_named = matches!(&open.subscription, Subscription::Named { queue: name, .. } if name == queue.name());
+    let is_implied = queue.routing() == RoutingType::Multicast
+        && open.subscription != Subscription::Existing
+        && (split_fqqn(&open.address).1.is_none() || queue.record().auto_created);
+    (is_named && queue.is_configured())
+        || ((is_named || is_implied) && *queue.record().filter == *filter_for(clients, from, open))
 }
 
 /// Adds a new consumer or browser to its connection, and logs it.
