@@ -4,14 +4,12 @@
 use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
-use crate::cluster::Cluster;
 use crate::paging::depage::scan_expired_pages;
 use crate::routing::Router;
 use crate::routing::auto_delete::ScanPosition;
 use crate::routing::retain::expire_retained;
 use crate::routing::undelivered::is_own_expiry_queue;
 use crate::settings::ClusteredSettings;
-use crate::store::Store;
 use crate::turn::Turn;
 
 /// The maximum number of messages that one turn finds on one queue.
@@ -34,10 +32,10 @@ impl Scans {
     }
 
     /// Runs the scan for expired messages if it is due.
-    pub fn run_expiry_scan(&mut self, store: &mut Store, cluster: &Cluster, turn: &mut Turn<'_>) {
+    pub fn run_expiry_scan(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
-        if self.expiry_due.is_some_and(|at| at <= now) && self.scan_expired(store, cluster, turn) {
-            let period = store.settings().expiry_scan_period;
+        if self.expiry_due.is_some_and(|at| at <= now) && self.scan_expired(router, turn) {
+            let period = router.store.settings().expiry_scan_period;
             self.expiry_due = period.map(|period| now.after(period));
             self.expiry_after = QueueId(0);
         }
@@ -58,7 +56,8 @@ impl Scans {
     }
 
     /// Returns whether the scan has reached its end.
-    fn scan_expired(&mut self, store: &mut Store, cluster: &Cluster, turn: &mut Turn<'_>) -> bool {
+    fn scan_expired(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
+        let store = &mut *router.store;
         if store.has_expired() {
             // The scan would find these again.
             return false;
@@ -92,10 +91,10 @@ impl Scans {
             }
             self.expiry_after = id;
         }
-        if expire_retained(store, cluster, turn) {
+        if expire_retained(router, turn) {
             return false;
         }
-        scan_expired_pages(store, turn.now.wall);
+        scan_expired_pages(router.store, turn.now.wall);
         true
     }
 }

@@ -68,11 +68,7 @@ pub(super) const TIMERS: &[Timer] = &[
     // `message-expiry-scan-period`
     Timer {
         deadline: |engine, _| engine.scans.expiry_due,
-        step: |engine, turn| {
-            engine
-                .scans
-                .run_expiry_scan(&mut engine.store, &engine.cluster, turn)
-        },
+        step: |engine, turn| engine.scans.run_expiry_scan(&mut router!(engine), turn),
     },
     // `address-queue-scan-period`
     Timer {

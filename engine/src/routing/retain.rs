@@ -4,10 +4,14 @@
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
+use hind_model::id::MessageId;
 use hind_model::message::Message;
 
+use super::Router;
+use super::undelivered::{Cause, copy_of};
 use crate::cluster::Cluster;
 use crate::cluster::retained::{date_will, remember_expiry, supersede};
+use crate::routed::Routed;
 use crate::storage::record::{MessageRecord, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
@@ -44,16 +48,44 @@ pub(crate) fn retain(store: &Store, cluster: &Cluster, mut message: Arc<Message>
     }));
 }
 
-/// Removes one portion of expired retained messages. Returns whether there may be more.
-pub(crate) fn expire_retained(store: &mut Store, cluster: &Cluster, turn: &mut Turn<'_>) -> bool {
-    let retained = store.retained();
-    let expired = retained.expired(turn.now.wall, EXPIRY_PORTION);
+/// Moves one portion of expired retained messages to their expiry addresses, or drops them. Returns whether there may be more.
+pub(crate) fn expire_retained(router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
+    let expired = router
+        .store
+        .retained()
+        .expired(turn.now.wall, EXPIRY_PORTION);
     for id in &expired {
-        let mut unit = Unit::from_iter([Record::RetainedRemoved(*id)]);
-        if !cluster.members.is_empty() {
-            remember_expiry(store, *id, &mut unit, turn);
+        let (copy, mut unit) = (expired_copy(router, *id, turn), Unit::new());
+        if let Some(copy) = &copy {
+            copy.records(&mut unit);
         }
-        store.commit(None, &unit, false, turn);
+        unit.push(Record::RetainedRemoved(*id));
+        if !router.cluster.members.is_empty() {
+            remember_expiry(router.store, *id, &mut unit, turn);
+        }
+        router.store.commit(None, &unit, copy.is_some(), turn);
+        if let Some(copy) = copy {
+            copy.enqueue(router.store, router.pages, None, turn);
+        }
     }
     expired.len() == EXPIRY_PORTION
+}
+
+/// Routes the copy for the expiry address. Other nodes and a mirror's standby leave that to the broker of the publisher.
+fn expired_copy(router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) -> Option<Routed> {
+    let message = Arc::clone(router.store.retained().get(id)?);
+    if message.published.as_ref().is_some_and(|it| it.stored)
+        || router.store.mirrors().standby.is_some()
+    {
+        return None;
+    }
+    let address = split_fqqn(&message.address).0;
+    let settings = router.store.settings_for(address);
+    let (target, name) =
+        router.undelivered_target(&settings, &message, address, Cause::Expired, turn)?;
+    // Artemis keeps the message on this queue.
+    let queue = format!("$sys.mqtt.retain.{address}");
+    let copy = copy_of(&message, Some(&queue), Some(turn.now.wall));
+    let plan = router.plan_undelivered(copy, target, name, turn);
+    Some(router.place(plan, turn))
 }
