@@ -106,6 +106,12 @@ impl Planner<'_> {
         {
             return Err(NotCopied::Full(target.address));
         }
+        // Artemis passes on only the type that an AMQP message names itself. That of its link must not keep the copy from all queues.
+        let is_of_link = divert.deployment.routing == DivertRouting::Pass
+            && message.original.is_some()
+            && message.asked_routing().is_none();
+        let routing = routing
+            .filter(|it| !(is_of_link && self.view.has_only_other_queues(target.address, *it)));
         let mut copy = copy_of(message, address, divert, Arc::clone(to));
         stamp_copy(
             self.view.store,
@@ -128,6 +134,14 @@ impl Planner<'_> {
 }
 
 impl View<'_> {
+    /// Whether an address has queues, and none of them has this routing type.
+    fn has_only_other_queues(&self, address: AddressId, routing: RoutingType) -> bool {
+        self.address(address).is_some_and(|address| {
+            let mut queues = self.queues_on(address).peekable();
+            queues.peek().is_some() && queues.all(|it| it.routing() != routing)
+        })
+    }
+
     /// The diverts of an address that accept a message, and whether they are exclusive. If one is, the others are left out.
     fn diverts_for(
         &self,

@@ -34,7 +34,7 @@ impl View<'_> {
                 .queue_target(address, queue)
                 .ok_or_else(|| Refusal::QueueMissing(Arc::clone(name)));
         }
-        let address = match self.address_for_send(name, routing) {
+        let address = match self.address_for_send(name, routing, is_mqtt) {
             Err(missing @ Refusal::AddressMissing(_)) if is_mqtt => {
                 self.bound_address(name).ok_or(missing)?
             }
@@ -48,9 +48,18 @@ impl View<'_> {
         &mut self,
         name: &Arc<str>,
         routing: Option<RoutingType>,
+        is_mqtt: bool,
     ) -> Result<AddressId, Refusal> {
         if let Some(remote) = self.cluster.remote_address(self.store, name) {
             self.draft_address(name, &remote.routing, Creation::Remote(Arc::clone(name)));
+        }
+        // To MQTT, an address without routing types is a topic without subscribers.
+        if is_mqtt
+            && routing.is_none()
+            && let Some(address) = self.address_named(name)
+            && !self.has(address, Anycast)
+        {
+            return Ok(address.record.id);
         }
         let (id, routing) = self.address_for_use(name, routing)?;
         let needs_queue = routing == Anycast
@@ -268,7 +277,10 @@ impl View<'_> {
         else {
             return false;
         };
-        let is_anycast = routing.map_or(!self.has(address, Multicast), |it| it == Anycast);
+        let is_anycast = match routing {
+            Some(routing) => routing == Anycast,
+            None => !self.has(address, Multicast) && self.has(address, Anycast),
+        };
         if !is_anycast || reaches_remote_anycast(self.cluster, &address.record.name) {
             return false;
         }
