@@ -23,7 +23,7 @@ use crate::plugin_log::log_queue;
 use crate::retained::RESERVED;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::store::Store;
-use crate::store::facts::{Binding, Fact, Subject};
+use crate::store::facts::{Binding, Fact, Subject, Subscriber};
 use crate::turn::{Turn, Unit};
 use delete_address::AddressDeletions;
 
@@ -213,16 +213,7 @@ pub(crate) fn delete_queue(
         return;
     };
     let (durable, address, owner) = (queue.is_durable(), queue.address_id(), queue.owner());
-    let refusal = Refusal::QueueMissing(queue.name().clone());
-    let keys = queue.consumers().keys().chain(queue.browsers().keys());
-    for (client, consumer) in keys.copied().collect::<Vec<_>>() {
-        if let Some(state) = clients.get_mut(client) {
-            state.consumers.remove(&consumer);
-        }
-        let event = Event::Detached(consumer, refusal.clone());
-        turn.events.push((client, event));
-        store.note(Fact::ConsumerClosed((client, consumer), None));
-    }
+    detach_consumers(store, clients, id, turn);
     store.forget_queue(id);
     if store.stream_queue_mut(id).is_some() {
         store.mark_dirty(id);
@@ -250,6 +241,33 @@ pub(crate) fn delete_queue(
     delete_temporary_address(store, from, address, turn);
 }
 
+/// Detaches the consumers and browsers of a queue that is being deleted. Their end is announced before that of the queue, because
+/// a cluster member of Artemis fails at the consumer of a queue that it does not know.
+fn detach_consumers(store: &mut Store, clients: &mut Clients, id: QueueId, turn: &mut Turn<'_>) {
+    let Some(queue) = store.queue(id) else {
+        return;
+    };
+    let refusal = Refusal::QueueMissing(queue.name().clone());
+    let mut closed = Vec::new();
+    for (key, consumer) in queue.consumers() {
+        let is_announced = !queue.is_stream() && clients.role(key.0).is_announced();
+        let mut subscriber = Subscriber::of(store.state(), id, consumer).filter(|_| is_announced);
+        if let Some(subscriber) = &mut subscriber {
+            subscriber.consumers -= closed.len() + 1;
+        }
+        closed.push((*key, subscriber));
+    }
+    closed.extend(queue.browsers().keys().map(|key| (*key, None)));
+    for ((client, consumer), subscriber) in closed {
+        if let Some(state) = clients.get_mut(client) {
+            state.consumers.remove(&consumer);
+        }
+        let event = Event::Detached(consumer, refusal.clone());
+        turn.events.push((client, event));
+        store.note(Fact::ConsumerClosed((client, consumer), subscriber));
+    }
+}
+
 /// Deletes a queue on a client's request, unless it has consumers.
 pub(crate) fn delete_queue_of(
     store: &mut Store,
@@ -262,15 +280,16 @@ pub(crate) fn delete_queue_of(
     let queue = store.queues().named(name);
     let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
     let (id, address, durable) = (queue.id(), queue.address_name().clone(), queue.is_durable());
-    if !queue.consumers().is_empty() {
-        return Err(Refusal::QueueInUse(name.clone()));
-    }
+    let is_in_use = !queue.consumers().is_empty();
     let permission = if durable {
         Permission::DeleteDurableQueue
     } else {
         Permission::DeleteNonDurableQueue
     };
     clients.authorize_queue(store, from, session, permission, &address, name)?;
+    if is_in_use {
+        return Err(Refusal::QueueInUse(name.clone()));
+    }
     let caller = SessionKey::new(from, session);
     clients.check_not_private(store, caller, permission, name)?;
     clients.check_subscriber(store, caller, id)?;

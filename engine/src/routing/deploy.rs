@@ -204,6 +204,13 @@ impl Deployment {
         }
         self.reloads += 1;
         self.deploy_all(router, turn);
+        for divert in &router.store.settings().clone().diverts {
+            if former.named(&divert.name).is_none()
+                && router.own.diverts.named(&divert.name).is_some()
+            {
+                router.notify_of_divert(divert, turn);
+            }
+        }
         if !self.is_deploying() {
             return;
         }

@@ -7,6 +7,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use hind_model::security::permissions::Permission;
+use hind_model::settings::DivertDeployment;
 
 use super::{Router, Target};
 use crate::audit::AuditLogger;
@@ -47,6 +48,20 @@ impl Router<'_> {
             "BINDING_REMOVED"
         };
         self.notify(to, kind, properties, turn);
+    }
+
+    /// Sends `BINDING_ADDED` for a new divert. Artemis reports neither the diverts of its start nor the removal of one.
+    pub(crate) fn notify_of_divert(&mut self, divert: &DivertDeployment, turn: &mut Turn<'_>) {
+        let Some(to) = self.store.notification_address() else {
+            return;
+        };
+        let routing_name = divert.routing_name.as_ref().unwrap_or(&divert.name);
+        let number = i64::try_from(self.store.new_id(turn)).unwrap_or(i64::MAX);
+        let mut properties =
+            binding_properties(&divert.address, routing_name, &divert.name, &divert.filter);
+        properties.push("_AMQ_Binding_ID", Value::Long(number));
+        properties.push("_AMQ_Binding_Type", Value::Int(2));
+        self.notify(to, "BINDING_ADDED", properties, turn);
     }
 
     /// Sends `CONSUMER_CREATED` or `CONSUMER_CLOSED`.
@@ -251,11 +266,20 @@ impl Router<'_> {
 
 /// The properties that notifications about a queue have in common. `filter` is the queue's, or a consumer's selector.
 fn queue_properties(store: &Store, queue: &Binding, filter: &str) -> PropertiesBuilder {
-    let mut properties = PropertiesBuilder::default();
     let cluster_name = cluster_name(store, &queue.record.name);
-    properties.push("_AMQ_Address", Value::Text(&queue.address));
-    properties.push("_AMQ_RoutingName", Value::Text(queue.routing_name()));
-    properties.push("_AMQ_ClusterName", Value::Text(&cluster_name));
+    binding_properties(&queue.address, queue.routing_name(), &cluster_name, filter)
+}
+
+fn binding_properties(
+    address: &str,
+    routing_name: &str,
+    cluster_name: &str,
+    filter: &str,
+) -> PropertiesBuilder {
+    let mut properties = PropertiesBuilder::default();
+    properties.push("_AMQ_Address", Value::Text(address));
+    properties.push("_AMQ_RoutingName", Value::Text(routing_name));
+    properties.push("_AMQ_ClusterName", Value::Text(cluster_name));
     properties.push("_AMQ_Distance", Value::Int(0));
     if !filter.is_empty() {
         properties.push("_AMQ_FilterString", Value::Text(filter));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Router;
 use super::plugin_events::report_address;
-use super::retroactive::{deploy_retroactive, start_copy, undeploy_retroactive};
+use super::retroactive::{create_retroactive, start_copy, undeploy_retroactive};
 use crate::cluster::notification::{
     BINDING_ADDED, BINDING_UPDATED, CONSUMER_CLOSED, CONSUMER_CREATED,
 };
@@ -25,7 +25,7 @@ impl Router<'_> {
                     ..
                 } => {
                     let id = record.id;
-                    deploy_retroactive(self, id, turn);
+                    create_retroactive(self, id, turn);
                 }
                 Fact::AddressDeleted { record, .. } => {
                     let name = Arc::clone(&record.name);

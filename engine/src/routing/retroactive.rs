@@ -45,7 +45,8 @@ struct Names {
 }
 
 impl Names {
-    /// Stored rings keep their names, and so their messages.
+    /// Stored rings with the default prefix keep their names, and so their messages. No other prefix is sought: a client could
+    /// create such names, and would then get the messages of an address that it may not read.
     fn of(state: &State, address: &str) -> Self {
         let (settings, delimiter) = (state.settings(), state.settings().wildcard.delimiter);
         let stored = Self::with_prefix(DEFAULT_PREFIX, address, delimiter);
@@ -76,15 +77,17 @@ impl Names {
     }
 }
 
-/// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive.
-pub(crate) fn deploy_retroactive(router: &mut Router<'_>, id: AddressId, turn: &mut Turn<'_>) {
-    let Some(address) = router.store.address(id) else {
-        return;
-    };
+/// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive. Returns the divert.
+pub(crate) fn deploy_retroactive(
+    router: &mut Router<'_>,
+    id: AddressId,
+    turn: &mut Turn<'_>,
+) -> Option<DivertDeployment> {
+    let address = router.store.address(id)?;
     let count = address.settings.retroactive_message_count;
     let name = address.record.name.clone();
     if count == 0 || is_internal(router.store.state(), &name) {
-        return;
+        return None;
     }
     let names = Names::of(router.store.state(), &name);
     let both = [RoutingType::Anycast, RoutingType::Multicast];
@@ -106,8 +109,16 @@ pub(crate) fn deploy_retroactive(router: &mut Router<'_>, id: AddressId, turn: &
     router
         .own
         .diverts
-        .create(divert)
+        .create(divert.clone())
         .expect("an empty filter is valid");
+    Some(divert)
+}
+
+/// [`deploy_retroactive`] for a new address, whose divert is also reported.
+pub(super) fn create_retroactive(router: &mut Router<'_>, id: AddressId, turn: &mut Turn<'_>) {
+    if let Some(divert) = deploy_retroactive(router, id, turn) {
+        router.notify_of_divert(&divert, turn);
+    }
 }
 
 fn deploy_ring(

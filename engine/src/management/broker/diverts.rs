@@ -124,6 +124,7 @@ impl Call<'_, '_> {
         }
         self.router.own.diverts.create(divert.clone())?;
         self.router.follow_notification_diverts(self.turn);
+        self.router.notify_of_divert(divert, self.turn);
         self.store_divert(divert)
     }
 

@@ -91,6 +91,20 @@ fn the_resources_of_a_retroactive_address_are_deleted_with_it() {
 }
 
 #[test]
+fn the_rings_of_a_former_custom_prefix_stay_as_queues_and_get_no_more_messages() {
+    let mut broker = keeping(3);
+    for (prefix, numbers) in [("former.", 0..2), ("present.", 2..3)] {
+        broker.settings.cluster.internal_prefix = prefix.into();
+        broker.crash_and_restart();
+        broker.connect(1, "a");
+        broker.send_many(1, "news.x", numbers);
+    }
+    let lengths = ["former", "present"]
+        .map(|it| broker.queue_len(&format!("{it}.news.x.queue.multicast.retro")));
+    assert_eq!(lengths, [Some(2), Some(1)]);
+}
+
+#[test]
 fn thousands_of_retroactive_messages_are_copied_in_several_turns_and_in_order() {
     let mut broker = keeping(3_000);
     broker.is_checked = false;

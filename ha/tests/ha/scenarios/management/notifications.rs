@@ -75,6 +75,57 @@ fn bindings_consumers_and_sessions_cause_notifications() {
 }
 
 #[test]
+fn the_consumers_of_a_deleted_queue_are_reported_as_closed() {
+    let mut broker = Broker::managed(Settings::default());
+    broker.connect(2, "bob");
+    broker.consume(2, 5, "notif.q", Some(Anycast));
+    broker.consume(2, 6, "notif.q", Some(Anycast));
+    let found = notified_by(
+        &mut broker,
+        &Ask::Operation("destroyQueue", r#"["notif.q",true]"#),
+        &["_AMQ_NotifType", "_AMQ_ConsumerCount"],
+    );
+    assert_eq!(
+        found,
+        [
+            "CONSUMER_CLOSED 1",
+            "CONSUMER_CLOSED 0",
+            "BINDING_REMOVED missing"
+        ]
+    );
+}
+
+#[test]
+fn a_new_divert_is_reported_as_a_binding() {
+    let divert = r#"["d","route","from","to",false,"n = 1",null]"#;
+    let names = [
+        "_AMQ_NotifType",
+        "_AMQ_Binding_Type",
+        "_AMQ_Address",
+        "_AMQ_ClusterName",
+        "_AMQ_RoutingName",
+        "_AMQ_FilterString",
+    ];
+    let found = notified_by(
+        &mut Broker::managed(Settings::default()),
+        &Ask::Operation("createDivert", divert),
+        &names,
+    );
+    assert_eq!(found, ["BINDING_ADDED 2 from d route n = 1"]);
+}
+
+/// These properties of each notification that a request to the broker causes.
+fn notified_by(broker: &mut Broker, ask: &Ask<'_>, names: &[&str]) -> Vec<String> {
+    broker.consume(1, 2, "activemq.notifications", Some(Multicast));
+    broker.notifications();
+    broker.send(1, request("broker", ask), None);
+    let all = broker.notifications().into_iter();
+    all.filter(|it| &*it.address == "activemq.notifications")
+        .map(|it| Vec::from_iter(names.iter().map(|name| property_text(&it, name))).join(" "))
+        .collect()
+}
+
+#[test]
 fn no_notification_is_sent_without_a_listener() {
     let mut broker = Broker::managed(Settings::default());
     broker.consume(1, 2, "#", Some(Multicast));
