@@ -11,6 +11,7 @@ BLUE = QUEUE | {"name": "~.sub", "routing-type": "MULTICAST", "filter-string": "
 EVENTS = {"do": "queue", "name": "~.events", "address": "~.events", "routing-type": "MULTICAST"}
 COLLECT = {"name": "~.collect", "address": NOTIFICATIONS, "forwarding-address": "~.events",
            "filter-string": "_AMQ_NotifType = 'CONSUMER_CREATED' AND _AMQ_Address LIKE '~.w.%'"}
+PASS = {"name": "~.divert", "address": MAIN, "forwarding-address": "~.w.b", "routing-type": "PASS"}
 
 
 def send(by: str, *messages: Step, **more: Any) -> Step:
@@ -23,6 +24,10 @@ def subscribe(by: str, **more: Any) -> Step:
 
 def setting(values: Step) -> Step:
     return {"do": "setting", "match": "~.#"} | values
+
+
+def notifications(kind: str) -> Step:
+    return EVENTS | {"address": NOTIFICATIONS, "filter-string": f"_AMQ_NotifType LIKE '{kind}%' AND _AMQ_Address = '{MAIN}'"}
 
 
 def fault(name: str, configuration: list[Step], *steps: Step) -> History:
@@ -62,4 +67,23 @@ FAULTS = [
     fault("STOMP shows null, infinity and the ingress time", [QUEUE, setting({"enable-ingress-timestamp": True})],
           send("core", {"id": "m1", "properties": {"null": None, "float": "inf", "double": "-inf"}}), subscribe("stomp")),
     fault("a last-value queue shows its default key", [QUEUE | {"last-value": True}]),
+    fault("deleting a queue checks the permission before the consumers",
+          [QUEUE, {"do": "deny", "match": MAIN, "permission": "deleteDurableQueue"}], subscribe("core"), {"do": "delete", "name": MAIN}),
+    fault("MQTT leaves an address without routing types as it is", [], manage("broker", "createAddress", MAIN, ""),
+          {"do": "send", "by": "mqtt", "name": MAIN, "messages": [{"id": "m1"}]}),
+    fault("the routing type of an AMQP link keeps no diverted copy from its queue",
+          [BLUE, QUEUE | {"name": "~.w.b", "address": "~.w.b"}, {"do": "divert"} | PASS],
+          {"do": "send", "by": "amqp", "name": f"multi/{MAIN}", "messages": [{"id": "m1"}]}),
+    *(fault(f"a deleted queue reports its consumer over {by} as closed", [QUEUE, notifications("CONSUMER")], subscribe(by),
+            manage("broker", "destroyQueue", MAIN, True)) for by in ("core", "amqp")),
+    fault("a new divert is reported as a binding", [notifications("BINDING")], manage("broker", "createDivert", PASS),
+          manage("broker", "destroyDivert", PASS["name"]), {"do": "reload", "put": {"do": "divert"} | PASS}),
+    fault("the divert of a retroactive address is reported", [notifications("BINDING"), setting({"retroactive-message-count": 2})], CREATE),
+    *(fault(f"a selector over {by} applies although its queue has got the same filter", [QUEUE],
+            send("stomp", {"id": "m1", "colour": "red"}, {"id": "m2", "colour": "blue"}),
+            manage("broker", "updateQueue", {"name": MAIN, "filter-string": BLUE["filter-string"]}),
+            subscribe(by, selector=BLUE["filter-string"])) for by in ("core", "amqp", "stomp")),
+    fault("an expired retained message reaches the expiry address",
+          [EVENTS, setting({"match": MAIN, "expiry-address": "~.events", "expiry-delay": SOON})],
+          {"do": "send", "by": "mqtt", "name": MAIN, "retain": True, "messages": [{"id": "m1"}]}),
 ]

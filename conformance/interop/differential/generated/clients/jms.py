@@ -166,7 +166,8 @@ class Core(Client):
             self.session.unsubscribe(self.subscription)
 
     def close(self) -> None:
-        if self.branch is not None:
+        # A closed session has no XA resource.
+        if self.branch is not None and self.session.getXAResource() is not None:
             with suppress(JException):
                 self.end("xa-rollback")
         if self.connection is not None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Defects of Artemis that Hind lacks."""
 
-from differential.generated.history import Step
+from differential.generated.history import NOTIFICATIONS, Step
 from differential.generated.mismatch import Mismatch, Rule
 from differential.generated.rules.conditions import (
     EFFECTS,
@@ -91,8 +91,37 @@ RULES = [
     Rule("prefix without auto-creation", "A Core client finds an existing queue by a name with a", "result",
          lambda it: opens(it, "core") and prefix_type(it) and it.has("auto-create-queues", False) and refused(it) == (True, False)
          and it.before(f"queue|{address(it)}|address") != ABSENT, ends=True),
-    Rule("page size of a wider match", "`management-browse-page-size` also applies if a", "holds|*, result",
+    Rule("page size of a wider match", "`management-browse-page-size` also applies if a", "holds|*",
          lambda it: it.has("management-browse-page-size", 2) and sum(entry["do"] == "setting" for entry in it.entries) > 1
-         and (it.hind == it.artemis[:2] if it.action == "list" else it.action == "countMessages" and not any(refused(it))
-              and it.hind < it.artemis)),
+         and it.hind == it.artemis[:2]),
+    Rule("credit with a prefix", "An AMQP sender gets no credit at a full address, also with", "result",
+         lambda it: prefix_type(it) and it.both("result") == ("refused: rejected amqp:resource-limit-exceeded", "refused: no credit")),
+    Rule("dead notifications", "A notification that no queue takes is not dead-lettered", "queue|*|messagesAdded",
+         lambda it: it.queue("address") == "~.dead" and it.hind < it.artemis
+         and any(entry.get("match") == NOTIFICATIONS and entry.get("send-to-dla-on-no-route") for entry in it.entries), ends=True),
+    Rule("dropped message counts twice", "A message that is dropped for want of a dead-letter queue", "queue|*|deliveringCount",
+         lambda it: it.has("dead-letter-address") and "~.dead" not in values(it, "queue", "address")[0].values()
+         and 0 < it.hind - it.artemis <= it.beside("messagesKilled")[1], ends=True),
+    Rule("reload deletes a subscription", "`config-delete-addresses` leaves an automatic address", "queue|~-c*|routingType",
+         lambda it: it.action == "reload" and it.has("config-delete-addresses", "FORCE") and it.artemis == ABSENT, ends=True),
+    Rule("twice to a resumed session", "A resumed MQTT session that subscribes again gets", "got|*",
+         lambda it: it.by == "mqtt" and it.step.get("durable") and list(dict.fromkeys(it.artemis)) == it.hind, ends=True),
+    Rule("returned last value", "A last value that a consumer returns stays on its queue", "holds|*",
+         lambda it: it.queue("lastValueKey") and it.has("how", "elsewhere") and set(it.artemis) < set(it.hind), ends=True),
+    Rule("group with an absent member", "A shared MQTT subscription stays while a persistent session", "queue|~-group.*|routingType",
+         lambda it: it.action == "close" and it.artemis == ABSENT
+         and any(step.get("shared") and step.get("durable") and step["id"] != it.step["id"] for step in it.steps), ends=True),
+    Rule("expired from an FQQN", "An automatic expiry or dead-letter queue also takes", "queue|*|messagesAdded",
+         lambda it: "_AMQ_ORIG_ADDRESS" in it.queue("filter") and it.hind > it.artemis
+         and any(step["do"] == "send" and "::" in step["name"] for step in it.steps), ends=True),
+    Rule("unsubscribe beside a queue", "An AMQP client can delete its durable subscription", "queue|~.sub|routingType",
+         lambda it: it.by == "amqp" and it.step.get("unsubscribe") and it.hind == ABSENT and it.queue("address", address(it)), ends=True),
+    Rule("subscription named like its address", "A multicast queue with the name of its address gets every", "queue|*|messagesAdded",
+         lambda it: it.subject == it.queue("address") and it.queue("routingType") == "MULTICAST" and it.hind > it.artemis
+         and any(on == it.subject and it.queue("routingType", name) == "ANYCAST"
+                 for name, on in values(it, "queue", "address")[0].items()), ends=True),
+    Rule("non-destructive after a direct delivery", "A non-destructive queue keeps a message that it", "got|*",
+         lambda it: is_non_destructive(it) and it.action == "subscribe" and misses(it)
+         and all(any(message["id"] in got for answer in it.of_artemis[:it.number] for field, got in answer.items()
+                     if field.startswith("got|")) for message in misses(it)), ends=True),
 ]

@@ -42,6 +42,20 @@ def lacks_only_non_durable(it: Mismatch) -> bool:
     return bool(missing) and missing <= set(volatile)
 
 
+def lacks_only_replaced(it: Mismatch) -> bool:
+    """Whether each message that only Artemis's consumer got has a later one with its last value."""
+    sent = [message for step in it.steps for message in step.get("messages", [])]
+    replaced = {message["id"] for at, message in enumerate(sent) for key in ("key", "colour")
+                if key in message and any(later.get(key) == message[key] for later in sent[at + 1:])}
+    missing = {name for name in it.artemis if name not in it.hind}
+    return bool(missing) and missing <= replaced
+
+
+def was_emptied(it: Mismatch) -> bool:
+    counts = [answer.get(f"queue|{it.subject}|messageCount", 0) for answer in it.of_artemis[:it.number]]
+    return any(count and 0 in counts[at:] for at, count in enumerate(counts))
+
+
 def repeats(it: Mismatch) -> bool:
     """Whether Artemis has given this consumer a message more than once."""
     names = [name for answer in it.of_artemis[:it.number + 1] for name in answer.get(it.field, [])]
@@ -52,9 +66,10 @@ RULES = [
     Rule("specific error", "A refusal has the error condition of its cause", "result",
          lambda it: refused(it) == (True, True) and it.artemis.endswith(UNSPECIFIC)
          and conditions(it)[1] not in ("no answer", "disconnected")),
-    Rule("two faults", "A request with an invalid filter and another fault is", "result",
-         lambda it: refused(it) == (True, True) and any(word in it.hind for word in ("InvalidFilter", "InvalidSelector", "invalid-field"))
-         and "='" in str(it.step)),
+    Rule("two faults", "A request with an invalid filter and another fault", "result",
+         lambda it: refused(it) == (True, True) and "='" in str(it.step)
+         and (any(word in it.hind for word in ("InvalidFilter", "InvalidSelector", "invalid-field"))
+              or conditions(it) == ("detach amqp:invalid-field", "detach amqp:illegal-state"))),
     Rule("MQTT 3 password", "A wrong password gets return code 4", "result",
          lambda it: conditions(it) == ("reason 0x5", "reason 0x4") and "password" in it.step),
     Rule("invalid MQTT filter", "A filter with `#` before its last level closes the", "result",
@@ -126,7 +141,7 @@ RULES = [
          lambda it: (it.has("how", "elsewhere") or it.has("selector")) and it.hind != ABSENT
          and any("group" in it.sent(name) for name in it.hind if name not in it.artemis)
          and max(values(it, "queue", "consumerCount")[1].values()) > 1, ends=True),
-    Rule("retained for a shared subscription", "A shared subscription gets no retained messages", "queue|~-group.*|messagesAdded",
+    Rule("retained for a shared subscription", "A shared subscription gets no retained messages", "queue|*|messagesAdded",
          lambda it: it.step.get("shared") and it.has("retain") and it.hind < it.artemis, ends=True),
     Rule("place of a due message", "A scheduled or returned message keeps its place in the", "got|*, holds|*",
          lambda it: sorted(it.artemis) == sorted(it.hind)
@@ -165,4 +180,17 @@ RULES = [
     Rule("limit by reload", "A lower `max-size-messages` applies from the reload", EFFECTS,
          lambda it: it.action == "send" and any("max-size-messages" in step.get("put", ()) for step in it.steps)
          and added(it)[0] > added(it)[1], ends=True),
+    Rule("return of a replaced value", "A last value that is replaced while a consumer holds it", "got|*",
+         lambda it: it.action in ("settle", "close") and has_last_values(it) and lacks_only_replaced(it), ends=True),
+    Rule("destructive again", "When a queue ceases to be non-destructive, its consumers", "got|*",
+         lambda it: it.action in ("reload", "updateQueue") and is_non_destructive(it) and it.artemis == ABSENT
+         and it.step.get("put", it.step.get("parameters", [{}])[0]).get("non-destructive") is False, ends=True),
+    Rule("page limit after an empty address", "Paging ends as soon as an address is empty", "queue|*|messagesAdded",
+         lambda it: it.action == "send" and it.has("page-limit-messages") and it.hind > it.artemis and was_emptied(it), ends=True),
+    Rule("retained at QoS 0", "A retained message of QoS 0 survives a restart", "got|*",
+         lambda it: it.action == "subscribe" and it.has("do", "restart") and it.artemis == ABSENT
+         and all(it.sent(name).get("retain") and it.sent(name).get("qos") == 0 for name in it.hind), ends=True),
+    Rule("key without last values", "With `last-value` false, a `last-value-key` has no effect", "queue|*|messageCount",
+         lambda it: it.has("last-value", False) and it.queue("lastValueKey") and it.beside("lastValue") == (False, False)
+         and it.hind > it.artemis, ends=True),
 ]

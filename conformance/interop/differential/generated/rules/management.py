@@ -57,8 +57,9 @@ RULES = [
          "result, queue|~.sub|address, queue|~.sub|filter",
          lambda it: it.step.get("durable")
          and any(entry.get("name") == "~.sub" and entry not in it.entries for entry in it.history.configuration), ends=True),
-    Rule("missing notifications", "There is no `CONSUMER_CLOSED` for the consumers of a", "queue|~.events|messagesAdded",
-         lambda it: it.hind < it.artemis
-         and (it.action in ("destroyQueue", "deleteAddress")
-              or (it.has("retroactive-message-count") and "BINDING" in str(it.entries))), ends=True),
+    Rule("count beyond a page", "`countMessages` with a filter examines all messages", "result",
+         lambda it: it.action == "countMessages" and it.has("management-browse-page-size", 2) and not any(refused(it))
+         and it.artemis < it.hind <= it.queue("messageCount", it.step["resource"].removeprefix("queue."))),
+    Rule("routing name of a divert", "A divert without a `routing-name` shows its own name", "stored|*|BINDING_ADDED|_AMQ_RoutingName",
+         lambda it: it.artemis == "<UUID>" and "divert" in it.hind),
 ]

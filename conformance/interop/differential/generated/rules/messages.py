@@ -29,6 +29,10 @@ def number(text: str) -> str:
     return f"{float(text.rpartition(' ')[2]):.6g}" if text != ABSENT else text
 
 
+def differs_in_kind(it: Mismatch) -> bool:
+    return bool(it.artemis.replace("Topic", "Queue") == it.hind.replace("Topic", "Queue"))
+
+
 def reaches_mqtt(it: Mismatch) -> bool:
     sent, name = it.message, key(it)
     known = {"mark": sent.get("id"), "colour": sent.get("colour"), "JMSType": sent.get("type"), "CorrelationData": sent.get("correlation"),
@@ -127,4 +131,9 @@ RULES = [
     Rule("changed priority", "A change of priority gives the message a new", "*|priority, *|JMSPriority, *|header priority",
          lambda it: any(step.get("operation") == "changeMessagesPriority" and it.hind.endswith(str(step["parameters"][1]))
               for step in it.steps)),
+    Rule("kind against the prefix", "If a prefix contradicts the kind of a destination, the", "*|JMSDestination",
+         lambda it: it.sender == "openwire" and differs_in_kind(it)
+         and TYPES.get(it.message["name"].partition("/")[0]) not in (None, TYPES.get(it.message.get("kind", "")))),
+    Rule("kind of a copy", "Over Core, a dead or expired copy has the consumer's kind", "*|JMSDestination",
+         lambda it: it.receiver == "core" and differs_in_kind(it) and it.hind.endswith(("[~.dead]", "[~.expired]"))),
 ]

@@ -35,6 +35,12 @@ def lacks_own_queue(it: Mismatch) -> bool:
     return bool(others) and asked_type(it) != "MULTICAST" and not named_queue(it) and it.before(f"queue|{address(it)}|address") == ABSENT
 
 
+def has_only_diverts(it: Mismatch) -> bool:
+    created = [step["parameters"][0] for step in it.steps if step.get("operation") == "createDivert"]
+    has_divert = any("forwarding-address" in entry and entry["address"] == address(it) for entry in it.entries + created)
+    return has_divert and address(it) not in values(it, "queue", "address")[1].values()
+
+
 def is_unused(it: Mismatch) -> bool:
     return it.beside("autoCreated")[1] is True and it.subject not in values(it, "queue", "address")[1].values()
 
@@ -110,4 +116,19 @@ RULES = [
     Rule("AMQP prefix against the address", "An AMQP consumer is refused if its prefix asks for a", "result",
          lambda it: it.by == "amqp" and it.action != "send" and (prefix_type(it) or "") not in address_types(it)
          and refused(it) == (False, True), ends=True),
+    Rule("type of a forwarding address", "A divert creates its missing forwarding address or", "address|*|routingTypes",
+         lambda it: is_forwarded_to(it) and it.hind == "ANYCAST,MULTICAST" and it.artemis == it.before(it.field) != ABSENT
+         and it.subject not in values(it, "queue", "address")[0].values(), ends=True),
+    Rule("creation before a silent refusal", "A refused request may leave other addresses and queues", "address|*|routingTypes",
+         lambda it: it.step.get("qos") == 0 and it.has("permission", "send") and it.subject == address(it)
+         and it.hind == it.before(it.field) == ABSENT, ends=True),
+    Rule("prefix through a divert", "If a prefix contradicts the kind of a destination, the", "queue|*|messagesAdded",
+         lambda it: opens(it, "openwire") and prefix_type(it) not in (None, asked_type(it)) and it.has("routing-type", "PASS")
+         and is_forwarded_to(it) and it.queue("routingType") == asked_type(it), ends=True),
+    Rule("divert in place of a queue", "An address that has a divert needs no queue", "result",
+         lambda it: it.action == "send" and refused(it)[0] and has_only_diverts(it)
+         and (it.has("auto-create-queues", False) or it.has("auto-create-addresses", False)), ends=True),
+    Rule("AMQP FQQN without auto-creation", "An AMQP subscriber of a missing FQQN is refused unless", "result",
+         lambda it: it.action == "subscribe" and it.by == "amqp" and named_queue(it) and it.has("auto-create-queues", False)
+         and it.before(f"queue|{named_queue(it)}|address") == ABSENT and refused(it) == (False, True), ends=True),
 ]
