@@ -148,8 +148,7 @@ impl Cluster {
         let mut bindings = namesakes.into_iter().flat_map(|it| self.bindings.of(it));
         bindings.any(|binding| {
             let member = self.member_of(binding);
-            binding.announced.precedence > precedence
-                && member.is_some_and(|it| it.takes_redistributed() && !it.is_forgotten)
+            binding.announced.precedence > precedence && member.is_some_and(|it| !it.is_forgotten)
         })
     }
 }

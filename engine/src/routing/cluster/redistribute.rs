@@ -41,7 +41,7 @@ const STALL_MAX: Duration = Duration::from_secs(5);
 
 impl Cluster {
     /// The remote queues to which the messages of a local queue may be redistributed: those of the same routing name that are
-    /// reachable and have consumers. Those of a draining queue need none.
+    /// reachable and have consumers. Those of a draining queue need none, and any load balancing will do: its messages would be lost.
     fn redistribution_targets<'a>(
         &'a self,
         state: &'a State,
@@ -49,13 +49,14 @@ impl Cluster {
     ) -> impl Iterator<Item = &'a RemoteBinding> {
         let namesakes = self.namesakes_of(queue).into_iter();
         let bindings = namesakes.flat_map(|it| self.bindings.of(it));
+        let is_draining = self.draining.precedence(queue.id()).is_some();
         bindings.filter(move |binding| {
-            (!binding.consumers.is_empty() || self.draining.precedence(queue.id()).is_some())
+            (!binding.consumers.is_empty() || is_draining)
                 && binding.announced.precedence >= self.precedence_of(queue.record())
                 && self.is_reachable(binding)
                 && self
                     .member_of(binding)
-                    .is_some_and(|it| it.takes_redistributed())
+                    .is_some_and(|it| is_draining || it.takes_redistributed())
                 && routing_of(state, binding, Some(queue.routing())) == queue.routing()
         })
     }
