@@ -5,7 +5,7 @@
 use hind_engine::storage::request::Segment;
 
 use super::disk::journal;
-use super::feature::{Feature, Features};
+use super::feature::Features;
 
 /// A deliberate bug that the checks must find.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -72,11 +72,23 @@ pub enum Planted {
     SuspendsHistory,
     /// The broker is told twice the limit that its histories are held to. The same as retention that runs late.
     KeepsHistoryTooLong,
+    /// broker.xml has no `ring-size`. The same as a ring that replaces nothing.
+    IgnoresRingSize,
+    /// broker.xml has no `last-value-key`. The same as a queue that keeps outdated values.
+    IgnoresLastValueKey,
+    /// broker.xml turns message groups off. The same as a group that changes its consumer.
+    SplitsGroups,
+    /// broker.xml allows one delivery attempt where two are promised.
+    DeadLettersEarly,
+    /// broker.xml allows two delivery attempts where one is promised.
+    DeadLettersLate,
+    /// broker.xml limits an address to two messages. The same as `DROP` at an address that has space.
+    DropsBeforeFull,
 }
 
 impl Planted {
     /// Each bug, with the features of the runs that find it.
-    const TABLE: [(Self, &str); 25] = [
+    const TABLE: [(Self, &str); 31] = [
         (
             Self::AcknowledgesBeforeSync,
             "StompInDepth,PowerLoss,DiskErrors",
@@ -120,6 +132,12 @@ impl Planted {
         (Self::MovesSessionWithoutMessages, "Cluster,Mqtt"),
         (Self::ConfirmsBeforeStoring, "Mirror,Kill,SlowDisk"),
         (Self::MirrorSkipsAcknowledgements, "Mirror"),
+        (Self::IgnoresRingSize, "Ring,Pause"),
+        (Self::IgnoresLastValueKey, "LastValue"),
+        (Self::SplitsGroups, "Groups"),
+        (Self::DeadLettersEarly, "DeadLetters"),
+        (Self::DeadLettersLate, "DeadLetters"),
+        (Self::DropsBeforeFull, "Drop"),
     ];
 
     /// All of them.
@@ -134,9 +152,21 @@ impl Planted {
             .expect("each bug has a row with known features")
     }
 
-    /// Whether it shows only between several nodes.
-    pub fn is_of_clusters(self) -> bool {
-        !self.features().has(Feature::StompInDepth)
+    /// Changes the broker.xml that a broker reads.
+    pub(super) fn misconfigure(self, text: &str) -> String {
+        let (right, wrong) = match self {
+            Self::IgnoresRingSize => ("ring-size='8'", ""),
+            Self::IgnoresLastValueKey => ("last-value-key='item'", ""),
+            Self::SplitsGroups => (
+                "<disk-full-policy>",
+                "<default-group-buckets>0</default-group-buckets><disk-full-policy>",
+            ),
+            Self::DeadLettersEarly => ("attempts>2<", "attempts>1<"),
+            Self::DeadLettersLate => ("attempts>1<", "attempts>2<"),
+            Self::DropsBeforeFull => ("messages>6<", "messages>2<"),
+            _ => return text.to_owned(),
+        };
+        text.replace(right, wrong)
     }
 
     /// Changes what recovery reads of a segment.

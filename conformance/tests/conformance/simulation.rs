@@ -522,13 +522,26 @@ fn reveals(planted: Planted, violation: &Violation) -> bool {
         Planted::ForgetsStoredOffsets => says("again, or before"),
         Planted::SuspendsHistory => says("lacks"),
         Planted::KeepsHistoryTooLong => says("exceeds"),
+        Planted::AcknowledgesBeforeConfirmation
+        | Planted::DropsMovedMessages
+        | Planted::MovesSessionWithoutMessages
+        | Planted::DropsBeforeFull => violation.check == "no_loss",
+        Planted::ChangesDuplicateIdAtFailover => violation.check == "duplicates",
+        Planted::ConfirmsBeforeStoring | Planted::MirrorSkipsAcknowledgements => {
+            violation.check == "mirror"
+        }
+        Planted::IgnoresRingSize => violation.check == "ring",
+        Planted::IgnoresLastValueKey => violation.check == "last_value",
+        Planted::SplitsGroups => violation.check == "groups",
+        Planted::DeadLettersEarly => says("before its last attempt"),
+        Planted::DeadLettersLate => says("after its last attempt"),
         _ => true,
     }
 }
 
 #[test]
 fn planted_bugs_are_found() {
-    for planted in Planted::all().filter(|it| !it.is_of_clusters()) {
+    for planted in Planted::all() {
         let features = Some(planted.features());
         let run = |seed, planted| {
             run::run(&Options {

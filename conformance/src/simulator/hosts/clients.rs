@@ -55,14 +55,6 @@ impl<D: Deployment> Hosts<D> {
         }
     }
 
-    /// How many messages a client's broker has dropped at full addresses.
-    pub fn dropped(&self, client: Option<ConnectionId>) -> Option<u64> {
-        let process = self.machines[*self.clients.get(&client?)?]
-            .process
-            .as_ref()?;
-        Some(process.node().status().engine.dropped_full)
-    }
-
     /// Calls `forgetNode` on a node, if that is active.
     pub fn forget(&mut self, node: usize, lost: usize) {
         let lost = self.machines.iter().find(|it| it.broker.node == lost);

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use hind_engine::management::facts::Backup;
+use hind_engine::queue::Queue;
 use hind_engine::state::State;
 use hind_engine::storage::file::{File, is_history};
 use hind_model::message::Value;
@@ -58,13 +59,22 @@ pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
     })
 }
 
+/// Clients that come and go cause notifications without end.
+fn has_only_notifications(queue: &Queue) -> bool {
+    let mut addresses = queue.entries().map(|it| &it.1.message.address).peekable();
+    AUDIT.contains(&&**queue.name())
+        || is_forwarding(queue.name())
+            && addresses.peek().is_some()
+            && addresses.all(|it| AUDIT.contains(&&**it))
+}
+
 /// One of the selected queues that has messages.
 pub fn backlog(hosts: &Hosts, selects: impl Fn(usize, &str) -> bool) -> Option<Violation> {
     nodes(hosts).find_map(|node| {
         let state = state(hosts, node)?;
         let queue = state.queues.iter().find(|it| {
             selects(node, it.name())
-                && !AUDIT.contains(&&**it.name())
+                && !has_only_notifications(it)
                 && state.message_count(it.id()) > 0
         })?;
         let (name, delivering) = (queue.name(), queue.delivering.all.messages);

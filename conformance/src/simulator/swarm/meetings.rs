@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::simulator::feature::{Feature, Features};
+use crate::simulator::feature::{Feature, Features, Scope};
 
 /// For each feature, those that it has met.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -27,11 +27,11 @@ impl Meetings {
         }
     }
 
-    /// The features that have never taken effect.
+    /// The features of the swarm that have never taken effect.
     pub fn unused(&self) -> Features {
         Features::ALL
             .iter()
-            .filter(|it| !self.have_met(*it, *it))
+            .filter(|it| it.scope() != Scope::Depth && !self.have_met(*it, *it))
             .collect()
     }
 
@@ -46,7 +46,12 @@ impl fmt::Display for Meetings {
         if self.0.is_empty() {
             return Ok(());
         }
-        let later = |one: Feature| Features::ALL.iter().skip(one as usize + 1);
+        let later = |one: Feature| {
+            Features::ALL
+                .iter()
+                .skip(one as usize + 1)
+                .filter(|it| it.scope() != Scope::Depth)
+        };
         let pairs = || {
             Features::ALL
                 .iter()

@@ -54,7 +54,7 @@ pub(super) fn run(options: &Options) -> Result<Report, Failure> {
     let mut trace = options.trace();
     trace.line(0, format_args!("world"), format_args!("{scenario:?}"));
     let mut world = World::new(Hosts::new(
-        Instances::new(scenario),
+        Instances::new(scenario, options.planted),
         Random::new(options.seed),
         trace,
         options.planted,

@@ -99,19 +99,23 @@ fn waiting(world: &World, state: &State, queue: &str) -> impl Iterator<Item = us
 
 /// Two messages of one key on a last-value queue.
 pub fn unreplaced_value(world: &World) -> Option<Violation> {
-    first_queues(world, LastValue).find_map(|(node, state, _, name)| {
-        state
-            .queues
-            .named(&name)
-            .filter(|it| it.delivering.all.messages == 0)?;
-        let mut keys = BTreeMap::new();
-        let both = waiting(world, state, &name)
-            .find_map(|uid| Some([keys.insert(world.oracle.sent[uid].message.key?, uid)?, uid]))?;
-        Some(Violation::new(
-            "last_value",
-            format!("{name} of node {node} has the messages {both:?} of one key"),
-        ))
-    })
+    // `forgetNode` replaces a deleted queue by a plain one.
+    first_queues(world, LastValue)
+        .filter(|it| !(it.2.has(Recreate) && world.scenario().has(ForgetNode)))
+        .find_map(|(node, state, _, name)| {
+            state
+                .queues
+                .named(&name)
+                .filter(|it| it.delivering.all.messages == 0)?;
+            let mut keys = BTreeMap::new();
+            let both = waiting(world, state, &name).find_map(|uid| {
+                Some([keys.insert(world.oracle.sent[uid].message.key?, uid)?, uid])
+            })?;
+            Some(Violation::new(
+                "last_value",
+                format!("{name} of node {node} has the messages {both:?} of one key"),
+            ))
+        })
 }
 
 /// An auto-created queue that has had a message, is empty, and has no consumer.

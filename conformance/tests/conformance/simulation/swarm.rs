@@ -4,13 +4,14 @@
 use hind_conformance::simulator::feature::Features;
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::run::{self, Options};
+use hind_conformance::simulator::swarm::{self, KNOWN_FAULTS};
 
-use super::{listed, options, pass};
+use super::{assert_met, listed, options, pass};
 use crate::{is_long, seed_count};
 
 #[test]
 fn drawn_deployments_keep_their_promises_for_all_seeds() {
-    let seeds = seed_count(6, 60);
+    let seeds = seed_count(6, 150);
     let counters = pass(0, seeds, None);
     assert!(counters.get("check.promises_kept") >= 50 * seeds);
     assert!(counters.get("check.diagnoses") >= 2 * seeds);
@@ -31,42 +32,98 @@ fn the_scenario_of_a_past_failure_passes_for_all_seeds() {
         .step_by(if is_long() { 1 } else { 5 })
     {
         let (features, why) = rest.split_once(' ').expect("a cause");
-        if let Err(failure) = run::run(&options(seed, features)) {
-            panic!("{failure}\nit failed before: {why}");
-        }
+        // The old failure may resemble a known fault, so a run that shows one proves nothing.
+        let is_clean = |seed| match run::run(&options(seed, features)) {
+            Ok(report) => report.counters.known.is_empty(),
+            Err(failure) => panic!("{failure}\nit failed before: {why}"),
+        };
+        assert!(
+            (seed..seed + 30).any(is_clean),
+            "every run shows a known fault: {rest}"
+        );
     }
 }
 
 #[test]
-fn planted_bugs_between_brokers_are_found() {
-    for (planted, features, check) in [
-        (
-            Planted::DropsMovedMessages,
-            "Redistribution,Drop",
-            "no_loss",
-        ),
-        (
-            Planted::ConfirmsBeforeStoring,
-            "Mirror,Kill,SlowDisk",
-            "mirror",
-        ),
-        (Planted::MirrorSkipsAcknowledgements, "Mirror", "mirror"),
-    ] {
-        let finds = |seed: &u64| {
-            run::run(&Options {
-                planted: Some(planted),
-                ..options(*seed, features)
-            })
-            .is_err_and(|it| it.violation.check == check)
+fn the_scenario_of_each_known_fault_still_fails() {
+    for fault in KNOWN_FAULTS {
+        let shows = |seed| {
+            run::run(&options(seed, fault.features))
+                .unwrap_or_else(|failure| panic!("{failure}"))
+                .counters
+                .known
+                .contains_key(fault.name)
         };
-        let seed = (0..100)
-            .find(finds)
-            .unwrap_or_else(|| panic!("{planted:?} was not found"));
         assert!(
-            run::run(&options(seed, features)).is_ok(),
-            "without {planted:?}, seed {seed} passes"
+            [fault.seed].into_iter().chain(0..300).any(shows),
+            "{} of issue {} no longer shows. If it is mended, move its scenario from known.rs to scenarios.txt",
+            fault.name,
+            fault.issue
         );
     }
+}
+
+#[test]
+fn faults_hit_clusters_while_messages_move_for_all_seeds() {
+    let seeds = seed_count(2, 20);
+    let mut counters = pass(
+        0,
+        seeds,
+        Some("Pair,Devices,ScaleDown,Redistribution,Kill,PowerLoss,Reset,Partition"),
+    );
+    counters.merge(&pass(0, seeds, Some("ForgetNode,Mqtt,Paging,Block,Kill")));
+    assert_met(
+        &counters,
+        &[
+            "cluster.fault_in_flight",
+            "cluster.session_resumed",
+            "check.roaming_promises_kept",
+        ],
+    );
+    if is_long() {
+        assert_met(
+            &counters,
+            &[
+                "cluster.fault_in_scale_down",
+                "cluster.moved_by_scale_down",
+                "cluster.redirected_after_scale_down",
+                "cluster.rerouted_after_forgetting",
+                "cluster.forwarding_queue_paged",
+            ],
+        );
+    }
+}
+
+#[test]
+fn a_run_without_faults_needs_no_excuse() {
+    let counters = pass(
+        0,
+        3,
+        Some("Cluster,Mirror,Topic,NonDurable,Transactions,Amqp"),
+    );
+    assert!(counters.get("check.promises_kept") > 300);
+    assert_eq!(counters.group("excuse"), 0, "{counters}");
+}
+
+#[test]
+fn a_bridge_that_confirms_before_storing_loses_a_message() {
+    let loses = |seed| {
+        run::run(&Options {
+            planted: Some(Planted::ConfirmsBeforeStoring),
+            ..options(seed, "AmqpBridge,AddressFederation,PowerLoss,SlowDisk")
+        })
+        .is_err_and(|it| it.violation.check == "no_loss")
+    };
+    assert!((0..100).any(loses));
+}
+
+#[test]
+fn the_manual_has_the_table_by_which_the_oracle_judges() {
+    let table = swarm::guarantees();
+    assert!(
+        include_str!("../../../../docs/reference/guarantees.md").contains(&table),
+        "docs/reference/guarantees.md lacks\n{table}"
+    );
 }
 
 #[test]

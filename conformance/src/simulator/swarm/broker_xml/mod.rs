@@ -15,6 +15,7 @@ use super::scenario::{Address, Scenario, Site};
 use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::hosts::acceptors::{GUEST, RETRY, TIMEOUTS};
 use crate::simulator::hosts::{Broker, Configuration, Deployment};
+use crate::simulator::planted::Planted;
 use crate::simulator::settings::{LARGE_FROM, ROLE, SEGMENT};
 
 /// The `compare-period` of the mirrors, in ms.
@@ -27,13 +28,15 @@ pub const AUDIT: [&str; 2] = ["audit", "audit-expired"];
 #[derive(Debug)]
 pub struct Instances {
     pub scenario: Scenario,
+    planted: Option<Planted>,
     read: BTreeMap<String, Configuration>,
 }
 
 impl Instances {
-    pub fn new(scenario: Scenario) -> Self {
+    pub fn new(scenario: Scenario, planted: Option<Planted>) -> Self {
         Self {
             scenario,
+            planted,
             read: BTreeMap::new(),
         }
     }
@@ -52,6 +55,10 @@ impl Deployment for Instances {
             site: node.site,
         }
         .text();
+        let text = self
+            .planted
+            .map(|it| it.misconfigure(&text))
+            .unwrap_or(text);
         let mut configuration = self
             .read
             .entry(text)

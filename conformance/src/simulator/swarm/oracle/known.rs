@@ -18,8 +18,9 @@ pub struct KnownFault {
     pub name: &'static str,
     /// The issue that is to mend it.
     pub issue: u32,
-    /// The features of runs that show it.
+    /// The features of runs that show it, and a seed that does. A seed that no longer does only makes the test longer.
     pub features: &'static str,
+    pub seed: u64,
     /// The checks that find it.
     checks: &'static [&'static str],
     signature: Signature,
@@ -56,6 +57,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "link_loses_behind_divert",
         issue: 87,
         features: "CoreBridge,RemoteDivert,Disable",
+        seed: 1,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.is_linked()
@@ -67,6 +69,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "full_disk_drops_linked_messages",
         issue: 87,
         features: "AmqpBridge,QueueFederation,FullDisk",
+        seed: 2,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.scenario.disk_full_policy() == "DROP"
@@ -79,6 +82,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_splits_transaction",
         issue: 88,
         features: "SyncMirror,Workers,Stomp",
+        seed: 0,
         checks: &["jobs", "no_loss"],
         signature: Signature::Copy(|it, at| {
             it.copy
@@ -97,6 +101,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_history_not_refilled",
         issue: 88,
         features: "DualMirror,LoseSource,History",
+        seed: 0,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Stream
@@ -110,6 +115,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_restored_source_ends_subscription",
         issue: 88,
         features: "LoseSource,Resubscribe",
+        seed: 1,
         checks: &["no_loss", "order"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Session
@@ -124,6 +130,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_empty_site_ends_sessions",
         issue: 88,
         features: "EarlyClients,LoseSource,Mqtt",
+        seed: 6,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Session
@@ -135,6 +142,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_restored_spare_revives_queue",
         issue: 88,
         features: "DualMirror,WipeTarget,Resubscribe",
+        seed: 4,
         checks: &["stuck", "leftover", "mirror"],
         signature: Signature::Run(|oracle, scenario, it| {
             scenario.has(Resubscribe)
@@ -146,6 +154,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_failback_strands_messages",
         issue: 88,
         features: "DualMirror,TakeOver,QueueFederation",
+        seed: 0,
         checks: &["stranded", "stuck", "last_value"],
         signature: Signature::Run(|oracle, scenario, it| {
             scenario.has(DualMirror)
@@ -157,6 +166,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_repeats_duplicate_id",
         issue: 88,
         features: "DualMirror,TakeOver,DuplicateIds",
+        seed: 12,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
@@ -167,6 +177,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_failback_bridges_again",
         issue: 88,
         features: "DualMirror,TakeOver,CoreBridge",
+        seed: 17,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             it.is_linked()
@@ -178,6 +189,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_repair_returns_consumed",
         issue: 88,
         features: "TakeOver",
+        seed: 6,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             !it.scenario.has(DualMirror)
@@ -195,6 +207,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_older_last_value_wins",
         issue: 88,
         features: "DualMirror,TakeOver,LastValue",
+        seed: 27,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.is_first()
@@ -207,6 +220,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_amqp_dead_letter_not_retried",
         issue: 88,
         features: "TakeOver,Retry,Amqp",
+        seed: 2,
         checks: &["retry"],
         signature: Signature::Run(|oracle, scenario, _| {
             scenario.has(Amqp) && oracle.incidents.has_failed(0, &[SiteOutage, SiteLoss])
@@ -216,6 +230,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "mirror_restored_under_slow_clock",
         issue: 88,
         features: "DualMirror,LoseSource,ClockStep,Kill",
+        seed: 10,
         checks: &["mirror", "stuck"],
         signature: Signature::Run(|oracle, scenario, _| {
             scenario.has(ClockStep)
@@ -229,6 +244,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "shared_subscription_loses_at_crash",
         issue: 89,
         features: "Cluster,SharedSubscription,Kill,PowerLoss",
+        seed: 6,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Shared
@@ -240,6 +256,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "split_brain_session_misses_messages",
         issue: 89,
         features: "Cluster,Mqtt,Force",
+        seed: 0,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Session
@@ -255,13 +272,15 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "stream_gap_told_once",
         issue: 89,
         features: "Retention,Reset",
+        seed: 21,
         checks: &["gap"],
-        signature: Signature::Copy(|it, _| it.address.has(Retention)),
+        signature: Signature::Copy(|it, _| it.place.kind == Kind::Stream),
     },
     KnownFault {
         name: "old_timestamp_doubles_federated",
         issue: 89,
         features: "AddressFederation,Wildcard,ClientClocks",
+        seed: 0,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             it.place.kind.is_far()
@@ -274,6 +293,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "federated_cluster_restart_duplicates",
         issue: 89,
         features: "AddressFederation,RemoteCluster,Stop",
+        seed: 0,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             it.place.kind.is_far()
@@ -287,6 +307,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "federation_links_overlap",
         issue: 89,
         features: "AddressFederation,Wildcard,Kill",
+        seed: 0,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             it.place.kind.is_far()
@@ -303,6 +324,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "two_way_federation_doubles",
         issue: 89,
         features: "QueueFederation,TwoWayFederation,Reset",
+        seed: 25,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             it.is_first()
@@ -315,6 +337,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "scale_down_repeats_bridged",
         issue: 89,
         features: "ScaleDown,CoreBridge,Reset",
+        seed: 6,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| it.is_linked() && it.has_suffered(&[ScaleDown], at)),
     },
@@ -322,6 +345,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "duplicate_id_unknown_on_other_node",
         issue: 89,
         features: "Cluster,DuplicateIds",
+        seed: 1,
         checks: &["duplicates"],
         signature: Signature::Copy(|it, _| {
             it.scenario.has(Cluster) && it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
@@ -331,6 +355,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "replaced_last_value_returns",
         issue: 89,
         features: "LastValue,Kill",
+        seed: 24,
         checks: &["last_value"],
         signature: Signature::Copy(|it, at| it.has_suffered(&[Restart], at)),
     },
@@ -338,6 +363,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "backup_restarts_fill_disk",
         issue: 90,
         features: "Pair,CrashLoop",
+        seed: 0,
         checks: &["backup_disk"],
         signature: Signature::Run(|_, scenario, _| {
             scenario.features.any(&[
@@ -349,6 +375,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "clock_error_stops_retention",
         issue: 90,
         features: "Retention,ClockStep",
+        seed: 3,
         checks: &["retention"],
         signature: Signature::Copy(|it, at| *it.oracle.incidents.clock_offsets(0, at).end() > 0),
     },
@@ -356,6 +383,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "clock_error_deletes_history",
         issue: 90,
         features: "Retention,ClockStep",
+        seed: 3,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Stream
@@ -367,18 +395,21 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "clock_error_ends_session",
         issue: 90,
         features: "Mqtt,ClockStep",
+        seed: 2,
         checks: &["no_loss", "sessions", "mirror"],
         signature: Signature::Run(|oracle, _, it| {
             let offsets = oracle.incidents.clock_offsets(0, it.at);
-            it.copy.map_or(it.violation.what.contains("device"), |it| {
-                it.1.kind == Kind::Session
-            }) && offsets.end() - offsets.start() >= 3_600_000
+            it.copy.map_or(
+                it.violation.check == "sessions" || it.violation.what.contains("device"),
+                |it| it.1.kind == Kind::Session,
+            ) && offsets.end() - offsets.start() >= 3_600_000
         }),
     },
     KnownFault {
         name: "restart_keeps_unused_queues",
         issue: 90,
         features: "AutoCreate,Kill",
+        seed: 17,
         checks: &["auto_delete"],
         signature: Signature::Run(|oracle, _, it| {
             oracle
@@ -391,6 +422,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         name: "emptied_queues_never_deleted",
         issue: 90,
         features: "AutoCreate,Expiry,Purge",
+        seed: 8,
         checks: &["auto_delete"],
         signature: Signature::Run(|_, scenario, _| scenario.features.any(&[Expiry, Purge, Move])),
     },

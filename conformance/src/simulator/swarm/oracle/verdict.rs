@@ -68,15 +68,19 @@ pub fn judge(
     Ok(())
 }
 
+fn finding(case: Case<'_>, at: u64, check: &'static str, what: &str) -> Finding {
+    let mut violation = case.oracle.violation(check, case.uid, case.place, what);
+    violation.what += &case.story(at);
+    Finding {
+        violation,
+        at,
+        copy: Some((case.uid, case.place)),
+    }
+}
+
 impl<'a> Verdict<'a> {
     fn report(&mut self, case: Case<'_>, at: u64, check: &'static str, what: &str) {
-        let mut violation = self.oracle.violation(check, case.uid, case.place, what);
-        violation.what += &case.story(at);
-        self.findings.push(Finding {
-            violation,
-            at,
-            copy: Some((case.uid, case.place)),
-        });
+        self.findings.push(finding(case, at, check, what));
     }
 
     /// Counts an excuse. Returns whether there is one.
@@ -164,10 +168,20 @@ impl<'a> Verdict<'a> {
                 missing.push((case, case.excuse_loss(end)));
             }
         }
-        missing.sort_by_key(|(case, excuse)| {
+        // The substitutes go first to the copies whose loss nothing else could explain.
+        let is_known = |case: Case<'_>| {
+            known::recognise(
+                &finding(case, end, "no_loss", ""),
+                self.oracle,
+                self.scenario,
+            )
+            .is_some()
+        };
+        missing.sort_by_cached_key(|(case, excuse)| {
             (
                 excuse.is_some(),
-                case.is_linked() || matches!(case.place.kind, Kind::Session | Kind::Shared),
+                case.is_first() && case.has_undergone(Purge, end),
+                is_known(*case),
             )
         });
         for (case, excuse) in missing {
