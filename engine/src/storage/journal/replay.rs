@@ -29,6 +29,8 @@ pub struct Replay {
     /// The position that the next record must have; 0 = no header has been read.
     next: Position,
     branch: Option<Branch>,
+    /// A record has stated `branch`, and not only a header.
+    is_branch_proven: bool,
     /// Records of a unit whose end has not been read.
     unit: Vec<Held>,
     held: HeldUnits,
@@ -100,6 +102,7 @@ impl Replay {
             live: Liveness::default(),
             next: Position(0),
             branch: None,
+            is_branch_proven: false,
             unit: Vec::new(),
             held: HeldUnits::default(),
             late: Vec::new(),
@@ -147,7 +150,18 @@ impl Replay {
         let records = std::mem::take(&mut content.records);
         let bytes = &*content;
         let file_size = bytes.len() as u64;
-        let enters = match Header::find(bytes, segment) {
+        let found = Header::find(bytes, segment);
+        // A cut can leave a segment with only the header of a discarded epoch. As the oldest segment, it must not supersede the next.
+        if let Found::Header(header) = &found
+            && !self.is_branch_proven
+            && header.first == self.next
+            && self
+                .branch
+                .is_some_and(|own| header.branch.epoch <= own.epoch)
+        {
+            self.branch = Some(header.branch);
+        }
+        let enters = match found {
             Found::Header(header) if self.is_superseded(header.branch) => {
                 self.add_late_segment(segment, &records);
                 false
@@ -364,6 +378,7 @@ impl Replay {
 
     fn accept(&mut self, head: &Head, held: Held, out: &mut Visitor<'_>) {
         self.branch = Some(head.branch);
+        self.is_branch_proven = true;
         self.highest_epoch = self.highest_epoch.max(head.branch.epoch);
         self.level = self.level.max(kind::level(head.kind));
         self.next = self.next.next();

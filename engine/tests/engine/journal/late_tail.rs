@@ -73,6 +73,30 @@ fn records_behind_the_start_of_a_higher_epoch_are_reported_and_not_applied() {
 }
 
 #[test]
+fn the_bare_header_of_a_discarded_epoch_does_not_make_the_next_segment_late() {
+    const HEADER: u64 = 64;
+    let after_discarding = |epoch| {
+        let mut disk = Disk::recycling(FILE);
+        take_over(&mut disk, 1);
+        take_over(&mut disk, epoch);
+        disk.cut(Segment(2), HEADER);
+        disk
+    };
+    let mut continued = after_discarding(2);
+    let mut storage = take_over(&mut continued, 3);
+    continued.write(&batch(&mut storage, &[10]));
+    // Compaction has released segment 1.
+    let mut disk = Disk::recycling(FILE);
+    disk.write_at(Segment(2), 0, &after_discarding(5).read(Segment(2)));
+    disk.write_at(Segment(3), 0, &continued.read(Segment(3)));
+    let (_, recovered, log) = recover(&disk);
+    assert_eq!(
+        (recovered.last, recovered.late, log.len()),
+        (Position(3), vec![], 2)
+    );
+}
+
+#[test]
 fn notes_in_a_late_segment_behind_the_log_prove_no_damage() {
     let (mut disk, mut old) = taken_over();
     let (.., expected) = recover(&disk);
