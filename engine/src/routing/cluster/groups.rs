@@ -11,6 +11,7 @@ use hind_model::message::properties::ROUTE_TO;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::grouping_handler::REPEAT;
+use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::routing::origin::Origin;
@@ -98,9 +99,10 @@ pub(crate) fn await_decision(
     send: &Send,
     turn: &mut Turn<'_>,
 ) -> Admission {
-    // A forwarded message has its queues already.
+    // A forwarded message has its queues already, and so has one that moves with its MQTT session.
     if !is_grouped(router.store.settings(), &send.message)
         || send.message.properties.get(ROUTE_TO).is_some()
+        || is_shared_mqtt(router.store, router.clients, from, session, &send.message)
     {
         return Admission::Proceed;
     }

@@ -226,10 +226,7 @@ impl<'a> Candidates<'a> {
             (Candidate::Remote(binding), _) if binding.consumers.take(sent.message) => 0,
             (Candidate::Remote(_), _) => 2,
         };
-        let precedence = |candidate: &Candidate<'_>| match candidate {
-            Candidate::Local(queue) => cluster.precedence_of(queue.record()),
-            Candidate::Remote(binding) => cluster.remote_precedence(binding),
-        };
+        let precedence = |candidate: &Candidate<'_>| candidate.precedence(cluster);
         let highest = self.queues.iter().map(precedence).max()?;
         let rank = |it| {
             if precedence(&it) == highest {
@@ -266,4 +263,14 @@ pub(crate) fn routing_of(
     };
     let routing = announced.routing.or_else(local).or(asked);
     routing.unwrap_or(RoutingType::Anycast)
+}
+
+impl Candidate<'_> {
+    /// Only the queues of the highest [precedence](crate::cluster::precedence) may get a message.
+    pub(super) fn precedence(&self, cluster: &Cluster) -> i64 {
+        match self {
+            Self::Local(queue) => cluster.precedence_of(queue.record()),
+            Self::Remote(binding) => cluster.remote_precedence(binding),
+        }
+    }
 }

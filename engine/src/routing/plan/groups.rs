@@ -168,10 +168,13 @@ impl Cluster {
         let assigned = proposed.map(|it| Some(it.queue));
         let assigned =
             assigned.or_else(|| assignment.map(|it| self.locate_assignment(store, &it.queue)));
+        // A group does not keep its messages on a queue that an MQTT session or the last member has left.
+        let highest = candidates.iter().map(|it| it.precedence(self)).max();
+        let mut eligible = candidates
+            .iter()
+            .filter(|it| Some(it.precedence(self)) == highest);
         let (queue, status) = match assigned {
-            Some(Some(queue)) if candidates.iter().any(|it| id_of(it) == queue) => {
-                (queue, Status::Assigned)
-            }
+            Some(Some(queue)) if eligible.any(|it| id_of(it) == queue) => (queue, Status::Assigned),
             _ => {
                 let picked = pick()?;
                 let name = match picked {

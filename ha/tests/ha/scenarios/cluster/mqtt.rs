@@ -7,6 +7,7 @@ use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::client_session::{SessionExpiry, Will};
 use hind_model::command::{Attach, Subscription};
 use hind_model::event::Event;
+use hind_model::ha::cluster::MessageLoadBalancing::{self, Off, OnDemand, Strict};
 use hind_model::message::properties::GROUP_ID;
 use hind_model::message::{Message, PropertiesBuilder, Qos, Value};
 
@@ -371,8 +372,10 @@ fn join_group(broker: &mut Broker, client_id: &str, durable: bool) {
 }
 
 /// Two nodes with a member each. The first node's has left `a` and `b` unacknowledged, and its session has ended.
-fn after_first_member(durable: bool) -> Nodes {
-    let mut nodes = Nodes::start(2);
+fn after_first_member(durable: bool, balancing: MessageLoadBalancing) -> Nodes {
+    let mut nodes = Nodes::with(2, |_, it| {
+        connection_of(it).message_load_balancing = balancing
+    });
     join_group(&mut nodes[0], "first", durable);
     nodes.send(0, "t", Multicast, "a b");
     join_group(&mut nodes[1], "second", durable);
@@ -392,8 +395,13 @@ fn after_first_member(durable: bool) -> Nodes {
 
 #[test]
 fn a_shared_subscription_passes_its_backlog_to_another_node_after_its_last_local_member() {
-    for durable in [false, true] {
-        let mut nodes = after_first_member(durable);
+    for (durable, balancing) in [
+        (false, OnDemand),
+        (true, OnDemand),
+        (false, Strict),
+        (true, Off),
+    ] {
+        let mut nodes = after_first_member(durable, balancing);
         nodes.send(0, "t", Multicast, "c");
         assert_eq!(nodes.held_on("group.t"), ["", "a b c"], "{durable}");
         nodes.pass(2_000);
@@ -403,7 +411,7 @@ fn a_shared_subscription_passes_its_backlog_to_another_node_after_its_last_local
 
 #[test]
 fn a_draining_subscription_stays_for_a_new_member_and_ends_with_the_last_one_anywhere() {
-    let mut nodes = after_first_member(false);
+    let mut nodes = after_first_member(false, OnDemand);
     nodes.exchange();
     join_group(&mut nodes[0], "third", false);
     nodes.pass(2_000);
