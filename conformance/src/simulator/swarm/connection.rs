@@ -118,9 +118,12 @@ impl Connection {
         Ok(replies)
     }
 
-    /// Whether the connection has ended without a reason in its protocol, or its broker has stopped serving.
+    /// Whether the connection has ended without a reason in its protocol, or its broker has stopped serving. An AMQP client
+    /// only answers heartbeats, so it times out at a broker that was suspended.
     pub fn has_ended(&self, hosts: &Hosts) -> bool {
-        self.is_lost || !hosts.machines[self.machine].serves()
+        self.is_lost
+            || self.protocol == Protocol::Amqp && hosts.counters.get("mishap.pause") > 0
+            || !hosts.machines[self.machine].serves()
     }
 
     pub fn close(self, hosts: &mut Hosts) {

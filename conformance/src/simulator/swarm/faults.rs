@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Chooses where and when a fault hits, and plays the faults that have several steps.
 
+use std::cmp::Reverse;
+
 use super::consumer::Duty;
 use super::oracle::{Event, Failure, OPEN};
 use super::traffic::{self, QUOTA};
@@ -201,7 +203,16 @@ fn force(world: &mut World) -> Result<(), Violation> {
         return Ok(());
     };
     let all = world.hosts.machines_of(0);
-    let others = Vec::from_iter(all.iter().copied().filter(|it| *it != active));
+    let mut others = Vec::from_iter(all.iter().copied().filter(|it| *it != active));
+    // The operator chooses the broker with the most records.
+    others.sort_by_key(|it| {
+        Reverse(
+            world.hosts.machines[*it]
+                .process
+                .as_ref()
+                .map(|it| it.node().storage().appended()),
+        )
+    });
     switch_off(&mut world.hosts, &others, Crash::Kill);
     traffic::burst(world)?;
     switch_off(&mut world.hosts, &[active], Crash::Kill);

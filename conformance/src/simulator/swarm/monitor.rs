@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hind_engine::notice::Notice;
+use hind_engine::notice::history::HistoryEvent;
 use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_model::id::Ticket;
 use hind_model::json::Json;
@@ -68,6 +69,12 @@ impl Monitor {
                 }
                 Logged::Notice(Notice::ScaleDown(ScaleDownEvent::Began)) => {
                     incidents.begin(now, node, Event::Failure(Failure::ScaleDown));
+                }
+                Logged::Notice(Notice::History(event))
+                    if matches!(*event, HistoryEvent::Damaged { .. })
+                        && hosts.machines_of(node).len() == 1 =>
+                {
+                    incidents.begin(now, node, Event::DamagedHistory).until = now
                 }
                 _ => {}
             }

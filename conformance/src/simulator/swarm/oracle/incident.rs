@@ -17,6 +17,8 @@ pub enum Event {
     /// A subscription has ended or has no member.
     Unsubscribed(Place),
     FullDisk,
+    /// A broker has logged that a file of a history is lost.
+    DamagedHistory,
     /// The wall clock of a machine is this many milliseconds ahead.
     WrongClock {
         machine: usize,

@@ -233,7 +233,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         seed: 10,
         checks: &["mirror", "stuck"],
         signature: Signature::Run(|oracle, scenario, _| {
-            scenario.has(ClockStep)
+            scenario.features.any(&[ClockStep, SkewedClocks])
                 && oracle.incidents.all.iter().any(|it| {
                     it.is(&[Restore])
                         && oracle.incidents.clock_offsets(it.settled, it.from) != (0..=0)

@@ -117,6 +117,9 @@ impl Case<'_> {
                 Some("excuse.lost.changed_filter")
             }
             Event::Unsubscribed(place) if place == self.place => Some("excuse.lost.no_subscriber"),
+            Event::DamagedHistory if self.place.kind == Kind::Stream => {
+                Some("excuse.lost.damaged_history")
+            }
             Event::FullDisk if self.place.kind == Kind::Stream => {
                 Some("excuse.lost.history_at_full_disk")
             }

@@ -160,11 +160,9 @@ impl<'a> Verdict<'a> {
             self.counters
                 .add("check.promises_kept", case.is_owed().into());
             // The subscriptions of the remote site can share one queue at the main site.
-            if case.is_owed()
-                && !own.any(|it| it.is_acknowledged)
-                && !(case.is_first() && of_first > 0)
-                && !(case.place.kind.is_far() && has_substitute)
-            {
+            let is_replaced =
+                case.is_first() && of_first > 0 || case.place.kind.is_far() && has_substitute;
+            if case.is_owed() && !is_replaced && !own.any(|it| it.is_acknowledged) {
                 missing.push((case, case.excuse_loss(end)));
             }
         }
