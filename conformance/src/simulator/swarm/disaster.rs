@@ -143,12 +143,10 @@ fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violat
     faults::switch_on(&mut world.hosts, &main);
     if features.has(EarlyClients) {
         world.oracle.effective |= EarlyClients;
-        if !features.has(LoseSource) {
-            world
-                .oracle
-                .incidents
-                .begin(world.hosts.now, 0, Event::Failure(Failure::SplitBrain));
-        }
+        world
+            .oracle
+            .incidents
+            .begin(world.hosts.now, 0, Event::Failure(Failure::SplitBrain));
         move_clients(world, Site::Main);
         traffic::burst(world)?;
         world.assign(0, |_, _| Duty::Leave);

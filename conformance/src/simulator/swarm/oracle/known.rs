@@ -241,6 +241,45 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
+        name: "mirror_failback_strands_session",
+        issue: 88,
+        features: "Cluster,DualMirror,TakeOver,Mqtt",
+        seed: 53,
+        checks: &["stuck", "leftover"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            scenario.has(Cluster)
+                && it.violation.what.contains("-device")
+                && oracle.incidents.has_failed(0, &[SiteOutage])
+        }),
+    },
+    KnownFault {
+        name: "mirror_chain_keeps_orphans",
+        issue: 88,
+        features: "ChainedMirror,DualMirror,LoseSource,NonDurable,Stop",
+        seed: 3,
+        checks: &["mirror", "stuck"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            oracle.incidents.has_failed(0, &[SiteLoss])
+                && scenario
+                    .nodes_of(Site::Chained)
+                    .any(|node| it.violation.what.contains(&format!("node {node}")))
+        }),
+    },
+    KnownFault {
+        name: "mirror_restored_under_slow_clock_removes",
+        issue: 88,
+        features: "SyncMirror,LoseSource,ClockStep,Kill",
+        seed: 0,
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, at| {
+            it.incidents(at).any(|restore| {
+                restore.is(&[Restore])
+                    && it.has_vanished_in(restore)
+                    && it.oracle.incidents.clock_offsets(0, restore.from) != (0..=0)
+            })
+        }),
+    },
+    KnownFault {
         name: "shared_subscription_loses_at_crash",
         issue: 89,
         features: "Cluster,SharedSubscription,Kill,PowerLoss",

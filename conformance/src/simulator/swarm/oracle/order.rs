@@ -49,6 +49,14 @@ impl Case<'_> {
             && (features.has(QueueFederation) || scenario.has(Cluster))
             || self.place.kind.is_far() && scenario.nodes_of(Site::Remote).len() > 1;
         let is_pulled = self.place.kind.is_far() || self.is_linked() && scenario.has(PullBridge);
+        // A session that was moving when its site was lost is on two nodes until its client connects.
+        let has_two_sessions = self.place.kind == Kind::Session
+            && scenario.has(Cluster)
+            && self
+                .oracle
+                .incidents
+                .during(0, until)
+                .any(|it| it.is(&Failure::OF_SITES));
         first_of([
             (
                 is_queue && features.has(Redistribution),
@@ -85,8 +93,10 @@ impl Case<'_> {
                 "excuse.overtaken.split_brain",
             ),
             (
-                self.incidents(until)
-                    .any(|it| it.is(&Failure::OF_SITES) || it.event == Event::SiteReturn),
+                has_two_sessions
+                    || self
+                        .incidents(until)
+                        .any(|it| it.is(&Failure::OF_SITES) || it.event == Event::SiteReturn),
                 "excuse.overtaken.lost_site",
             ),
         ])

@@ -67,7 +67,7 @@ impl Case<'_> {
             Way::Mirror => {
                 is_recent
                     && (left_at <= incident.until
-                        || self.may_have_expired(left_at)
+                        || self.sent.message.expires.is_some()
                         || self.address.features.any(&[DeadLetters, Move, Workers]))
             }
             _ => is_recent,
