@@ -9,6 +9,7 @@ use super::case::Case;
 use super::{Event, Finding, Kind, Oracle};
 use crate::simulator::clock;
 use crate::simulator::feature::Feature::*;
+use crate::simulator::settings::LARGE_FROM;
 use crate::simulator::swarm::scenario::{Scenario, Site};
 
 /// A fault of the broker that an open issue describes.
@@ -288,7 +289,11 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         signature: Signature::Copy(|it, at| {
             it.place.kind == Kind::Shared
                 && it.scenario.has(Cluster)
-                && it.has_suffered(&[Restart], at)
+                && it
+                    .oracle
+                    .incidents
+                    .during(it.oracle.incidents.settled_before(it.sent.at), at)
+                    .any(|failure| failure.is(&[Restart]) && it.may_pass(failure.node))
         }),
     },
     KnownFault {
@@ -391,6 +396,19 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
+        name: "link_repeats_message_that_became_large",
+        issue: 89,
+        features: "AddressFederation,Paging,SlowDisk,Kill,Mqtt,Large",
+        seed: 52,
+        checks: &["duplicates"],
+        signature: Signature::Copy(|it, at| {
+            it.is_linked()
+                && it.sent.message.is_mqtt()
+                && it.sent.message.size as u64 + 300 >= LARGE_FROM
+                && it.has_suffered(&[LinkLoss], at)
+        }),
+    },
+    KnownFault {
         name: "replaced_last_value_returns",
         issue: 89,
         features: "LastValue,Kill",
@@ -442,6 +460,35 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
                 it.violation.check == "sessions" || it.violation.what.contains("device"),
                 |it| it.1.kind == Kind::Session,
             ) && offsets.end() - offsets.start() >= 3_600_000
+        }),
+    },
+    KnownFault {
+        name: "mirror_orders_sessions_by_clock",
+        issue: 90,
+        features: "Mirror,Resubscribe,SkewedClocks,Pair,Kill",
+        seed: 16,
+        checks: &["mirror", "stuck", "leftover"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            scenario.has(Mirror)
+                && scenario.features.any(&[Mqtt, Devices])
+                && ["device", "without a cause"]
+                    .iter()
+                    .any(|text| it.violation.what.contains(text))
+                && oracle.incidents.clock_offsets(0, it.at) != (0..=0)
+        }),
+    },
+    KnownFault {
+        name: "mirror_keeps_surplus_of_skewed_split",
+        issue: 90,
+        features: "Mirror,SkewedClocks,Force,SplitBrain",
+        seed: 0,
+        checks: &["mirror", "stuck"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            scenario.has(Mirror)
+                && oracle.incidents.during(0, it.at).any(|split| {
+                    split.is(&[SplitBrain])
+                        && oracle.incidents.clock_offsets(0, split.until) != (0..=0)
+                })
         }),
     },
     KnownFault {

@@ -66,6 +66,11 @@ impl Case<'_> {
                 self.may_be_routed_again(),
                 "excuse.overtaken.returned_by_federation",
             ),
+            // While a session moves, a message that its new node would drop goes by way of the old one.
+            (
+                self.place.kind == Kind::Session && scenario.has(Cluster) && features.has(Drop),
+                "excuse.overtaken.session_at_full_address",
+            ),
             (is_retried, "excuse.overtaken.retry"),
             (
                 self.is_first() && self.has_undergone(Recreate, until),
