@@ -116,8 +116,8 @@ fn clients_wait_until_there_are_file_descriptors_again() {
         let address = address(&broker);
         let socket = |_| Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
         let sockets: Vec<_> = (0..5).map(socket).collect();
-        limit_descriptors(100);
-        let fillers = take_all_descriptors();
+        // Files that fill the table would miss a descriptor that a starting thread holds for a moment.
+        limit_descriptors(3);
         let clients: Vec<TcpStream> = sockets
             .into_iter()
             .map(|socket| {
@@ -137,7 +137,7 @@ fn clients_wait_until_there_are_file_descriptors_again() {
             0,
             "there is no descriptor for them"
         );
-        drop(fillers);
+        limit_descriptors(100);
         for client in clients {
             let mut line = String::new();
             BufReader::new(client).read_line(&mut line).expect("reads");
