@@ -106,4 +106,5 @@ DIFFERENCES = [
     Difference("`_AMQ_ORIG_ADDRESS` is the address alone", "messages/origin-fqqn/retry-one|messages/send-to-queue/diverted", "* delivers",
                without(r"::\S+")),
     Difference("`countMessages` with a filter examines all messages", "messages/page-size-2/count-*", "result*", as_in("ready")),
+    Difference("A retried message returns only to its own queue", "messages/target-subscriptions/retry-*", "@.sibling *", ABSENT),
 ]

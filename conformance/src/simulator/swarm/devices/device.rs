@@ -34,6 +34,8 @@ pub struct Device {
     pub filter: Option<&'static str>,
     /// The number and packet id of its last message.
     pub published: u16,
+    /// The messages that it has discarded, because it took their packet id for that of a repetition.
+    pub discarded: BTreeSet<Reading>,
     number: usize,
     version: Version,
     node: usize,
@@ -58,6 +60,7 @@ impl Device {
             qos: if number < 2 { 2 } else { random.pick(&[1, 2]) },
             filter: (number % 2 == 1).then(|| random.pick(&[TOPIC, "readings/#"])),
             published: 0,
+            discarded: BTreeSet::new(),
             number,
             version: random.pick(&[Version::V311, Version::V5]),
             node: 0,
@@ -222,7 +225,9 @@ impl Device {
             Step::PubRec
         };
         self.output.extend(packet::step(step, publish.id));
-        Ok((publish.qos == 1 || self.unreleased.insert(publish.id)).then_some(reading))
+        let is_new = publish.qos == 1 || self.unreleased.insert(publish.id);
+        self.discarded.extend((!is_new).then_some(reading));
+        Ok(is_new.then_some(reading))
     }
 
     fn note(&self, hosts: &mut Hosts, what: std::fmt::Arguments<'_>) {

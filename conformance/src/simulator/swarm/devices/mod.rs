@@ -118,14 +118,19 @@ impl Devices {
     /// Checks, once all messages are confirmed and all queues are drained, that each has arrived. Returns how many have.
     pub fn check_arrivals(&self) -> Result<u64, Violation> {
         let devices = || self.all.iter().enumerate();
-        for (subscriber, _) in devices().filter(|(_, it)| it.filter.is_some()) {
+        for (subscriber, device) in devices().filter(|(_, it)| it.filter.is_some()) {
             let mut sent =
                 devices().flat_map(|(by, it)| (1..=it.published).map(move |id| (by, id)));
             if let Some(lost) = sent.find(|it| !self.received.contains(&(subscriber, *it))) {
+                let cause = if device.discarded.contains(&lost) {
+                    " by a reused packet id"
+                } else {
+                    ""
+                };
                 return Err(violation(
                     "no_loss",
                     subscriber,
-                    &format!("{lost:?} is lost"),
+                    &format!("{lost:?} is lost{cause}"),
                 ));
             }
         }

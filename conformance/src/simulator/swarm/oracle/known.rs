@@ -55,6 +55,17 @@ pub(super) fn recognise(
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
+        name: "merged_session_forgets_packet_ids",
+        issue: 86,
+        features: "Pair,Devices,ScaleDown,Redistribution,Kill,PowerLoss,Reset,Partition",
+        seed: 5,
+        checks: &["no_loss"],
+        signature: Signature::Run(|oracle, _, it| {
+            it.violation.what.contains("reused packet id")
+                && oracle.incidents.has_failed(0, &[ScaleDown])
+        }),
+    },
+    KnownFault {
         name: "link_loses_behind_divert",
         issue: 87,
         features: "CoreBridge,RemoteDivert,Disable",
