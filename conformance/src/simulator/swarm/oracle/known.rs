@@ -4,7 +4,9 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::Failure::{LinkLoss, Restart, Restore, ScaleDown, SiteLoss, SiteOutage, SplitBrain};
+use super::Failure::{
+    ForgottenNode, LinkLoss, Restart, Restore, ScaleDown, SiteLoss, SiteOutage, SplitBrain,
+};
 use super::case::Case;
 use super::{Event, Finding, Kind, Oracle};
 use crate::simulator::clock;
@@ -63,6 +65,17 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         signature: Signature::Run(|oracle, _, it| {
             it.violation.what.contains("reused packet id")
                 && oracle.incidents.has_failed(0, &[ScaleDown])
+        }),
+    },
+    KnownFault {
+        name: "forgotten_session_leaves_second_queue",
+        issue: 86,
+        features: "ForgetNode,Mqtt,Paging,Block,Kill",
+        seed: 18,
+        checks: &["stuck"],
+        signature: Signature::Run(|oracle, _, it| {
+            it.violation.what.contains("-device")
+                && oracle.incidents.has_failed(0, &[ForgottenNode])
         }),
     },
     KnownFault {
