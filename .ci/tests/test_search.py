@@ -50,9 +50,11 @@ def test_the_search_reports_a_failure_a_crash_and_a_loop_and_goes_on_until_it_is
     while output.count("replay: ") < 3:
         output += (line := search.stdout.readline())
         assert line
-    search.send_signal(signal.SIGINT)
+    # Any thread can receive a signal. Linux prefers the one whose id is given.
+    worker = next(int(task.name) for task in Path(f"/proc/{search.pid}/task").iterdir() if int(task.name) != search.pid)
+    os.kill(worker, signal.SIGINT)
+    assert search.wait(timeout=120) == 1
     output += search.stdout.read()
-    assert search.wait() == 1
     replay = "replay: cargo run -p hind-conformance --bin simulate -- --seed"
     assert "\nseed 1 failed: no_loss\nreplay: all\nit needs only: a mirror\nreplay that: fewer\n" in output
     assert f"seed 2 failed: the simulator ended with status -6\nstack overflow\n{replay} 2\n" in output
