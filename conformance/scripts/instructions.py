@@ -29,7 +29,7 @@ WARM_UP = 50
 # Caches of 4 KiB forget a line before the next turn, as real ones do at a low rate. So their misses approximate the lines that are used.
 CALLGRIND = ["valgrind", "--tool=callgrind", "--trace-children=yes", "--cache-sim=yes", "--I1=4096,2,64", "--D1=4096,2,64", "--quiet"]
 # The scrub of the journal would fall into one row or another. Only it calls these two.
-CALLGRIND += ["--toggle-collect=calloc", "--toggle-collect=*journal::head::Head*::verify", "--collect-atstart=yes"]
+CALLGRIND += ["--toggle-collect=calloc", "--toggle-collect=*::head::Head*::verify", "--collect-atstart=yes"]
 
 
 class Scenario(NamedTuple):

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use hind_engine::storage::record::{Key, MessageRecord, Record, Route};
-use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Branch, Content, JournalSettings, Replay, Storage};
+use hind_engine::journal::record::{Key, MessageRecord, Record, Route};
+use hind_engine::journal::request::{Request, Segment};
+use hind_engine::journal::{Branch, Content, JournalSettings, Replay, Storage};
 use hind_model::id::{MessageId, QueueId};
 use hind_model::message::{Kind, Message};
 use smallvec::smallvec;

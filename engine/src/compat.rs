@@ -10,8 +10,11 @@ pub(crate) mod root {
         command, event, id, message, protocol, random, security, selector, time, topology, words,
     };
 
-    #[deprecated(note = "use hind_engine::storage::index_set")]
-    pub use crate::storage::index_set;
+    #[deprecated(note = "use hind_engine::journal::index_set")]
+    pub use crate::journal::index_set;
+
+    #[deprecated(note = "use hind_engine::journal")]
+    pub use crate::journal as storage;
 }
 
 mod engine_methods {
@@ -21,10 +24,10 @@ mod engine_methods {
     use hind_model::topology::Topology;
 
     use crate::engine::{Engine, Turn};
+    use crate::journal::file::File;
+    use crate::journal::request::{LargeCompletion, PageCompletion};
     use crate::management::facts::{Backup, LockState, NodeRequest};
     use crate::session::facts::ConnectionFacts;
-    use crate::storage::file::File;
-    use crate::storage::request::{LargeCompletion, PageCompletion};
 
     impl Engine {
         /// The former name of [`Engine::take_node_requests`].
@@ -206,15 +209,15 @@ pub(crate) mod settings {
     }
 }
 
-pub(crate) mod storage {
-    use crate::storage::record::Key;
-    use crate::storage::request::{Request, Segment};
-    use crate::storage::{Liveness, Storage};
+pub(crate) mod journal {
+    use crate::journal::record::Key;
+    use crate::journal::request::{Request, Segment};
+    use crate::journal::{Liveness, Storage};
 
     #[deprecated(note = "use ReceivedUnits")]
-    pub use crate::storage::ReceivedUnits as Stretch;
+    pub use crate::journal::ReceivedUnits as Stretch;
     #[deprecated(note = "use StreamError")]
-    pub use crate::storage::StreamError as Foreign;
+    pub use crate::journal::StreamError as Foreign;
 
     #[doc(hidden)]
     impl Storage {

@@ -7,9 +7,9 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, LargeId, MessageId, QueueId, Ticket};
 
 use crate::capacity::release_capacity;
+use crate::journal::Position;
+use crate::journal::record::{PagePlace, Record};
 use crate::keys::ConsumerKey;
-use crate::storage::Position;
-use crate::storage::record::{PagePlace, Record};
 
 /// An effect that waits at the [`Gate`].
 #[derive(Clone, Debug)]

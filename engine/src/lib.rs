@@ -15,6 +15,7 @@ mod clients;
 mod cluster;
 mod compat;
 mod connector_url;
+pub mod journal;
 mod keys;
 
 mod delivery;
@@ -27,6 +28,7 @@ mod history;
 mod id_map;
 mod incident;
 pub mod large_message;
+mod links;
 pub mod management;
 pub mod merge;
 mod mirror;
@@ -46,7 +48,6 @@ pub mod session;
 pub mod settings;
 mod site;
 
-pub mod storage;
 mod store;
 pub mod terminus;
 mod tracer;

@@ -289,7 +289,7 @@ pub enum Notice {
     /// Recovery has ignored records that a former holder of the store wrote too late.
     LateTail {
         /// Which records.
-        tail: crate::storage::LateTail,
+        tail: crate::journal::LateTail,
         /// The directory with a copy of them, or why there is none.
         copy: Result<String, String>,
     },

@@ -13,7 +13,7 @@ use hind_model::ordered::OrderedSet;
 use crate::address::ledger::{Ledger, weight};
 use crate::address::wildcard::{AddressTree, Cursor};
 use crate::id_map::IdMap;
-use crate::storage::record::MessageRecord;
+use crate::journal::record::MessageRecord;
 
 /// The prefix of the addresses where Artemis stores retained messages and MQTT sessions. It is reserved, because Artemis
 /// would mistake a client's messages there for its own.

@@ -12,6 +12,11 @@ use smallvec::SmallVec;
 
 use crate::fate::Fate;
 use crate::gate::{Gate, Held};
+use crate::journal::Position;
+use crate::journal::record::{
+    DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, MessageRecord,
+    PagePlace, PagedRecord, Record, Route,
+};
 use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
 use crate::paging::store::page_for;
@@ -20,11 +25,6 @@ use crate::queue_operation::remove::remove_message;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::{Queues, State};
-use crate::storage::Position;
-use crate::storage::record::{
-    DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, MessageRecord,
-    PagePlace, PagedRecord, Record, Route,
-};
 use crate::store::Store;
 use crate::store::mirror_spans::note_span;
 use crate::tracer::Tracer;

@@ -20,8 +20,8 @@ use hind_model::trace::{
 };
 
 use crate::fate::{Counter, Fate};
+use crate::journal::Position;
 use crate::queue::Queue;
-use crate::storage::Position;
 
 /// The entries of [`Tracer::steps`], and of [`Tracer::storing`].
 const REMEMBERED_MAX: usize = 65_536;

@@ -6,9 +6,9 @@ use hind_model::id::ConnectionId;
 use hind_model::time::Now;
 use smallvec::SmallVec;
 
+use crate::journal::Storage;
+use crate::journal::record::Record;
 use crate::notice::Notice;
-use crate::storage::Storage;
-use crate::storage::record::Record;
 
 /// The context of one call of the engine: the time, the storage and the output buffers. The node owns the storage, so that
 /// normal operation, recovery and a backup change durable state in one place.

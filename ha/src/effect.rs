@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use hind_engine::engine::Turn;
+use hind_engine::journal::Storage;
+use hind_engine::journal::request::Request;
 use hind_engine::management::host::HostRequest;
 use hind_engine::notice::Notice;
-use hind_engine::storage::Storage;
-use hind_engine::storage::request::Request;
 use hind_model::event::Event;
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::outgoing;

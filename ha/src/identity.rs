@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A broker's identity, epoch history and promises: the content of `node.state`, the one small file beside the journal.
 //!
-//! The fields are those of `ha/PROTOCOL.md`, §2; the bytes are in `engine/src/storage/FORMAT.md`, "node.state". The
+//! The fields are those of `ha/PROTOCOL.md`, §2; the bytes are in `engine/src/journal/FORMAT.md`, "node.state". The
 //! host replaces the file as a whole, so that it is never half-written: what does not verify is damage.
 
 use std::fmt;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::history::{History, last_common};
-use hind_engine::storage::layout::{Reader, Sink};
-use hind_engine::storage::{Branch, Level, Manifest, Position};
+use hind_engine::journal::history::{History, last_common};
+use hind_engine::journal::layout::{Reader, Sink};
+use hind_engine::journal::{Branch, Level, Manifest, Position};
 
 pub use hind_model::ha::NodeId;
 

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 pub use hind_engine::flow_control::DiskSpace;
+use hind_engine::journal::request::Completion;
 use hind_engine::management::connection_router::RouterReport;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
 use hind_engine::management::host::{HostAnswer, HostState};
 use hind_engine::settings::reload::Reloadable;
-use hind_engine::storage::request::Completion;
 use hind_model::command::Command;
 use hind_model::ha::cluster::{ClusterConnection, ClusterUser};
 use hind_model::id::{ConnectionId, Ticket};

@@ -15,9 +15,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_engine::engine::{Engine, Turn};
+use hind_engine::journal::checksum::BodyChecksum;
+use hind_engine::journal::{Position, Storage};
 use hind_engine::management::facts::NodeRequest;
-use hind_engine::storage::checksum::BodyChecksum;
-use hind_engine::storage::{Position, Storage};
 use hind_engine::work;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;

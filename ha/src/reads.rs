@@ -3,8 +3,8 @@
 
 use std::collections::VecDeque;
 
-use hind_engine::storage::file::File;
-use hind_engine::storage::part::Part;
+use hind_engine::journal::file::File;
+use hind_engine::journal::part::Part;
 
 use crate::effect::Effects;
 use crate::peer::LinkId;

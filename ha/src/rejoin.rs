@@ -6,9 +6,9 @@
 //! read ─▶ copy ─▶ list ─▶ cut ─▶ the node restarts
 //! ```
 
+use hind_engine::journal::request::{Request, Segment};
+use hind_engine::journal::{Content, Manifest, Position, Storage};
 use hind_engine::state::State;
-use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Content, Manifest, Position, Storage};
 
 use crate::effect::Effects;
 use crate::event::{HaEvent, Integrity};
@@ -203,7 +203,7 @@ fn drop_oldest(tails: &mut Vec<SetAside>, saved_max: Option<u32>) -> Vec<String>
 
 #[cfg(test)]
 mod tests {
-    use hind_engine::storage::{Branch, Position};
+    use hind_engine::journal::{Branch, Position};
 
     use super::*;
 

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_engine::engine::Engine;
+use hind_engine::journal::{Level, Storage};
 use hind_engine::management::facts::Backup;
-use hind_engine::storage::{Level, Storage};
 use hind_model::time::Instant;
 use hind_model::topology::Topology;
 

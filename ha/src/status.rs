@@ -2,8 +2,8 @@
 //! The state of a node in a few words, which a host publishes after every turn for health probes and metrics.
 
 use hind_engine::engine::summary::Summary;
+use hind_engine::journal::Position;
 use hind_engine::management::facts::Backup;
-use hind_engine::storage::Position;
 
 /// A node at the end of a turn. Taking it allocates nothing and does not depend on the amount of data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

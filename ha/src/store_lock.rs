@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_model::time::Instant;
 
 /// Whether the last holder of a shared store's lock lets the backup take over.

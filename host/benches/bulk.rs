@@ -15,8 +15,8 @@ use bytes::Bytes;
 use hind_acceptors::disk::Disk;
 use hind_acceptors::disk::bulk::Bulk;
 use hind_acceptors::options::{Directories, JournalOptions};
-use hind_engine::storage::Position;
-use hind_engine::storage::request::{
+use hind_engine::journal::Position;
+use hind_engine::journal::request::{
     Batch, Completion, LargeRequest, PageCompletion, PageRequest, Request, Segment, Write,
 };
 use hind_model::id::{LargeId, PageId};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::storage::record::{AddressRecord, QueueRecord};
+use hind_engine::journal::record::{AddressRecord, QueueRecord};
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};

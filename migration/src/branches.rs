@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hind_engine::storage::record::{
+use hind_engine::journal::record::{
     Heuristic, MessageRecord, PreparedRecord, PreparedSendRecord, Record,
 };
 use hind_model::address::name::split_fqqn;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::storage::record::{DuplicateIdRecord, Record};
+use hind_engine::journal::record::{DuplicateIdRecord, Record};
 use hind_model::address::name::QUALIFIER;
 
 use crate::Error;

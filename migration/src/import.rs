@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The steps of an import.
 
-use hind_engine::storage::record::Record;
+use hind_engine::journal::record::Record;
 use hind_model::id::MessageId;
 use hind_model::settings::{Clustered, EngineSettings};
 use rustc_hash::FxHashSet;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::storage::record::{MessageRecord, QueueRecord, Record};
+use hind_engine::journal::record::{MessageRecord, QueueRecord, Record};
 use hind_model::address::name::split_fqqn;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::message::Message;

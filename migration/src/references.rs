@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The queues that each journal message is on, from the updates of its record.
 
-use hind_engine::storage::record::Route;
+use hind_engine::journal::record::Route;
 use hind_model::id::QueueId;
 use smallvec::SmallVec;
 

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use hind_engine::storage::record::{AddressRecord, MessageRecord, Record};
+use hind_engine::journal::record::{AddressRecord, MessageRecord, Record};
 use hind_model::id::LargeId;
 
 /// How much of Artemis's data has been read.

@@ -222,7 +222,7 @@ fn the_version_flag_prints_the_first_line_of_the_version_command_with_level_and_
         first.starts_with(concat!("Hind ", env!("CARGO_PKG_VERSION"))),
         "{first}"
     );
-    let level = hind_engine::storage::Level::HIGHEST;
+    let level = hind_engine::journal::Level::HIGHEST;
     let commit = match env!("HIND_BUILT_FROM") {
         "" => String::new(),
         id => format!(" commit {id:.12}"),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the format level and the records of a data directory, as engine/src/storage/FORMAT.md describes them."""
+"""Reads the format level and the records of a data directory, as engine/src/journal/FORMAT.md describes them."""
 
 import functools
 import re

@@ -2,7 +2,7 @@
 //! Bugs put in on purpose, to prove that the checks would find them. Each is planted where the host meets the node, so
 //! that the broker under test is the very one that ships.
 
-use hind_engine::storage::request::Segment;
+use hind_engine::journal::request::Segment;
 
 use super::disk::journal;
 use super::feature::Features;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::request::{Batch, Completion, Request};
+use hind_engine::journal::request::{Batch, Completion, Request};
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
 use hind_ha::{Node, Seed, Settings};

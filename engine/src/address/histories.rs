@@ -13,8 +13,8 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::offset_owners::OffsetOwners;
 use super::pages::{Page, Pages};
-use crate::storage::Liveness;
-use crate::storage::record::{
+use crate::journal::Liveness;
+use crate::journal::record::{
     EntryContent, HistoryBounds, HistoryEntry, HistoryId, HistoryPage, HistoryPlace, HistoryRecord,
     Key, PagePlace, StoredOffset,
 };

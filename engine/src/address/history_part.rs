@@ -3,8 +3,8 @@
 
 use std::collections::VecDeque;
 
-use crate::storage::index_set::IndexSet;
-use crate::storage::record::{HistoryId, IndexPoint};
+use crate::journal::index_set::IndexSet;
+use crate::journal::record::{HistoryId, IndexPoint};
 
 /// The least bytes between two points of the index. A seek reads at most this much in vain.
 const SPACING: u64 = 128 * 1024;

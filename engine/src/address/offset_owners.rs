@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::id::QueueId;
 use hind_model::ordered::OrderedMap;
 
-use crate::storage::record::{HistoryId, OffsetOwner};
+use crate::journal::record::{HistoryId, OffsetOwner};
 
 /// By the ids of the stored offsets.
 ///

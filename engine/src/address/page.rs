@@ -10,8 +10,8 @@ use smallvec::SmallVec;
 
 use super::history_part::HistoryPart;
 use super::origins::Origins;
-use crate::storage::index_set::IndexSet;
-use crate::storage::record::{Mark, MessageRecord, PageRecord, Route, Share};
+use crate::journal::index_set::IndexSet;
+use crate::journal::record::{Mark, MessageRecord, PageRecord, Route, Share};
 
 /// The life cycle of a page's file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -12,9 +12,9 @@ use hind_model::id::{AddressId, LargeId, PageId, QueueId};
 use hind_model::message::Message;
 
 use crate::body_references::References;
-use crate::storage::Liveness;
-use crate::storage::file::FIRST_HISTORY_PAGE;
-use crate::storage::record::{
+use crate::journal::Liveness;
+use crate::journal::file::FIRST_HISTORY_PAGE;
+use crate::journal::record::{
     Key, Mark, MessageRecord, PagePlace, PageRecord, PagedRecord, Route, Share,
 };
 

@@ -17,8 +17,8 @@ use super::paging::Paging;
 use super::wildcard::AddressTree;
 use crate::id_map::{IdMap, IndexedMap};
 use crate::incident::{Incident, Incidents};
+use crate::journal::record::AddressRecord;
 use crate::notice::RateLimitedCondition;
-use crate::storage::record::AddressRecord;
 
 /// One address: its journal record, its queues, and its run-time state.
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use hind_model::json::Json;
 use hind_model::site::mirror::{Action, Extension, MirrorEvent, Traits};
 
 use super::queue_json::to_json;
+use crate::journal::record::AddressRecord;
 use crate::queue::Queue;
-use crate::storage::record::AddressRecord;
 use crate::store::Store;
 use crate::store::facts::Subject;
 use crate::store::mirrors::{Announcement, highest_received, stage_event};

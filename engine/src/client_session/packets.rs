@@ -6,7 +6,7 @@ use hind_model::ordered::OrderedSet;
 use rustc_hash::FxHashMap;
 
 use crate::id_map::IdMap;
-use crate::storage::record::Flight;
+use crate::journal::record::Flight;
 
 /// Packet ids in use.
 ///

@@ -13,11 +13,11 @@ use rustc_hash::FxHashMap;
 use super::packets::Packets;
 use super::weight;
 use crate::id_map::{IdMap, IndexedMap};
-use crate::keys::ConsumerKey;
-use crate::storage::record::{
+use crate::journal::record::{
     ClientSessionRecord, Flight, Key, Record, SignedWill, SubscriptionRecord,
 };
-use crate::storage::{Liveness, Position};
+use crate::journal::{Liveness, Position};
+use crate::keys::ConsumerKey;
 
 /// The state of one MQTT session.
 #[derive(Debug)]

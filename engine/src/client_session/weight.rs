@@ -2,7 +2,7 @@
 //! Memory estimates for the limit on persistent sessions. Without it, clients that never reconnect under the same id
 //! would fill the memory.
 
-use crate::storage::record::{ClientSessionRecord, SubscriptionRecord};
+use crate::journal::record::{ClientSessionRecord, SubscriptionRecord};
 
 /// The estimated size of a session, in bytes.
 pub(super) fn of_session(record: &ClientSessionRecord) -> u64 {

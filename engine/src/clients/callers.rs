@@ -7,7 +7,7 @@ use hind_model::management::Caller;
 use hind_model::ordered::OrderedMap;
 
 use crate::failure::Failure;
-use crate::storage::Position;
+use crate::journal::Position;
 
 /// Operations and jobs know their originator by a [`ConnectionId`], so each query gets one that no connection has. It is not
 /// among the [`Clients`](super::Clients), and so appears in no count, list or notification.

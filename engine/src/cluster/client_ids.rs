@@ -18,10 +18,10 @@ use super::mqtt::{ADDRESS, SessionClaim};
 use super::notification::{self, DISTANCE};
 use crate::clients::Clients;
 use crate::clients::claimant::{decode_identity, encode_identity};
+use crate::journal::layout::Reader;
 use crate::paging::PageStore;
 use crate::session::Client;
 use crate::state::State;
-use crate::storage::layout::Reader;
 use crate::store::Store;
 use crate::turn::Turn;
 

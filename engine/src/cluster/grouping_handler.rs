@@ -17,10 +17,10 @@ use super::member::{Member, MemberId};
 use super::notification::{ADDRESS, DISTANCE};
 use super::outbound::{cluster_name, routing_name};
 use crate::clients::Clients;
+use crate::journal::record::{Record, Row, RowKey, Table};
 use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
-use crate::storage::record::{Record, Row, RowKey, Table};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -32,7 +32,7 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
-use crate::storage::Level;
+use crate::journal::Level;
 use binding::RemoteBinding;
 use feed::Feeds;
 use grouping::Grouping;

@@ -13,9 +13,9 @@ use super::Cluster;
 use super::binding::RemoteBinding;
 use super::outbound::is_announced;
 use super::retained::is_within;
+use crate::journal::record::QueueRecord;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
-use crate::storage::record::QueueRecord;
 
 /// The precedence of a queue that a session has left in the move of this time.
 pub(crate) fn retired(time: u64) -> i64 {

@@ -17,11 +17,11 @@ use super::binding::without_routes;
 use super::member::{Member, MemberId};
 use super::mqtt::{ADDRESS, Peer};
 use super::outbound::is_announced;
+use crate::journal::record::{ClusterEntry, MessageRecord, Record, Row, RowKey, Table};
 use crate::paging::PageStore;
 use crate::routed::Routed;
 use crate::state::State;
 use crate::state::cluster_entries::weight_of;
-use crate::storage::record::{ClusterEntry, MessageRecord, Record, Row, RowKey, Table};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -9,8 +9,8 @@ use hind_model::selector::Selector;
 use super::Cluster;
 use super::binding::{RemoteBinding, RemoteConsumers};
 use super::notification::{Announcement, Lifetime};
+use crate::journal::record::{Record, RemoteBindingRecord};
 use crate::settings::ClusteredSettings;
-use crate::storage::record::{Record, RemoteBindingRecord};
 use crate::store::Store;
 use crate::turn::Turn;
 

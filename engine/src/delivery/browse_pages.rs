@@ -8,14 +8,14 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
 use super::Consumers;
+use crate::journal::page::Entries;
+use crate::journal::record::{LastAddress, PagePlace};
 use crate::keys::ConsumerKey;
 use crate::paging::chunk::PageChunk;
 use crate::paging::intake::origin_of;
 use crate::paging::{Depager, Reader};
 use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;
-use crate::storage::page::Entries;
-use crate::storage::record::{LastAddress, PagePlace};
 use crate::store::Store;
 use crate::turn::Turn;
 

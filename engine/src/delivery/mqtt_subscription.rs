@@ -9,9 +9,9 @@ use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
 use hind_model::security::permissions::Permission;
 
 use crate::clients::Clients;
+use crate::journal::record::{Record, SubscriptionRecord};
 use crate::keys::SessionKey;
 use crate::routing::Router;
-use crate::storage::record::{Record, SubscriptionRecord};
 use crate::store::Store;
 use crate::store::facts::Fact;
 use crate::turn::Turn;

@@ -15,6 +15,7 @@ use hind_model::trace::Settlement;
 use crate::clients::Clients;
 use crate::fate::{DeadReason, Fate};
 use crate::incident::{Incident, REDELIVERIES};
+use crate::journal::record::{Mark, Record};
 use crate::keys::QueuedMessage;
 use crate::notice::Notice;
 use crate::queue_operation::remove::remove_messages;
@@ -26,7 +27,6 @@ use crate::routing::undelivered::{
 use crate::routing::{Router, Target};
 use crate::session::transaction::Operation;
 use crate::state::State;
-use crate::storage::record::{Mark, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

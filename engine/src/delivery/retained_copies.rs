@@ -9,12 +9,12 @@ use hind_model::ordered::OrderedMap;
 
 use super::Consumers;
 use crate::address::wildcard::Cursor;
+use crate::journal::record::Record;
 use crate::routed::Routed;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
 use crate::routing::{Router, Target};
 use crate::state::State;
-use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
 /// The queue length at which copying pauses.

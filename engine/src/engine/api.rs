@@ -11,6 +11,10 @@ use hind_model::xa::XaError;
 
 use super::Engine;
 use crate::address::divert::Diverts;
+use crate::journal::Level;
+use crate::journal::file::File;
+use crate::journal::record::merged::Progress;
+use crate::journal::record::{Heuristic, Record};
 use crate::management::connection_router::RouterReport;
 use crate::management::facts::{Backup, LockState, NodeRequest};
 use crate::management::host::{HostAnswer, HostState};
@@ -19,10 +23,6 @@ use crate::merge::{Item, Tail};
 use crate::queue::update::QueueUpdate;
 use crate::queue_operation::pause::{pause_address, pause_queue, resume_address, resume_queue};
 use crate::queue_operation::update::{reset_group, update_queue};
-use crate::storage::Level;
-use crate::storage::file::File;
-use crate::storage::record::merged::Progress;
-use crate::storage::record::{Heuristic, Record};
 use crate::store::facts::Fact;
 use crate::turn::Turn;
 

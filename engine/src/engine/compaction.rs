@@ -2,7 +2,7 @@
 //! Writes the live records of the oldest journal segment again. The journal chooses them; the state supplies their content.
 
 use super::Engine;
-use crate::storage::record::Key;
+use crate::journal::record::Key;
 use crate::turn::Turn;
 
 impl Engine {

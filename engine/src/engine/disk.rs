@@ -6,11 +6,11 @@ use hind_model::id::PageId;
 
 use super::Engine;
 use crate::flow_control::DiskSpace;
+use crate::journal::request::{LargeCompletion, PageCompletion};
 use crate::notice::Notice;
 use crate::paging::Reader;
 use crate::paging::chunk::PageChunk;
 use crate::paging::damage::skip_unreadable;
-use crate::storage::request::{LargeCompletion, PageCompletion};
 use crate::turn::Turn;
 
 impl Engine {

@@ -6,11 +6,11 @@ use hind_model::event::Refusal;
 use super::FlowControl;
 use super::disk_headroom::Headroom;
 use crate::clients::Clients;
+use crate::journal::{Scarcity, Storage};
 use crate::notice::DiskLimit;
 use crate::paging::PageStore;
 use crate::session::transaction::Transaction;
 use crate::state::State;
-use crate::storage::{Scarcity, Storage};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -8,11 +8,11 @@ use hind_model::ordered::OrderedSet;
 
 use super::FlowControl;
 use crate::clients::Clients;
+use crate::journal::Scarcity;
 use crate::notice::{DiskLimit, Notice};
 use crate::paging::PageStore;
 use crate::settings::Settings;
 use crate::state::State;
-use crate::storage::Scarcity;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -12,14 +12,14 @@ use hind_model::id::PageId;
 use hind_model::message::Message;
 
 use crate::address::histories::History;
+use crate::journal::page::Entries;
+use crate::journal::record::{HistoryId, LastAddress, StoredOffset};
 use crate::notice::Notice;
 use crate::notice::history::HistoryEvent;
 use crate::paging::chunk::PageChunk;
 use crate::paging::{Depager, Reader};
 use crate::queue::page_cursor::Place;
 use crate::state::State;
-use crate::storage::page::Entries;
-use crate::storage::record::{HistoryId, LastAddress, StoredOffset};
 use crate::store::Store;
 use crate::turn::Turn;
 

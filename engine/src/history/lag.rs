@@ -7,8 +7,8 @@ use hind_model::history::settings::HistorySettings;
 
 use super::offsets::reader_of;
 use crate::address::histories::History;
+use crate::journal::record::StoredOffset;
 use crate::routing::plan::is_read_as_stream;
-use crate::storage::record::StoredOffset;
 use crate::store::Store;
 
 /// Retention is near from this percentage on.

@@ -8,10 +8,10 @@ use hind_model::id::ConnectionId;
 use hind_model::security::rights::OwnershipPolicy;
 
 use super::cursor::Cursor;
+use crate::journal::Level;
+use crate::journal::record::{HistoryId, HistoryRecord, OffsetOwner, Record, StoredOffset};
 use crate::paging::history::WEIGHT_MAX;
 use crate::queue::Queue;
-use crate::storage::Level;
-use crate::storage::record::{HistoryId, HistoryRecord, OffsetOwner, Record, StoredOffset};
 use crate::store::Store;
 use crate::turn::Turn;
 

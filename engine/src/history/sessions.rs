@@ -11,13 +11,13 @@ use hind_model::ordered::OrderedMap;
 use super::cursor::Cursor;
 use super::offsets::{change_owner, store_offset};
 use super::streams::Streams;
+use crate::journal::file::is_history;
+use crate::journal::record::{
+    Flight, HistoryId, HistoryRecord, PagePlace, Record, StoredOffset, SubscriptionRecord,
+};
 use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
 use crate::state::State;
-use crate::storage::file::is_history;
-use crate::storage::record::{
-    Flight, HistoryId, HistoryRecord, PagePlace, Record, StoredOffset, SubscriptionRecord,
-};
 use crate::store::Store;
 use crate::turn::Turn;
 

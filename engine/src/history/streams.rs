@@ -21,6 +21,7 @@ use super::access::DeniedQueues;
 use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
 use super::offsets::reader_of;
 use super::sessions::Interrupted;
+use crate::journal::record::{HistoryId, HistoryRecord, Record, StoredOffset};
 use crate::keys::QueuedMessage;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
@@ -28,7 +29,6 @@ use crate::paging;
 use crate::paging::Depager;
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
-use crate::storage::record::{HistoryId, HistoryRecord, Record, StoredOffset};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -19,10 +19,10 @@ use hind_model::ordered::OrderedMap;
 
 use crate::clients::Clients;
 use crate::gate::Held;
+use crate::journal::request::{LargeCompletion, LargeRequest, Request};
 use crate::keys::UploadKey;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::state::State;
-use crate::storage::request::{LargeCompletion, LargeRequest, Request};
 use crate::store::Store;
 use crate::turn::Turn;
 use download::Read;

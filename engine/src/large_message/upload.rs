@@ -16,13 +16,13 @@ use super::LargeMessages;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::note_dropped;
+use crate::journal::large_message::{Piece, Writer};
+use crate::journal::request::{LargeRequest, Request};
 use crate::keys::UploadKey;
 use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::session::role::Role;
 use crate::session::transfer::{Stage, Upload};
-use crate::storage::large_message::{Piece, Writer};
-use crate::storage::request::{LargeRequest, Request};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -11,8 +11,8 @@ use super::facts::NodeRequest;
 use super::handler::{Handler, operation};
 use super::host::HostRequest;
 use super::operation::{Attribute, Call, Outcome};
-use crate::storage::Level;
-use crate::storage::record::{ClusterEntry, Record, Row, RowKey, Table};
+use crate::journal::Level;
+use crate::journal::record::{ClusterEntry, Record, Row, RowKey, Table};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -14,6 +14,7 @@ use hind_model::message::{Message, properties};
 
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
+use crate::journal::record::Record;
 use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
 use crate::paging::admission::drops;
@@ -26,7 +27,6 @@ use crate::routing::plan::Arrival;
 use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
 use crate::routing::{Router, Target};
 use crate::state::State;
-use crate::storage::record::Record;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -5,12 +5,12 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SettingId};
 
 use crate::additions::Additions;
-use crate::routing::Router;
-use crate::routing::deploy::Deployment;
-use crate::storage::Level;
-use crate::storage::record::{
+use crate::journal::Level;
+use crate::journal::record::{
     ClusterEntry, Record, Row, RowKey, SettingKind, SettingRecord, Table,
 };
+use crate::routing::Router;
+use crate::routing::deploy::Deployment;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -13,9 +13,9 @@ use hind_model::settings::ClusterSettings;
 use crate::bridge::group_name;
 use crate::connector_url;
 use crate::failure::Failure;
+use crate::journal::record::{ClusterEntry, Record, Row, SettingKind, SettingRecord};
 use crate::settings::bridge_json::{self, References};
 use crate::settings::{address_json, divert_json, security_json};
-use crate::storage::record::{ClusterEntry, Record, Row, SettingKind, SettingRecord};
 
 fn record(id: SettingId, kind: SettingKind, name: &str, value: &Json) -> Record {
     Record::Setting(SettingRecord {

@@ -17,14 +17,14 @@ use bytes::{Bytes, BytesMut};
 use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
 use hind_model::message::LargeBody;
 
-use crate::storage::index_set::IndexSet;
-use crate::storage::layout::{Reader, Sink};
-use crate::storage::record::{MergedRecord, Neighbours, Record, kind, level_2};
-use crate::storage::{Branch, Level, Position};
+use crate::journal::index_set::IndexSet;
+use crate::journal::layout::{Reader, Sink};
+use crate::journal::record::{MergedRecord, Neighbours, Record, kind, level_2};
+use crate::journal::{Branch, Level, Position};
 
 #[doc(hidden)]
 pub use crate::compat::merge::*;
-pub use crate::storage::record::merged::Progress;
+pub use crate::journal::record::merged::Progress;
 pub use source::{Consumed, MergeSource, Step};
 pub use target::{MergeCounts, MergeTarget, PARKED};
 
@@ -213,8 +213,8 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::journal::record::{CommitPart, PartKind};
     use crate::state::commit_part::BranchName;
-    use crate::storage::record::{CommitPart, PartKind};
 
     #[test]
     fn a_part_is_sent_in_the_form_that_the_peer_reads() {

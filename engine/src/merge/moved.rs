@@ -17,13 +17,13 @@ use super::target::MergeTarget;
 use crate::client_session::STAGING;
 use crate::cluster::destination::{Destination, remote_ids};
 use crate::cluster::notification::Announcement;
+use crate::journal::record::{QueueRecord, Record, RemoteBindingRecord};
 use crate::roaming::unwrap_message;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::cluster::reroute::Rerouting;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
-use crate::storage::record::{QueueRecord, Record, RemoteBindingRecord};
 use crate::turn::Turn;
 
 /// The source's remote bindings, by the name of the member's store-and-forward queue and the member's id.

@@ -12,15 +12,15 @@ use smallvec::SmallVec;
 use super::target::history_address;
 use super::{Item, branches, duplicates, moved, sessions};
 use crate::address::page::Stage;
-use crate::queue::Queue;
-use crate::state::State;
-use crate::storage::file::FIRST_HISTORY_PAGE;
-use crate::storage::page::Entries;
-use crate::storage::record::merged::Progress;
-use crate::storage::record::{
+use crate::journal::file::FIRST_HISTORY_PAGE;
+use crate::journal::page::Entries;
+use crate::journal::record::merged::Progress;
+use crate::journal::record::{
     DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, LastAddress,
     MessageRecord, PagePlace, PagedRecord, Record, Route,
 };
+use crate::queue::Queue;
+use crate::state::State;
 
 /// The maximum number of message ids in one [`Item::Left`].
 const IDS_PER_ITEM: usize = 100_000;

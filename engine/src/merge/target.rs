@@ -16,6 +16,12 @@ use super::{Item, Tail};
 use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::cluster::Cluster;
 use crate::fate::Fate;
+use crate::journal::index_set::IndexSet;
+use crate::journal::record::merged::Progress;
+use crate::journal::record::{
+    AddressRecord, DuplicateIdRecord, EntryContent, HistoryEntry, HistoryRecord, MergedRecord,
+    MessageRecord, PagePlace, QueueRecord, Record, Route,
+};
 use crate::keys::QueuedMessage;
 use crate::queue::Place;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
@@ -27,12 +33,6 @@ use crate::routing::{Router, Target};
 use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
-use crate::storage::index_set::IndexSet;
-use crate::storage::record::merged::Progress;
-use crate::storage::record::{
-    AddressRecord, DuplicateIdRecord, EntryContent, HistoryEntry, HistoryRecord, MergedRecord,
-    MessageRecord, PagePlace, QueueRecord, Record, Route,
-};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

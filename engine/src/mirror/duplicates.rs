@@ -7,8 +7,8 @@ use crc32c::crc32c_append;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 use smallvec::SmallVec;
 
+use crate::journal::record::{DuplicateIdRecord, Record};
 use crate::session::bridge_id_cache::CACHES_MAX;
-use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::store::Store;
 use crate::store::mirrors::{CACHE_PREFIX, cache_of};
 use crate::turn::{Turn, Unit};

@@ -17,12 +17,12 @@ use super::reader::Read;
 use super::target::Holders;
 use super::{Applied, Mirrors, log, mqtt};
 use crate::clients::Clients;
+use crate::journal::Level;
+use crate::journal::record::{Row, RowKey};
 use crate::keys::SessionKey;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::routing::{Router, standby};
-use crate::storage::Level;
-use crate::storage::record::{Row, RowKey};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -12,8 +12,8 @@ use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
+use crate::journal::record::PagePlace;
 use crate::paging::Depager;
-use crate::storage::record::PagePlace;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -32,13 +32,13 @@ use link::Link;
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::clients::Clients;
+use crate::journal::Level;
 use crate::mirror::source::{forget_others, review_sync};
 use crate::notice::Notice;
 use crate::notice::site::{MirrorNotice, SiteEvent};
 use crate::paging::Depager;
 use crate::routing::Router;
 use crate::routing::mirror::release_events;
-use crate::storage::Level;
 use crate::store::Store;
 use crate::store::mirror_spans::restore_spans;
 use crate::turn::Turn;

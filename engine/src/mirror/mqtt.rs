@@ -19,14 +19,14 @@ use hind_model::site::mirror::{
 
 use crate::client_session::ClientSession;
 use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::journal::layout::{Reader, Sink};
+use crate::journal::record::{Neighbours, Record, SubscriptionRecord, kind};
 use crate::mqtt_session::attach::set_session_timers;
 use crate::mqtt_session::unsubscribe::drop_subscription;
 use crate::queue::Queue;
 use crate::routing::Router;
 use crate::routing::mirror::{To, repetition, send_event};
 use crate::routing::retain::retain;
-use crate::storage::layout::{Reader, Sink};
-use crate::storage::record::{Neighbours, Record, SubscriptionRecord, kind};
 use crate::store::Store;
 use crate::store::mirror_mqtt::{MqttChange, MqttItem};
 use crate::store::mirrors::stage_event;

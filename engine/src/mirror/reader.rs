@@ -8,10 +8,10 @@ use hind_model::id::{PageId, QueueId};
 use hind_model::message::Message;
 
 use crate::address::pages::Page;
+use crate::journal::page::Entries;
+use crate::journal::record::{LastAddress, PagePlace};
 use crate::paging::{Depager, Reader};
 use crate::queue::page_cursor::Place;
-use crate::storage::page::Entries;
-use crate::storage::record::{LastAddress, PagePlace};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -13,6 +13,7 @@ use super::log;
 use super::reader::is_pending;
 use crate::delivery::redelivery::expire_message;
 use crate::fate::{Counter, Fate};
+use crate::journal::record::{PagePlace, PendingAcknowledgement, Record, Row, RowKey, Table};
 use crate::keys::QueuedMessage;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
@@ -21,7 +22,6 @@ use crate::queue::Place;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routed::Chosen;
 use crate::routing::Router;
-use crate::storage::record::{PagePlace, PendingAcknowledgement, Record, Row, RowKey, Table};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -7,8 +7,8 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
 use super::reader::{PageReader, Read, Step, is_pending};
+use crate::journal::record::PagePlace;
 use crate::paging::Depager;
-use crate::storage::record::PagePlace;
 use crate::store::Store;
 use crate::turn::Turn;
 

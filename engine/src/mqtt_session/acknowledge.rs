@@ -7,9 +7,9 @@ use hind_model::id::{ClientSessionId, ConnectionId, PacketId};
 use crate::audit_log::messages::audit_acknowledged;
 use crate::clients::Clients;
 use crate::fate::Fate;
+use crate::journal::record::Record;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::queue_operation::remove::{remove_in_flight, remove_message};
-use crate::storage::record::Record;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

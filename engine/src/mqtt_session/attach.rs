@@ -37,6 +37,7 @@ use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
 use crate::history::sessions::{is_of_stream, is_read_again};
+use crate::journal::record::{Flight, Record, SignedWill, SubscriptionRecord};
 use crate::keys::{QueuedMessage, SessionKey};
 use crate::paging::intake::check_expiry_at;
 use crate::queue_operation::Purges;
@@ -45,7 +46,6 @@ use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routing::Router;
 use crate::routing::address_stamps::prepare_will;
-use crate::storage::record::{Flight, Record, SignedWill, SubscriptionRecord};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

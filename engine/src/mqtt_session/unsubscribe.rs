@@ -7,9 +7,9 @@ use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId};
 use crate::bindings::delete_queue;
 use crate::delivery::consumer::close_consumer;
 use crate::history::sessions::offset_removal;
+use crate::journal::record::{Record, SubscriptionRecord};
 use crate::queue_operation::Purges;
 use crate::routing::Router;
-use crate::storage::record::{Record, SubscriptionRecord};
 use crate::turn::{Turn, Unit};
 
 /// Closes a consumer, and removes its stored subscription.

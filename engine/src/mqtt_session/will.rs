@@ -8,11 +8,11 @@ use hind_model::id::{ClientSessionId, ConnectionId};
 
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
+use crate::journal::record::{Record, SignedWill};
 use crate::routing::Router;
 use crate::routing::address_stamps::stamp_will;
 use crate::routing::send::Sender;
 use crate::session::Session;
-use crate::storage::record::{Record, SignedWill};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -7,13 +7,13 @@ use hind_model::ordered::OrderedSet;
 use super::Depager;
 use super::depage::{Pass, end_read};
 use crate::fate::Fate;
+use crate::journal::record::PagePlace;
+use crate::journal::request::{PageRequest, Request};
 use crate::keys::QueuedMessage;
 use crate::notice::Notice;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::remove::remove_paged;
 use crate::state::State;
-use crate::storage::record::PagePlace;
-use crate::storage::request::{PageRequest, Request};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -19,12 +19,12 @@ use super::search::skip_summarized;
 use super::sieve::{Sieve, useful_length};
 use super::store::stop_paging_if_done;
 use crate::address::pages::Page;
+use crate::journal::page::Entries;
+use crate::journal::record::{LastAddress, MessageRecord};
 use crate::paging::Reader;
 use crate::paging::chunk::PageChunk;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::state::State;
-use crate::storage::page::Entries;
-use crate::storage::record::{LastAddress, MessageRecord};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -18,16 +18,16 @@ use crate::address::histories::{History, HistoryLink, OpenPage};
 use crate::address::pages::{Page, Stage};
 use crate::address::registry::Address;
 use crate::gate::Held;
+use crate::journal::Level;
+use crate::journal::file::FIRST_HISTORY_PAGE;
+use crate::journal::record::{
+    HistoryBounds, HistoryId, HistoryPlace, HistoryRecord, PagePlace, Record,
+};
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
-use crate::storage::Level;
-use crate::storage::file::FIRST_HISTORY_PAGE;
-use crate::storage::record::{
-    HistoryBounds, HistoryId, HistoryPlace, HistoryRecord, PagePlace, Record,
-};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -14,7 +14,7 @@ use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::packet_id::reserve_again;
 use crate::state::State;
 
-use crate::storage::record::{Mark, MessageRecord, PagePlace};
+use crate::journal::record::{Mark, MessageRecord, PagePlace};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -22,9 +22,9 @@ use std::sync::Arc;
 use hind_model::id::{AddressId, PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
+use crate::journal::page::Appender;
 use crate::keys::ConsumerKey;
 use crate::queue::page_cursor::Purpose;
-use crate::storage::page::Appender;
 use read::{ReadQueue, Retries};
 
 /// The write side of paging: the page files that are open or being sealed.

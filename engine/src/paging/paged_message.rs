@@ -7,7 +7,7 @@ use hind_model::id::{MessageId, QueueId};
 use hind_model::message::Message;
 
 use super::intake::{evict, leave_until, mark_of_absent, position_of};
-use crate::storage::record::{Mark, PagePlace, Record};
+use crate::journal::record::{Mark, PagePlace, Record};
 use crate::store::Store;
 use crate::turn::Turn;
 

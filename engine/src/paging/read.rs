@@ -10,11 +10,11 @@ use hind_model::time::Instant;
 
 use super::store::address_of;
 use super::{Depager, Read};
+use crate::journal::request::{PageRequest, Request};
 use crate::notice::Notice;
 use crate::paging::Reader;
 use crate::queue::page_cursor::Place;
 use crate::state::State;
-use crate::storage::request::{PageRequest, Request};
 use crate::turn::Turn;
 
 /// The delays before the retries of a failed read.

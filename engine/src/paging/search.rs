@@ -7,10 +7,10 @@ use super::depage::{Pass, next_place};
 use super::depage_limit::depage_window;
 use super::intake::evict;
 use super::sieve::search_budget;
+use crate::journal::record::Mark;
 use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;
 use crate::queue::page_cursor::Purpose;
-use crate::storage::record::Mark;
 use crate::store::Store;
 
 /// Prepares the search that reads at `place` next, and moves it past the blocks that have nothing for it. Returns whether it has

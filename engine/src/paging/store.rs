@@ -16,12 +16,12 @@ use crate::address::histories::HistoryLink;
 use crate::address::pages::{Page, Stage};
 use crate::address::paging::Paging;
 use crate::clients::Clients;
+use crate::journal::page::{Appender, PageHeader};
+use crate::journal::record::PagePlace;
+use crate::journal::request::{PageRequest, Request};
 use crate::notice::Notice;
 use crate::queue_operation::ring::trim_ring_pages;
 use crate::state::State;
-use crate::storage::page::{Appender, PageHeader};
-use crate::storage::record::PagePlace;
-use crate::storage::request::{PageRequest, Request};
 use crate::store::Store;
 use crate::turn::Turn;
 

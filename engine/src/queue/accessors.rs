@@ -18,8 +18,8 @@ use super::page_cursor::PageCursor;
 use super::pause::Pauses;
 use super::tally::{Counters, Tally};
 use super::{Entry, Queue};
+use crate::journal::record::QueueRecord;
 use crate::keys::ConsumerKey;
-use crate::storage::record::QueueRecord;
 
 impl Queue {
     /// The queue's id.

@@ -12,8 +12,8 @@ use hind_model::selector::{Fields, Value};
 use super::dispatch::{Dispatched, Guarded};
 use super::{Place, Queue};
 use crate::client_session::ClientSessions;
+use crate::journal::record::{Flight, Record};
 use crate::keys::ConsumerKey;
-use crate::storage::record::{Flight, Record};
 
 /// How one delivery is settled.
 enum Terms {

@@ -12,7 +12,7 @@ use hind_model::message::{Message, Qos};
 use super::Queue;
 use super::deliver::qos_of;
 use crate::client_session::ClientSessions;
-use crate::storage::record::Flight;
+use crate::journal::record::Flight;
 
 impl Queue {
     /// Delivers a message to the only consumer of an empty queue. `None`: the message must be enqueued instead.

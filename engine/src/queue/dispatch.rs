@@ -10,8 +10,8 @@ use super::depage_limit::Window;
 use super::roster::Rank;
 use super::standby::Standby;
 use crate::client_session::ClientSessions;
+use crate::journal::record::Record;
 use crate::keys::ConsumerKey;
-use crate::storage::record::Record;
 
 /// The most deliveries in one round of dispatch.
 const DELIVERIES_MAX: usize = 2_048;

@@ -7,7 +7,7 @@ use hind_model::id::{ConnectionId, MessageId};
 use hind_model::message::Message;
 
 use super::{Place, Queue};
-use crate::storage::record::PagePlace;
+use crate::journal::record::PagePlace;
 
 /// One message on one queue.
 #[derive(Clone, Debug)]

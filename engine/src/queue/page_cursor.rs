@@ -14,8 +14,8 @@ use super::page_summary::PageSummaries;
 use super::read_ahead::ReadAhead;
 use super::reserved::Reserved;
 use crate::address::ledger::Ledger;
+use crate::journal::record::PagePlace;
 use crate::keys::ConsumerKey;
-use crate::storage::record::PagePlace;
 
 /// A read position in the pages of an address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]

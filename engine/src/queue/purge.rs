@@ -5,7 +5,7 @@ use hind_model::id::MessageId;
 
 use super::{Place, Queue};
 use crate::fate::Fate;
-use crate::storage::record::PagePlace;
+use crate::journal::record::PagePlace;
 
 impl Queue {
     /// Messages with consumers or in open transactions, and their places in pages.

@@ -9,8 +9,8 @@ use hind_model::ordered::OrderedMap;
 use super::page_cursor::Place as InPage;
 use super::{Place, Queue};
 use crate::address::ledger::Ledger;
+use crate::journal::record::PagePlace;
 use crate::keys::ConsumerKey;
-use crate::storage::record::PagePlace;
 
 /// The messages in memory that the page cursor has not reached. Only a consumer with a filter that has searched that
 /// far may receive one.

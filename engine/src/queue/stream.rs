@@ -5,8 +5,8 @@ use hind_model::id::{DeliveryId, MessageId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::Queue;
+use crate::journal::record::{PagePlace, StoredOffset};
 use crate::queue::ConsumerKey;
-use crate::storage::record::{PagePlace, StoredOffset};
 
 /// How far a stream consumer has got.
 #[derive(Debug, Default)]

@@ -7,10 +7,10 @@ use hind_model::message::Qos;
 
 use crate::clients::Clients;
 use crate::gate::Held;
+use crate::journal::record::{Flight, Record};
 use crate::keys::ConsumerKey;
 use crate::queue::Queue;
 use crate::queue::dispatch::Guarded;
-use crate::storage::record::{Flight, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

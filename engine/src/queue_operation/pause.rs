@@ -3,7 +3,7 @@
 
 use hind_model::id::{AddressId, QueueId};
 
-use crate::storage::record::Record;
+use crate::journal::record::Record;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -6,7 +6,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::remove::{erase_paged, remove_messages};
 use crate::fate::Fate;
-use crate::storage::record::{PagePlace, Record};
+use crate::journal::record::{PagePlace, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

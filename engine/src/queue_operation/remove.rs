@@ -5,10 +5,10 @@ use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
 use crate::fate::{Counter, Fate};
+use crate::journal::record::{Flight, HistoryRecord, PagePlace, Record};
 use crate::keys::QueuedMessage;
 use crate::plugin_log::log_acknowledged;
 use crate::queue::Queue;
-use crate::storage::record::{Flight, HistoryRecord, PagePlace, Record};
 use crate::store::Store;
 use crate::store::mirrors::{mirror_departure, mirror_removal};
 use crate::turn::{Turn, Unit};

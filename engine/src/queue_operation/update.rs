@@ -5,8 +5,8 @@ use hind_model::event::Refusal;
 use hind_model::id::QueueId;
 use hind_model::selector::Selector;
 
+use crate::journal::record::Record;
 use crate::queue::update::QueueUpdate;
-use crate::storage::record::Record;
 use crate::store::Store;
 use crate::store::facts::Subject;
 use crate::turn::Turn;

@@ -20,9 +20,9 @@ use super::stored::Stage;
 use super::target::Target;
 use crate::cluster::member::GRACE;
 use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::journal::record::Record;
 use crate::mqtt_session::ending::mark_expired;
 use crate::mqtt_session::takeover::{CLOSE_TIMEOUT, WaitingConnect};
-use crate::storage::record::Record;
 
 /// The client has connected to another node. That is void if it connects here afterwards.
 #[derive(Debug)]

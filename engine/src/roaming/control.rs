@@ -13,8 +13,8 @@ use crate::clients::claimant::{decode_identity, encode_identity};
 use crate::cluster::binding::without_routes;
 use crate::cluster::destination::Destination;
 use crate::cluster::mqtt::ADDRESS;
-use crate::storage::layout::{Reader, Sink};
-use crate::storage::record::{Neighbours, Record};
+use crate::journal::layout::{Reader, Sink};
+use crate::journal::record::{Neighbours, Record};
 
 /// Marks such a message. It holds the [`Envelope`] of a queued message, and is empty if the body holds it.
 const PROPERTY: &str = "_HIND_Session";

@@ -14,12 +14,12 @@ use hind_model::time::Instant;
 use super::control::{Access, Control, Envelope};
 use crate::client_session::sessions::ClientSession;
 use crate::cluster::member::Member;
+use crate::journal::Level;
 use crate::keys::QueuedMessage;
 use crate::mqtt_session::takeover::WaitingConnect;
 use crate::queue::Queue;
 use crate::routed::Routed;
 use crate::routing::Router;
-use crate::storage::Level;
 use crate::store::facts::Fact;
 use crate::turn::{Turn, Unit};
 

@@ -12,11 +12,11 @@ use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::client_session::sessions::ClientSession;
 use crate::delivery::mqtt_subscription::make_queue_durable;
 use crate::history::sessions::begin_after_move;
-use crate::queue::Queue;
-use crate::state::State;
-use crate::storage::record::{
+use crate::journal::record::{
     AddressRecord, ClientSessionRecord, QueueRecord, Record, SubscriptionRecord,
 };
+use crate::queue::Queue;
+use crate::state::State;
 
 /// A session with more subscriptions stays on its node, because its queues are retired and created in one turn.
 const SUBSCRIPTIONS_MAX: usize = 1_000;

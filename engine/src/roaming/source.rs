@@ -17,11 +17,11 @@ use super::stored::{Move, Stage};
 use crate::bindings::delete_queue;
 use crate::cluster::member::GRACE;
 use crate::cluster::precedence::{is_shared_address, retired};
+use crate::journal::record::Record;
 use crate::keys::QueuedMessage;
 use crate::mqtt_session::attach::set_session_timers;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::routed::Routed;
-use crate::storage::record::Record;
 
 /// How long the source still reports a session that has left as present. A lookup may have asked the target before it arrived.
 const LINGER: Duration = Duration::from_secs(2);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use hind_model::id::QueueId;
 
 use super::exchange::Exchange;
-pub(super) use crate::storage::record::{Move, MoveStage as Stage};
-use crate::storage::record::{Record, Row, RowKey};
+pub(super) use crate::journal::record::{Move, MoveStage as Stage};
+use crate::journal::record::{Record, Row, RowKey};
 
 impl Move {
     pub(super) fn is(&self, node: &str, time: u64) -> bool {

@@ -16,13 +16,13 @@ use crate::bindings::delete_queue;
 use crate::client_session::STAGING;
 use crate::cluster::member::{GRACE, Member};
 use crate::cluster::precedence::arriving;
+use crate::journal::record::{ClientSessionRecord, Flight, QueueRecord, Record};
 use crate::mqtt_session::attach::set_session_timers;
 use crate::mqtt_session::ending::mark_expired;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::routed::Routed;
 use crate::routing::cluster::forward::scheduled_time;
 use crate::routing::mirror::mirror_moved;
-use crate::storage::record::{ClientSessionRecord, Flight, QueueRecord, Record};
 use crate::turn::Unit;
 
 /// How far the source has come. After a restart the target asks again.

@@ -14,8 +14,8 @@ use hind_model::message::properties::{BRIDGE_DUPLICATE_ID, ROUTE_TO};
 use hind_model::message::{Message, Value};
 
 use crate::clients::Clients;
+use crate::journal::record::{DuplicateIdRecord, Record};
 use crate::session::bridge_id_cache::{CACHES_MAX, Stream, owner_prefix};
-use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -19,9 +19,9 @@ use crate::bindings::{
 };
 use crate::clients::Clients;
 use crate::cluster::outbound::reserve_for_feed;
+use crate::journal::record::{AddressRecord, Record};
 use crate::keys::SessionKey;
 use crate::state::State;
-use crate::storage::record::{AddressRecord, Record};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -11,10 +11,10 @@ use hind_model::settings::DivertDeployment;
 use super::Router;
 use crate::address::divert::{Divert, Diverts};
 use crate::bindings::ensure_address;
+use crate::journal::record::{SettingKind, SettingRecord};
 use crate::notice::Notice;
 use crate::settings::divert_json;
 use crate::state::State;
-use crate::storage::record::{SettingKind, SettingRecord};
 use crate::turn::Turn;
 
 impl Router<'_> {

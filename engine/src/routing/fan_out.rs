@@ -23,12 +23,12 @@ use super::plan::limit_expiration;
 use super::stamp::stamp_with;
 use crate::clients::Clients;
 use crate::id_map::IdMap;
+use crate::journal::Position;
 use crate::keys::SessionKey;
 use crate::queue::WithPublisher;
 use crate::queue_operation::purge::purge_returned;
 use crate::routed::{Chosen, Routed, deliver_directly};
 use crate::state::State;
-use crate::storage::Position;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -34,13 +34,13 @@ use crate::cluster::Cluster;
 use crate::fate::DeadReason;
 use crate::flow_control::FlowControl;
 use crate::incident::Incident;
+use crate::journal::record::Record;
 use crate::keys::SessionKey;
 use crate::notice::Notice;
 use crate::paging::admission::drops;
 use crate::queue::Queue;
 use crate::session::role::Role;
 use crate::state::State;
-use crate::storage::record::Record;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -12,10 +12,10 @@ use hind_model::settings::PluginOption::{
 use super::Router;
 use super::undelivered::{Cause, undelivered_settings};
 use crate::cluster::notification::TYPE;
+use crate::journal::record::AddressRecord;
 use crate::keys::ConsumerKey;
 use crate::plugin_log::{log_connection, log_delivered, log_expired};
 use crate::queue::Queue;
-use crate::storage::record::AddressRecord;
 use crate::store::Store;
 use crate::turn::Turn;
 

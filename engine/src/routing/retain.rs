@@ -11,8 +11,8 @@ use super::Router;
 use super::undelivered::{Cause, copy_of};
 use crate::cluster::Cluster;
 use crate::cluster::retained::{date_will, remember_expiry, supersede};
+use crate::journal::record::{MessageRecord, Record};
 use crate::routed::Routed;
-use crate::storage::record::{MessageRecord, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -15,12 +15,12 @@ use hind_model::message::{Message, properties};
 use super::{Router, Target};
 use crate::address::divert::{DivertDeployment, DivertRouting};
 use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
+use crate::journal::record::Record;
 use crate::queue::QueueUpdate;
 use crate::queue_operation::update::update_queue;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
 use crate::state::State;
-use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
 /// The default of `internal-naming-prefix`. Up to 0.4.0, the internal resources had it whatever the setting was.

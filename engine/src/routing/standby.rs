@@ -3,8 +3,8 @@
 
 use hind_model::id::QueueId;
 
+use crate::journal::record::Standing;
 use crate::routing::Router;
-use crate::storage::record::Standing;
 use crate::turn::Turn;
 
 /// Notes the source of a link. In a dual mirror each site decides on its own messages, so a take-over ends with its return.

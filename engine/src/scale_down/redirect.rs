@@ -20,11 +20,11 @@ use crate::bridge::Departed;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
+use crate::journal::record::StoredTarget;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::routing::Router;
 use crate::routing::cluster::members::MemberQueue;
-use crate::storage::record::StoredTarget;
 use crate::store::Store;
 use crate::turn::Turn;
 

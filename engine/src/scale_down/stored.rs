@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
 
+use crate::journal::record::{Row, RowKey, StoredTarget};
 use crate::state::State;
-use crate::storage::record::{Row, RowKey, StoredTarget};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -28,9 +28,9 @@ use hind_model::security::user::Identity;
 use hind_model::settings::matches::Principal;
 use hind_model::time::Instant;
 
+use crate::journal::Position;
 use crate::queue::scoped_name;
 use crate::settings::{ClusteredSettings, Settings};
-use crate::storage::Position;
 use bridge_id_cache::Stream;
 use facts::ConnectionFacts;
 use reserved::is_reserved;

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use hind_model::id::{AddressId, ConsumerId, DeliveryId, SessionId, Ticket};
 use hind_model::message::LargeBody;
 
-use crate::storage::large_message::Writer;
+use crate::journal::large_message::Writer;
 
 /// A large body being sent to a client. It references the body until its last window is read, even if the message is
 /// removed.

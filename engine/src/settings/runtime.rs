@@ -5,7 +5,7 @@
 use hind_model::id::SettingId;
 use hind_model::ordered::OrderedMap;
 
-use crate::storage::record::{SettingKind, SettingRecord};
+use crate::journal::record::{SettingKind, SettingRecord};
 
 /// The address settings, security settings and diverts that operators have created through management.
 ///

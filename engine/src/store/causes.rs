@@ -5,7 +5,7 @@ use hind_model::id::{ConnectionId, MessageId};
 use hind_model::time::Instant;
 
 use super::Store;
-use crate::storage::Position;
+use crate::journal::Position;
 use crate::turn::Turn;
 
 /// The latest record and the latest event that a connection has caused.

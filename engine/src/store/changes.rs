@@ -19,15 +19,15 @@ use crate::address::registry::Address;
 use crate::client_session::sessions::ClientSession;
 use crate::fate::Fate;
 use crate::incident::Incident;
+use crate::journal::record::{
+    HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, Route, SubscriptionRecord,
+};
+use crate::journal::{Liveness, Position};
 use crate::keys::ConsumerKey;
 use crate::queue::dispatch::{Dispatched, RoundLimits};
 use crate::queue::{Entry, Queue};
 use crate::session::transaction::Operation;
 use crate::settings::reload::Reloadable;
-use crate::storage::record::{
-    HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, Route, SubscriptionRecord,
-};
-use crate::storage::{Liveness, Position};
 use crate::turn::Turn;
 
 impl Store {

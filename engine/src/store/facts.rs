@@ -10,9 +10,9 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use crate::capacity::release_capacity;
+use crate::journal::record::{AddressRecord, QueueRecord};
 use crate::keys::ConsumerKey;
 use crate::queue::consumer::Consumer;
-use crate::storage::record::{AddressRecord, QueueRecord};
 use crate::store::state::State;
 
 /// Something that notifications, advisories, the cluster or other sites must learn of. It holds what they need, because its

@@ -4,7 +4,7 @@
 use hind_model::id::MessageId;
 
 use super::Store;
-use crate::storage::record::Record;
+use crate::journal::record::Record;
 use crate::turn::Turn;
 
 /// The number of ids that one journal record reserves.

@@ -7,7 +7,7 @@ use hind_model::address::name::split_fqqn;
 use hind_model::id::ClientSessionId;
 
 use super::Store;
-use crate::storage::record::Record;
+use crate::journal::record::Record;
 
 /// A part of MQTT's state, which is mirrored as a whole.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -5,9 +5,9 @@ use hind_model::id::{QueueId, SettingId};
 use std::sync::Arc;
 
 use super::Store;
+use crate::journal::record::{MirrorsRecord, Record, Runs, Standing};
 use crate::queue::standby::Standby;
 use crate::session::role::Role;
-use crate::storage::record::{MirrorsRecord, Record, Runs, Standing};
 use crate::turn::Turn;
 
 /// The most runs, and the most sources. A further one replaces the oldest.

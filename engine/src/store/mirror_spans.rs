@@ -10,7 +10,7 @@ use hind_model::site::mirror::MirrorId;
 
 use super::Store;
 use crate::address::pages::Stage;
-use crate::storage::record::{Row, RowKey, Span, Table};
+use crate::journal::record::{Row, RowKey, Span, Table};
 use crate::turn::Turn;
 
 /// How far a span grows beyond the id that it must cover, so that few messages need a record.

@@ -24,11 +24,11 @@ use super::own_address::is_announced;
 use crate::address::registry::Address;
 use crate::client_session::STAGING;
 use crate::fate::{Counter, Fate};
+use crate::journal::Position;
+use crate::journal::record::{MessageRecord, Record, Route};
 use crate::keys::QueuedMessage;
 use crate::queue::Queue;
 use crate::queue::standby::Standby;
-use crate::storage::Position;
-use crate::storage::record::{MessageRecord, Record, Route};
 use crate::store::state::State;
 use crate::turn::{Turn, Unit};
 

@@ -31,10 +31,10 @@ use hind_model::settings::Plugins;
 use rustc_hash::FxHashMap;
 
 use crate::gate::{Gate, Held};
+use crate::journal::record::{ClusterEntry, Record, Row};
+use crate::journal::{Level, Position};
 use crate::keys::ConsumerKey;
 use crate::settings::ClusteredSettings;
-use crate::storage::record::{ClusterEntry, Record, Row};
-use crate::storage::{Level, Position};
 use crate::tracer::Tracer;
 use crate::turn::Turn;
 use causes::Caused;

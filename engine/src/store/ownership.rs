@@ -7,8 +7,8 @@ use hind_model::id::ClientSessionId;
 use hind_model::security::rights::OwnershipPolicy;
 
 use super::Store;
-use crate::storage::Level;
-use crate::storage::record::{OwnerRecord, Record};
+use crate::journal::Level;
+use crate::journal::record::{OwnerRecord, Record};
 use crate::turn::Turn;
 
 impl Store {

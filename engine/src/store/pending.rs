@@ -10,7 +10,7 @@ use hind_model::time::Now;
 use super::Store;
 use crate::capacity::release_capacity;
 use crate::gate::Held;
-use crate::storage::Position;
+use crate::journal::Position;
 
 #[derive(Debug, Default)]
 pub(super) struct Pending {

@@ -43,17 +43,17 @@ use crate::address::registry::Addresses;
 use crate::body_references::References;
 use crate::client_session::ClientSessions;
 use crate::compat::with_released_fields;
+use crate::journal::Liveness;
+use crate::journal::record::{
+    AddressRecord, BranchStart, Key, MergedRecord, MessageRecord, MirrorsRecord, PagePlace,
+    PageRecord, QueueRecord, Record, Route,
+};
 use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::session::bridge_id_cache::{self, is_bridge_cache};
 use crate::settings::runtime::RuntimeSettings;
 use crate::settings::store_and_forward::{is_store_and_forward, make_lossless, of_mirror};
 use crate::settings::{ClusteredSettings, Settings};
-use crate::storage::Liveness;
-use crate::storage::record::{
-    AddressRecord, BranchStart, Key, MergedRecord, MessageRecord, MirrorsRecord, PagePlace,
-    PageRecord, QueueRecord, Record, Route,
-};
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
 use cluster_entries::ClusterEntries;

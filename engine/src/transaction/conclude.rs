@@ -11,13 +11,13 @@ use super::large_branch::Decision;
 use super::large_commit::Requester;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
+use crate::journal::record::{Heuristic, PreparedRecord, Record};
 use crate::keys::SessionKey;
 use crate::routed::is_duplicate;
 use crate::routing::{Router, Target};
 use crate::session::Session;
 use crate::session::transaction::Operation;
 use crate::state::State;
-use crate::storage::record::{Heuristic, PreparedRecord, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

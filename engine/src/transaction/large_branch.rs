@@ -10,8 +10,8 @@ use hind_model::id::{ConnectionId, MessageId, PreparedId, Xid};
 
 use super::large_commit::{LargeCommits, Requester};
 use crate::clients::Clients;
+use crate::journal::record::{CommitPart, PartKind, PreparedRecord, Record};
 use crate::state::commit_part::BranchName;
-use crate::storage::record::{CommitPart, PartKind, PreparedRecord, Record};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -21,11 +21,11 @@ use super::large_branch::{join_all, write_link};
 use super::prepare::write_prepared;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
+use crate::journal::record::{CommitPart, PartKind, Record};
+use crate::journal::{Level, Position};
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
 use crate::state::commit_part::{BranchName, Decision};
-use crate::storage::record::{CommitPart, PartKind, Record};
-use crate::storage::{Level, Position};
 use crate::store::Store;
 use crate::turn::Turn;
 

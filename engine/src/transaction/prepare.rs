@@ -14,12 +14,12 @@ use super::Transactions;
 use super::conclude::{prepared_id, targets_of_branch};
 use super::end::{commit_refusal, undo_operations};
 use crate::flow_control::FlowControl;
+use crate::journal::record::{MessageRecord, PreparedSendRecord, Record, Route};
 use crate::queue::Entry;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
 use crate::state::State;
 use crate::state::commit_part::BranchName;
-use crate::storage::record::{MessageRecord, PreparedSendRecord, Record, Route};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

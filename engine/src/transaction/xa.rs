@@ -12,9 +12,9 @@ use super::large_commit::Requester;
 use super::owner::recoverable;
 use crate::clients::Clients;
 use crate::flow_control::FlowControl;
+use crate::journal::record::Record;
 use crate::keys::SessionKey;
 use crate::routing::Router;
-use crate::storage::record::Record;
 use crate::store::Store;
 use crate::turn::Turn;
 

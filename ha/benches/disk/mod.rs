@@ -2,8 +2,8 @@
 //! A disk for measurements of the turn: it answers at once and keeps nothing.
 
 use bytes::Bytes;
-use hind_engine::storage::Content;
-use hind_engine::storage::request::{Completion, PageCompletion, PageRequest, Request};
+use hind_engine::journal::Content;
+use hind_engine::journal::request::{Completion, PageCompletion, PageRequest, Request};
 
 /// What the disk says to a request, if anything.
 pub fn answer(request: Request) -> Option<Completion> {

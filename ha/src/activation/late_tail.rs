@@ -6,9 +6,9 @@
 
 use std::collections::VecDeque;
 
+use hind_engine::journal::LateTail;
+use hind_engine::journal::request::Request;
 use hind_engine::notice::Notice;
-use hind_engine::storage::LateTail;
-use hind_engine::storage::request::Request;
 
 use crate::effect::Effects;
 use crate::identity::{NodeState, SetAside, TailState};

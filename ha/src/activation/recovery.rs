@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use hind_engine::engine::Engine;
-use hind_engine::notice::Notice;
-use hind_engine::storage::file::{File, is_history};
-use hind_engine::storage::record::Record;
-use hind_engine::storage::request::{
+use hind_engine::journal::file::{File, is_history};
+use hind_engine::journal::record::Record;
+use hind_engine::journal::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request, Segment,
 };
-use hind_engine::storage::{Content, Damage, Liveness, Replay, Salvage, Storage};
+use hind_engine::journal::{Content, Damage, Liveness, Replay, Salvage, Storage};
+use hind_engine::notice::Notice;
 
 use super::late_tail::LateTails;
 use super::stage::Stage;

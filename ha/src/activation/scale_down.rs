@@ -2,9 +2,9 @@
 //! When a node scales down, and what it does afterwards. It keeps serving meanwhile; the engine turns its clients away.
 
 use hind_engine::engine::Engine;
+use hind_engine::journal::Storage;
 use hind_engine::management::facts::ScaleDownEnd;
 use hind_engine::notice::Notice;
-use hind_engine::storage::Storage;
 use hind_model::ha::policy::{HaPolicy, ReplicationRole, SharedStoreRole};
 use hind_model::settings::ScaleDownTrigger;
 use hind_model::time::Now;

@@ -11,8 +11,8 @@
 
 use std::collections::BTreeSet;
 
-use hind_engine::storage::file::File;
-use hind_engine::storage::{Branch, Replay, Salvage};
+use hind_engine::journal::file::File;
+use hind_engine::journal::{Branch, Replay, Salvage};
 
 use crate::rejoin::TailCut;
 

@@ -4,7 +4,7 @@
 //! Numbers and lists are those of the durable formats (little-endian; a u32 count before a list).
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::layout::{Reader, Sink};
+use hind_engine::journal::layout::{Reader, Sink};
 
 use super::Register;
 use crate::identity::{BrokerId, list};

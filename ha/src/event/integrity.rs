@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 
 /// A log event about the integrity of the data directory or of replicated data.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -7,8 +7,8 @@ mod shared_store;
 
 use std::sync::Arc;
 
+use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::merge::MergeCounts;
-use hind_engine::storage::{Branch, Level, Position};
 
 pub use cluster::ClusterEvent;
 pub use integrity::Integrity;

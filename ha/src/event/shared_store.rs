@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 
 /// An event about the order in which the brokers of a shared store take over.
 #[doc(hidden)]

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::storage::request::Request;
-use hind_engine::storage::{Level, Manifest, Storage};
+use hind_engine::journal::request::Request;
+use hind_engine::journal::{Level, Manifest, Storage};
 use hind_model::time::Instant;
 
 use crate::effect::Effects;

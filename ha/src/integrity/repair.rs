@@ -9,11 +9,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_engine::journal::file::{FIRST_HISTORY_PAGE, File};
+use hind_engine::journal::large_message::CHUNK;
+use hind_engine::journal::part::Part;
+use hind_engine::journal::request::{Completion, LargeCompletion, PageCompletion};
 use hind_engine::state::State;
-use hind_engine::storage::file::{FIRST_HISTORY_PAGE, File};
-use hind_engine::storage::large_message::CHUNK;
-use hind_engine::storage::part::Part;
-use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion};
 use hind_model::time::Instant;
 
 use super::{Integrity, Scrub};

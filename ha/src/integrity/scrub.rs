@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_engine::journal::file::File;
+use hind_engine::journal::part::Part;
+use hind_engine::journal::request::Segment;
+use hind_engine::journal::{Damage, SegmentCheck, Storage};
 use hind_engine::state::State;
-use hind_engine::storage::file::File;
-use hind_engine::storage::part::Part;
-use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Damage, SegmentCheck, Storage};
 use hind_model::time::Instant;
 
 use super::Integrity;

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use hind_engine::journal::file::File;
+use hind_engine::journal::record::Record;
+use hind_engine::journal::request::Segment;
+use hind_engine::journal::{Damage, Level, Manifest, ManifestError, Position, Salvaged};
 use hind_engine::merge::Consumed;
-use hind_engine::storage::file::File;
-use hind_engine::storage::record::Record;
-use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Damage, Level, Manifest, ManifestError, Position, Salvaged};
 use hind_model::id::QueueId;
 
 use super::{Checkpoint, Integrity};

@@ -2,9 +2,9 @@
 //! A node's traffic with its disk: who gets each answer, the writes of `node.state`, and the checks of its files.
 
 use bytes::Bytes;
-use hind_engine::storage::file::File;
-use hind_engine::storage::request::{Batch, Completion, Request, Segment};
-use hind_engine::storage::{Content, Damage, Manifest};
+use hind_engine::journal::file::File;
+use hind_engine::journal::request::{Batch, Completion, Request, Segment};
+use hind_engine::journal::{Content, Damage, Manifest};
 use hind_model::id::PageId;
 use hind_model::time::{Instant, Now};
 

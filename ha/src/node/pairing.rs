@@ -4,8 +4,8 @@
 
 use std::collections::VecDeque;
 
-use hind_engine::storage::record::BranchStart;
-use hind_engine::storage::{Branch, PeerSynced};
+use hind_engine::journal::record::BranchStart;
+use hind_engine::journal::{Branch, PeerSynced};
 use hind_model::time::Now;
 
 use super::{Node, PAIRED, Writer};

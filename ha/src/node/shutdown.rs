@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Shutdown: an orderly stop, a restart, or the end after a storage failure.
 
+use hind_engine::journal::request::Request;
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::Request;
 use hind_model::ha::connector::Connector;
 use hind_model::time::Now;
 

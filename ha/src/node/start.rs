@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use hind_engine::journal::record::BranchStart;
+use hind_engine::journal::request::Request;
+use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::notice::Notice;
-use hind_engine::storage::record::BranchStart;
-use hind_engine::storage::request::Request;
-use hind_engine::storage::{Branch, Level, Position};
 use hind_model::time::Now;
 use hind_model::topology::Topology;
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::{Branch, Position};
+use hind_engine::journal::{Branch, Position};
 use hind_model::time::Instant;
 
 use super::order::{Order, View};

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::{Level, PeerSynced, Position};
+use hind_engine::journal::{Level, PeerSynced, Position};
 
 use super::order::{Order, View};
 use super::peer_rules::{is_replaced_by, last_peer};

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_model::ordered::OrderedMap;
 
 use super::order::View;

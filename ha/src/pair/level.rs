@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The format level at which the two brokers of a pair work. `ha/PROTOCOL.md`, §3.
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Progress, Role};

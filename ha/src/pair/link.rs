@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a broker knows about each of its links.
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_model::time::Instant;
 
 use super::heartbeat::Heartbeats;

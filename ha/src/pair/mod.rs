@@ -50,7 +50,7 @@ mod voter_change;
 
 use std::collections::VecDeque;
 
-use hind_engine::storage::{Branch, Level, PeerSynced, Position};
+use hind_engine::journal::{Branch, Level, PeerSynced, Position};
 use hind_model::ordered::OrderedMap;
 use hind_model::time::Instant;
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The interface between the pair's state machine and its driver: the state that it sees, and the orders that it gives.
 
+use hind_engine::journal::{Branch, Position};
 use hind_engine::merge::Tail;
-use hind_engine::storage::{Branch, Position};
 use hind_model::time::Instant;
 
 use super::HaEvent;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which of the linked brokers a passive broker deals with. `ha/PROTOCOL.md`, §17.
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 
 use super::order::View;
 use super::{Pair, Role};

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
+use hind_engine::journal::{Branch, Position};
 use hind_engine::merge::Tail;
-use hind_engine::storage::{Branch, Position};
 
 use super::data_loss::must_copy_again;
 use super::order::{Order, View};

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_model::random::Random;
 
 use super::order::{Order, View};

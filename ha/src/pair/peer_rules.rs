@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which broker may be this one's peer, and whose consent counts in an election. `ha/PROTOCOL.md`, D2, R1 and R2.
 
-use hind_engine::storage::{Branch, Level, Position};
+use hind_engine::journal::{Branch, Level, Position};
 use hind_model::ordered::OrderedMap;
 
 use super::order::View;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_model::time::Instant;
 
 use super::order::{Order, View};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The roles of a broker of a pair.
 
-use hind_engine::storage::Position;
+use hind_engine::journal::Position;
 use hind_model::time::Instant;
 
 use super::{Active, Progress};

@@ -12,7 +12,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_model::time::Instant;
 
 use super::order::{Order, View};

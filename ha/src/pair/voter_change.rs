@@ -5,7 +5,7 @@
 //! replica stores the new set in the same write as its mark `IN`. So every broker that may take over asks the same voters,
 //! and a broker with an older set learns from those voters that it is not in the in-sync set.
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 
 use super::order::{Order, View};
 use super::{AfterWrite, Arbitration, HaEvent, Pair, Progress, Role, send};

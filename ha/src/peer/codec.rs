@@ -11,10 +11,10 @@
 use std::fmt;
 
 use bytes::{Buf, Bytes, BytesMut};
+use hind_engine::journal::layout::{Reader, Sink};
+use hind_engine::journal::record::PagePlace;
+use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::merge::{Progress, Tail};
-use hind_engine::storage::layout::{Reader, Sink};
-use hind_engine::storage::record::PagePlace;
-use hind_engine::storage::{Branch, Level, Position};
 use hind_model::id::{MessageId, PageId};
 
 use super::{FileMessage, Hello, Message, PeerRole, Rank};
@@ -421,7 +421,7 @@ fn decode_hello(from: &mut Reader<'_>) -> Option<Hello> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hind_engine::storage::file::File;
+    use hind_engine::journal::file::File;
     use hind_model::id::LargeId;
 
     fn messages() -> Vec<Message> {

@@ -6,8 +6,8 @@
 //! ```
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::file::File;
-use hind_engine::storage::layout::{Reader, Sink};
+use hind_engine::journal::file::File;
+use hind_engine::journal::layout::{Reader, Sink};
 use hind_model::id::{LargeId, PageId};
 
 /// A message between the brokers of a pair about one page or large body.

@@ -10,9 +10,9 @@ mod file;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_engine::journal::file::File;
+use hind_engine::journal::{Level, Position};
 use hind_engine::merge::{Progress, Tail};
-use hind_engine::storage::file::File;
-use hind_engine::storage::{Level, Position};
 
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use crate::policy::IsolationPolicy;

@@ -17,7 +17,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use hind_engine::storage::layout::{Reader, Sink};
+use hind_engine::journal::layout::{Reader, Sink};
 
 use super::voter::{Ask, Asker, Ballot, Reply, Vote};
 use crate::arbiter::codec::{decode_register, encode_register};

@@ -12,7 +12,7 @@
 //! A voter of an earlier release closes the connection at this greeting, and logs nothing.
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::layout::{Reader, Sink};
+use hind_engine::journal::layout::{Reader, Sink};
 
 use super::codec::{self, LENGTH_MAX, MAGIC, frame, take_frame};
 use crate::identity::list;

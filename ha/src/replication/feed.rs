@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use hind_engine::storage::request::{Batch, Request, Segment};
-use hind_engine::storage::{Content, Damage, Position, Storage};
+use hind_engine::journal::request::{Batch, Request, Segment};
+use hind_engine::journal::{Content, Damage, Position, Storage};
 
 use crate::effect::Effects;
 use crate::peer::{FileMessage, LinkId, Message};

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Replicates page and large-message files to the backup, and sends it those that it lacks.
 
-use hind_engine::state::State;
-use hind_engine::storage::Position;
-use hind_engine::storage::file::File;
-use hind_engine::storage::part::Part;
-use hind_engine::storage::request::{
+use hind_engine::journal::Position;
+use hind_engine::journal::file::File;
+use hind_engine::journal::part::Part;
+use hind_engine::journal::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
+use hind_engine::state::State;
 use hind_model::time::Instant;
 
 use super::Replication;

@@ -15,9 +15,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_engine::engine::Engine;
+use hind_engine::journal::request::{Batch, Completion, Request, Segment};
+use hind_engine::journal::{Content, Damage, Level, PeerSynced, Position, Storage};
 use hind_engine::state::State;
-use hind_engine::storage::request::{Batch, Completion, Request, Segment};
-use hind_engine::storage::{Content, Damage, Level, PeerSynced, Position, Storage};
 use hind_model::time::Instant;
 
 use crate::effect::Effects;

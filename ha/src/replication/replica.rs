@@ -6,13 +6,13 @@
 use std::collections::VecDeque;
 
 use hind_engine::engine::Engine;
-use hind_engine::state::State;
-use hind_engine::storage::file::File;
-use hind_engine::storage::record::Record;
-use hind_engine::storage::request::{
+use hind_engine::journal::file::File;
+use hind_engine::journal::record::Record;
+use hind_engine::journal::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
-use hind_engine::storage::{Position, ReceivedUnits, Storage, StreamError};
+use hind_engine::journal::{Position, ReceivedUnits, Storage, StreamError};
+use hind_engine::state::State;
 
 use super::replica_files::{ReplicaFiles, concat};
 use crate::effect::Effects;

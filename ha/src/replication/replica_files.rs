@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::file::File;
+use hind_engine::journal::file::File;
 
 use crate::effect::Effects;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `node.state`: what is written comes back, and nothing else does.
 
-use hind_engine::storage::{Branch, Position};
+use hind_engine::journal::{Branch, Position};
 use hind_ha::identity::{
     BrokerId, HistoryEntry, Mark, NodeId, NodeState, Promise, SetAside, StateError, StopMark,
     TailState, VoterSet,

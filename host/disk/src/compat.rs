@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
-use hind_engine::storage::request::Completion;
+use hind_engine::journal::request::Completion;
 use hind_ha::shared_store::StoreEvent;
 use hind_system::clock::Clock;
 

@@ -7,10 +7,10 @@ mod manifest;
 mod tail;
 
 use bytes::Bytes;
-use hind_engine::storage::request::{
+use hind_engine::journal::request::{
     Batch, Completion, LargeCompletion, PageCompletion, PageRequest, Request, Segment, Write,
 };
-use hind_engine::storage::{Content, Position};
+use hind_engine::journal::{Content, Position};
 use hind_model::id::PageId;
 
 use super::bulk::is_bulk;

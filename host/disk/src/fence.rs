@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion};
+use hind_engine::journal::request::{Completion, LargeCompletion, PageCompletion};
 use hind_system::entropy;
 
 use super::lock_file::revalidate;

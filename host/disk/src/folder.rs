@@ -10,8 +10,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use hind_engine::storage;
-use hind_engine::storage::file::{FIRST_HISTORY_PAGE, HISTORY_PREFIX, is_history};
+use hind_engine::journal;
+use hind_engine::journal::file::{FIRST_HISTORY_PAGE, HISTORY_PREFIX, is_history};
 use hind_model::id::PageId;
 
 use crate::page_cache::{self, RecentFiles};

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use hind_engine::storage::request::{Completion, Request};
+use hind_engine::journal::request::{Completion, Request};
 use hind_system::latencies::Latencies;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::runtime::Handle;

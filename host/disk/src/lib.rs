@@ -61,8 +61,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::storage::Content;
-use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
+use hind_engine::journal::Content;
+use hind_engine::journal::request::{Batch, Completion, Request, Segment, Write};
 
 use crate::options::{Directories, JournalOptions};
 use file_pool::FilePool;

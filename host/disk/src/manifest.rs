@@ -7,8 +7,8 @@ use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
-use hind_engine::storage::Manifest;
-use hind_engine::storage::request::{Completion, Segment};
+use hind_engine::journal::Manifest;
+use hind_engine::journal::request::{Completion, Segment};
 
 use crate::page_cache;
 

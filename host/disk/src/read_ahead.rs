@@ -10,8 +10,8 @@ use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
-use hind_engine::storage::Content;
-use hind_engine::storage::request::Segment;
+use hind_engine::journal::Content;
+use hind_engine::journal::request::Segment;
 
 /// Threads that read: applying a segment takes a third of the time that reading and decoding one does.
 const READERS: usize = 2;

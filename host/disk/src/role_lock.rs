@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_ha::shared_store::{PeerStatus, WaitingBroker};
 
 use super::lock_file::LockFile;

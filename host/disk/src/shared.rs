@@ -5,8 +5,8 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use hind_engine::storage::Manifest;
-use hind_engine::storage::request::Segment;
+use hind_engine::journal::Manifest;
+use hind_engine::journal::request::Segment;
 
 use super::{Disk, During, Fault};
 use crate::options::{Directories, JournalOptions};

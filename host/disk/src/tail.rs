@@ -5,8 +5,8 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use hind_engine::storage::Manifest;
-use hind_engine::storage::request::{Completion, Segment};
+use hind_engine::journal::Manifest;
+use hind_engine::journal::request::{Completion, Segment};
 
 use super::{Disk, During, Fault};
 
@@ -81,7 +81,7 @@ impl Disk {
                     copy(&self.path.join(name), &aside.join(name))?;
                 }
             }
-            let pages = ["hind-page-", hind_engine::storage::file::HISTORY_PREFIX];
+            let pages = ["hind-page-", hind_engine::journal::file::HISTORY_PREFIX];
             link_all(&self.paging, &pages, &aside.join("paging"))?;
             link_all(
                 &self.large_messages,

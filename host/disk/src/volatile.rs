@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::storage::request::{Completion, Request};
+use hind_engine::journal::request::{Completion, Request};
 
 use super::bulk::BulkQueue;
 

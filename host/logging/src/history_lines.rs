@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The log lines about histories and their readers.
 
+use hind_engine::journal::file::File;
 use hind_engine::notice::history::{HistoryEvent, ReplayEnd, ReplayReport};
-use hind_engine::storage::file::File;
 
 use super::catalogue::histories;
 use super::line::Line;

@@ -5,8 +5,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use hind_engine::journal::LateTail;
 use hind_engine::notice::Notice;
-use hind_engine::storage::LateTail;
 use hind_ha::input::DiskUsage;
 use hind_model::address::routing_type::RoutingType;
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The log lines about a pair, with Artemis's ids and key words for the events that it also logs.
 
+use hind_engine::journal::Level;
 use hind_engine::merge::MergeCounts;
-use hind_engine::storage::Level;
 use hind_ha::pair::HaEvent;
 
 use super::catalogue::{arbiters, pair};

@@ -16,7 +16,7 @@ use hind_config::broker::colocated::{BACKUPS_MAX, Placement};
 use hind_config::broker::journal::Paths;
 use hind_disk::options::Directories;
 use hind_disk::{atomic_file, data_directory, fence};
-use hind_engine::storage::layout::{Reader, Sink};
+use hind_engine::journal::layout::{Reader, Sink};
 use hind_ha::identity::NodeState;
 use hind_logging::catalogue::colocation;
 

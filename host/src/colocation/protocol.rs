@@ -12,7 +12,7 @@
 use hind_config::broker::journal::Paths;
 use hind_connections::acceptor::detect::COLOCATION_MAGIC as MAGIC;
 use hind_connections::socket::Socket;
-use hind_engine::storage::layout::{Reader, Sink};
+use hind_engine::journal::layout::{Reader, Sink};
 use hind_ha::peer::codec::Greeting;
 use hind_model::topology::host_and_port;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};

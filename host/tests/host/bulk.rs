@@ -13,7 +13,7 @@ use hind_acceptors::disk::folder::Folder;
 use hind_acceptors::disk::group_commit::DiskQueue;
 use hind_acceptors::disk::volatile::VolatileDisk;
 use hind_acceptors::options::Directories;
-use hind_engine::storage::request::{
+use hind_engine::journal::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
 use hind_model::id::{LargeId, PageId};

@@ -12,9 +12,9 @@ use hind_acceptors::disk::bulk::{Bulk, is_bulk};
 use hind_acceptors::disk::contract::{self, Subject};
 use hind_acceptors::disk::file_pool::FilePool;
 use hind_acceptors::options::{Directories, JournalOptions};
-use hind_engine::storage::Position;
-use hind_engine::storage::file::File;
-use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
+use hind_engine::journal::Position;
+use hind_engine::journal::file::File;
+use hind_engine::journal::request::{Batch, Completion, Request, Segment, Write};
 use hind_model::id::PageId;
 use tempfile::TempDir;
 

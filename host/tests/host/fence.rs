@@ -16,8 +16,8 @@ use hind_acceptors::disk::group_commit::Executor;
 use hind_acceptors::disk::store_lock::StoreLock;
 use hind_acceptors::options::{Directories, JournalOptions};
 use hind_acceptors::system::clock::Clock;
-use hind_engine::storage::Position;
-use hind_engine::storage::request::{
+use hind_engine::journal::Position;
+use hind_engine::journal::request::{
     Batch, Completion, LargeRequest, PageRequest, Request, Segment, Write,
 };
 use hind_ha::shared_store::{Signature, StoreEvent};

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use hind_acceptors::disk::group_commit::{self, DiskQueue, FollowUp};
 use hind_acceptors::disk::pace::Pace;
 use hind_acceptors::disk::parking::Parking;
-use hind_engine::storage::Position;
-use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
+use hind_engine::journal::Position;
+use hind_engine::journal::request::{Batch, Completion, Request, Segment, Write};
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
 

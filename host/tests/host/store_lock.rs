@@ -7,7 +7,7 @@ use std::path::Path;
 use hind_acceptors::disk::lock_file::LockFile;
 use hind_acceptors::disk::store_lock::StoreLock;
 use hind_acceptors::system::clock::Clock;
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_ha::shared_store::{StoreEvent, WaitingBroker};
 use tempfile::TempDir;
 

@@ -12,7 +12,7 @@ use crate::toy::{Client, Seen, address, durable_options, options, start};
 use bytes::Bytes;
 use hind_acceptors::disk::bulk::Bulk;
 use hind_acceptors::options::Directories;
-use hind_engine::storage::request::{Completion, LargeCompletion, LargeRequest, Request};
+use hind_engine::journal::request::{Completion, LargeCompletion, LargeRequest, Request};
 use hind_model::id::LargeId;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Socket, Type};

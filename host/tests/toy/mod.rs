@@ -20,9 +20,9 @@ use hind_acceptors::options::{
     AcceptorOptions, BrokerOptions, Directories, JournalOptions, Machine, Opening, Protocol, Served,
 };
 use hind_acceptors::runtime::turn::NodeInterface;
+use hind_engine::journal::Position;
+use hind_engine::journal::request::{Batch, Completion, Request, Segment, Write};
 use hind_engine::notice::Notice;
-use hind_engine::storage::Position;
-use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::{Input, Operation};
 use hind_model::command::{

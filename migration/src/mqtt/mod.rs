@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use hind_engine::storage::record::{
+use hind_engine::journal::record::{
     ClientSessionRecord, MessageRecord, QueueRecord, Record, SubscriptionRecord,
 };
 use hind_model::id::{ClientSessionId, MessageId, SubscriptionId};

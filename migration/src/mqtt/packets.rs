@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hind_engine::storage::record::{ClientSessionRecord, Flight, MessageRecord};
+use hind_engine::journal::record::{ClientSessionRecord, Flight, MessageRecord};
 use hind_model::id::{MessageId, PacketId, QueueId};
 use hind_model::message::{Qos, properties};
 use hind_model::value::core::{Cursor, DecodeError, Utf16, read_java};

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hind_engine::storage::record::{MessageRecord, QueueRecord, Record};
+use hind_engine::journal::record::{MessageRecord, QueueRecord, Record};
 use hind_model::address::name::{WildcardSyntax, split_fqqn};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, QueueId};

@@ -8,7 +8,7 @@ pub(crate) mod folders;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Buf, Bytes};
-use hind_engine::storage::record::{AddressRecord, MessageRecord};
+use hind_engine::journal::record::{AddressRecord, MessageRecord};
 use hind_model::id::{MessageId, QueueId};
 use rustc_hash::FxHashSet;
 

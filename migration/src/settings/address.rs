@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Stored address settings: JSON, or binary in older versions such as 2.31.
 
+use hind_engine::journal::record::Record;
 use hind_engine::management::stored;
-use hind_engine::storage::record::Record;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::id::SettingId;
 use hind_model::json::Json;

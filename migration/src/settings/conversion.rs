@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use hind_engine::journal::record::Record;
 use hind_engine::management::stored;
 use hind_engine::settings::ClusteredSettings;
-use hind_engine::storage::record::Record;
 use hind_model::address::settings::{self, DeletionPolicy};
 use hind_model::ha::connector::Connector;
 use hind_model::id::SettingId;

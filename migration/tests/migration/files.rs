@@ -6,9 +6,9 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_engine::journal::Liveness;
+use hind_engine::journal::record::{AddressRecord, MessageRecord, Record};
 use hind_engine::state::State;
-use hind_engine::storage::Liveness;
-use hind_engine::storage::record::{AddressRecord, MessageRecord, Record};
 use hind_migration::{
     Directory, Entry, Error, FileName, Options, Progress, Sink, Source, Summary, Unreadable,
 };

@@ -12,7 +12,7 @@ mod forwarding;
 use std::io;
 
 use bytes::{Buf, Bytes};
-use hind_engine::storage::record::{AddressRecord, MessageRecord, Record};
+use hind_engine::journal::record::{AddressRecord, MessageRecord, Record};
 use hind_migration::message::{Layout, Reader, Stored};
 use hind_migration::{Directory, Entry, Error, FileName, Progress, Sink, Source};
 use hind_model::id::LargeId;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! MQTT sessions, subscription queues, packet ids and retained messages of real brokers.
 
-use hind_engine::storage::record::{ClientSessionRecord, QueueRecord, Record, SubscriptionRecord};
+use hind_engine::journal::record::{ClientSessionRecord, QueueRecord, Record, SubscriptionRecord};
 use hind_migration::mqtt::is_internal;
 use hind_model::client_session::{ClientSubscription, SessionExpiry};
 use hind_model::id::PacketId;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The messages of the journal on their queues, duplicate ids and XA branches.
 
-use hind_engine::storage::record::Heuristic;
+use hind_engine::journal::record::Heuristic;
 use hind_migration::Directory;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::message::properties::{ROUTE_TO, Value};

@@ -8,7 +8,7 @@
 use std::io;
 
 use bytes::Bytes;
-use hind_engine::storage::record::{AddressRecord, MessageRecord, Record};
+use hind_engine::journal::record::{AddressRecord, MessageRecord, Record};
 use hind_migration::{Directory, Entry, Error, FileName, Options, Progress, Sink, Source, Summary};
 use hind_model::id::LargeId;
 use hind_model::random::Random;

@@ -2,7 +2,7 @@
 //! The settings that management has stored in real brokers.
 
 use bytes::BytesMut;
-use hind_engine::storage::record::{Record, SettingKind, Table};
+use hind_engine::journal::record::{Record, SettingKind, Table};
 use hind_migration::Options;
 use hind_migration::settings::Settings;
 use hind_model::address::settings::{AddressSettingsOverrides, DeletionPolicy};

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_engine::engine::command_size;
+use hind_engine::journal::checksum::BodyChecksum;
 use hind_engine::management::facts::ConnectionFacts;
-use hind_engine::storage::checksum::BodyChecksum;
 use hind_ha::input::Input;
 use hind_model::command::Command;
 use hind_model::id::ConnectionId;

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use hind_engine::journal::checksum::BodyChecksum;
 use hind_engine::management::query::Answered;
-use hind_engine::storage::checksum::BodyChecksum;
 use hind_ha::Node;
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;

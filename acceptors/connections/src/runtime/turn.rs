@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use hind_disk::group_commit::{DiskQueue, FollowUp};
 use hind_disk::volatile::VolatileDisk;
+use hind_engine::journal::request::Completion;
 use hind_engine::management::facts::ConnectionFacts;
 use hind_engine::management::query::Answered;
-use hind_engine::storage::request::Completion;
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
 use hind_ha::query::QueryRequest;

@@ -5,7 +5,7 @@ use crate::failure::Outcome;
 use crate::instance;
 use crate::print_line;
 use hind_acceptors::startup::assembly::COMPATIBLE_WITH;
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use std::sync::OnceLock;
 
 /// The commit of the sources, which the program passes in. It is empty if the build did not find one.

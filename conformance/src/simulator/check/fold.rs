@@ -3,9 +3,9 @@
 //! changes nothing.
 
 use hind_engine::engine::Engine;
+use hind_engine::journal::request::{Completion, Request};
+use hind_engine::journal::{Replay, Storage};
 use hind_engine::state::State;
-use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{Replay, Storage};
 use hind_ha::{ClusteredSettings, Node};
 use hind_model::settings::Clustered;
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Checks `min-in-sync` 2: nothing is acknowledged that only one disk has.
 
-use hind_engine::storage::Position;
+use hind_engine::journal::Position;
 use hind_ha::Node;
 use hind_ha::pair::Role;
 

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_engine::journal::JournalSettings;
 use hind_engine::settings::{AddressDeployment, QueueDeployment};
-use hind_engine::storage::JournalSettings;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;

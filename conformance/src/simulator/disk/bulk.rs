@@ -11,7 +11,7 @@ mod file_request;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion, Request};
+use hind_engine::journal::request::{Completion, LargeCompletion, PageCompletion, Request};
 use hind_model::id::{LargeId, PageId};
 
 pub use self::damage::Damage;

@@ -4,7 +4,7 @@
 //! The real host first repeats such a request from its reserves, which the node sees only as a slow disk. These faults are
 //! what is left when the reserves are used up: the request fails, perhaps half done, and the broker stops and starts again.
 
-use hind_engine::storage::request::{LargeRequest, PageRequest, Request};
+use hind_engine::journal::request::{LargeRequest, PageRequest, Request};
 
 use crate::simulator::random::Random;
 

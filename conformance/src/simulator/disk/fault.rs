@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use hind_engine::storage::request::Request;
+use hind_engine::journal::request::Request;
 
 use super::What;
 use super::exhaustion::{RequestKind, Resource};

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A reader of journal segments that follows `engine/src/storage/FORMAT.md` and shares no code with the broker's. It
+//! A reader of journal segments that follows `engine/src/journal/FORMAT.md` and shares no code with the broker's. It
 //! counts records, finds bits whose damage recovery must detect, and plants bugs.
 
 use std::ops::Range;
 
-use hind_engine::storage::request::Segment;
+use hind_engine::journal::request::Segment;
 
 const HEADER: usize = 64;
 const HEAD: usize = 40;

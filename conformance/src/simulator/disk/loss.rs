@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Faults in the data directory of a stopped broker: a file is damaged, deleted or replaced by an old one.
 
-use hind_engine::storage::Manifest;
-use hind_engine::storage::request::Segment;
+use hind_engine::journal::Manifest;
+use hind_engine::journal::request::Segment;
 use hind_ha::identity::NodeState;
 
 use super::{Disk, journal};

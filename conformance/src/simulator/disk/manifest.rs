@@ -2,7 +2,7 @@
 //! `journal.manifest`, and the reads of the scrub.
 
 use bytes::Bytes;
-use hind_engine::storage::request::{Completion, Segment};
+use hind_engine::journal::request::{Completion, Segment};
 
 use super::Disk;
 use super::file::SECTOR;

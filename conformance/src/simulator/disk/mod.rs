@@ -24,8 +24,8 @@ mod tail;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::storage::Content;
-use hind_engine::storage::request::{Batch, Completion, Request, Segment};
+use hind_engine::journal::Content;
+use hind_engine::journal::request::{Batch, Completion, Request, Segment};
 
 use self::bulk::Bulk;
 use self::fault::{Armed, Fault};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Setting aside and truncating the journal's tail, and what a crash during these operations leaves.
 
-use hind_engine::storage::request::{Completion, Request, Segment};
+use hind_engine::journal::request::{Completion, Request, Segment};
 
 use super::Disk;
 

@@ -2,8 +2,8 @@
 //! Runs the disk contract against the simulated disk, and tests what its crashes leave.
 
 use hind_disk::contract::{self, Subject};
-use hind_engine::storage::request::Write;
-use hind_engine::storage::{Content, Position};
+use hind_engine::journal::request::Write;
+use hind_engine::journal::{Content, Position};
 
 use super::*;
 

@@ -3,8 +3,8 @@
 //!
 //! A single broker has to refuse to start, or lose nothing; a pair has to repair itself. No broker may report damage without a cause.
 
+use hind_engine::journal::request::Segment;
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::Segment;
 use hind_ha::integrity::Integrity;
 
 use super::{Deployment, Hosts, Machine};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Runs the disks of the machines, and lets the operator copy and replace them.
 
-use hind_engine::storage::request::{Completion, LargeRequest, PageRequest, Request};
+use hind_engine::journal::request::{Completion, LargeRequest, PageRequest, Request};
 
 use super::damage::Damage;
 use super::{Call, Deployment, HostEvent, Hosts, Incarnation, Observed};

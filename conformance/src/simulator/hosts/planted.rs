@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use hind_core::codec::{Frame, Packet, Version, channel};
-use hind_engine::storage::request::{Completion, PageCompletion, PageRequest, Request};
+use hind_engine::journal::request::{Completion, PageCompletion, PageRequest, Request};
 use hind_ha::Node;
 use hind_ha::identity::{Mark, NodeState};
 use hind_ha::input::Input;

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use hind_engine::journal::request::{Completion, Request};
 use hind_engine::management::facts::ConnectionFacts;
 use hind_engine::management::query::Answered;
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::{Completion, Request};
 use hind_engine::work::BUDGET;
 use hind_ha::arbiter::Asked;
 use hind_ha::effect::{Effects, HostCommand};

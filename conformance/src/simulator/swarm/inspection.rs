@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use hind_engine::journal::file::{File, is_history};
 use hind_engine::management::facts::Backup;
 use hind_engine::queue::Queue;
 use hind_engine::state::State;
-use hind_engine::storage::file::{File, is_history};
 use hind_model::message::Value;
 use hind_model::site::mirror::is_mirror_queue;
 

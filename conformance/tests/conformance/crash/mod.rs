@@ -10,7 +10,7 @@ mod allowed;
 mod session;
 
 use hind_conformance::simulator::disk::Disk;
-use hind_engine::storage::request::{Batch, Request};
+use hind_engine::journal::request::{Batch, Request};
 
 use session::{Moment, Recording};
 

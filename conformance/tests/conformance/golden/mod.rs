@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 
 /// The highest record kind of each level, from level 1 on.
 const LAST_KINDS: [u8; 5] = [36, 36, 45, 49, 51];

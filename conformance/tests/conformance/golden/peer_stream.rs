@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
+use hind_engine::journal::file::File;
+use hind_engine::journal::index_set::IndexSet;
+use hind_engine::journal::record::{PagePlace, Record};
+use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::merge::{Item, Progress, Tail};
-use hind_engine::storage::file::File;
-use hind_engine::storage::index_set::IndexSet;
-use hind_engine::storage::record::{PagePlace, Record};
-use hind_engine::storage::{Branch, Level, Position};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::peer::codec::{self, Greeting};
 use hind_ha::peer::{FileMessage, Hello, Message, PeerRole, Rank};

@@ -9,10 +9,10 @@ use smallvec::SmallVec;
 
 use super::{Page, Pages, Stage, Unwritten};
 use crate::address::history_part::HistoryPart;
-use crate::storage::Liveness;
-use crate::storage::file::FIRST_HISTORY_PAGE;
-use crate::storage::page::timed_entry_size;
-use crate::storage::record::{
+use crate::journal::Liveness;
+use crate::journal::file::FIRST_HISTORY_PAGE;
+use crate::journal::page::timed_entry_size;
+use crate::journal::record::{
     EntryContent, HistoryEntry, HistoryPage, HistoryPlace, Key, MessageRecord, PagePlace,
 };
 

@@ -20,11 +20,11 @@ use crate::history::cursor::Cursor;
 use crate::history::offsets::{change_owner, check_owner, reader_of, store_offset};
 use crate::history::retention::is_crowded;
 use crate::history::sessions::Interrupted;
+use crate::journal::record::{HistoryId, QueueRecord, StoredOffset};
 use crate::paging::PageStore;
 use crate::paging::history::history_settings;
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
-use crate::storage::record::{HistoryId, QueueRecord, StoredOffset};
 use crate::store::Store;
 use crate::turn::Turn;
 

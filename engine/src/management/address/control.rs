@@ -4,10 +4,10 @@
 use hind_model::id::AddressId;
 use hind_model::json::Json;
 
+use crate::journal::record::Record;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::queue_operation::pause::{pause_address, resume_address};
-use crate::storage::record::Record;
 
 pub(super) const OPERATIONS: &[Handler<AddressId>] = &[
     overload("pause", 0, |call, id, _| {

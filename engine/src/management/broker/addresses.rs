@@ -9,10 +9,10 @@ use super::queue_configuration::routing_type;
 use crate::address::registry::Address;
 use crate::bindings::{check_new_binding, ensure_address};
 use crate::failure::Failure;
+use crate::journal::record::Record;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ADDRESSES;
-use crate::storage::record::Record;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("createAddress", |call, (), with| call.create_address(with)),

@@ -8,11 +8,11 @@ use hind_model::json::Json;
 use hind_model::time::format_uptime;
 
 use super::connectors;
+use crate::journal::record::Table;
 use crate::management::acceptor;
 use crate::management::facts::Backup;
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
-use crate::storage::record::Table;
 
 pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getAcceptors", |of| {

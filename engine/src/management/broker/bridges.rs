@@ -11,13 +11,13 @@ use super::connectors;
 use super::diverts::transformer;
 use crate::bridge::group_name;
 use crate::failure::Failure;
+use crate::journal::record::{Row, RowKey, Table};
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_row, store_row};
 use crate::notice::Notice;
 use crate::notice::bridge::BridgeEvent;
 use crate::settings::bridge_json::{self, References};
-use crate::storage::record::{Row, RowKey, Table};
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -5,11 +5,11 @@ use hind_model::ha::connector::Connector;
 use hind_model::json::Json;
 
 use crate::failure::Failure;
+use crate::journal::record::{Row, RowKey, Table};
 use crate::management::handler::{Handler, operation};
 use crate::management::runtime_settings::{remove_row, store_row};
 use crate::settings::ClusteredSettings;
 use crate::state::State;
-use crate::storage::record::{Row, RowKey, Table};
 use crate::store::Store;
 
 /// The maximum length of a name and of a URL.

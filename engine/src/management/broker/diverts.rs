@@ -6,11 +6,11 @@ use hind_model::json::Json;
 
 use crate::address::divert::DivertDeployment;
 use crate::failure::Failure;
+use crate::journal::record::SettingKind;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{SettingKey, remove_setting, store_setting};
 use crate::settings::divert_json::{invalid_member, of, parse, parse_object, set, to_json};
-use crate::storage::record::SettingKind;
 
 /// The first six parameters of `createDivert`.
 const FIELDS: [&str; 6] = [

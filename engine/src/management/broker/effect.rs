@@ -16,13 +16,13 @@ use hind_model::site::mirror::is_mirror_queue;
 
 use super::matches::roles;
 use crate::additions::{Additions, Naming};
+use crate::journal::record::SettingKind;
 use crate::management::operation::Look;
 use crate::management::view::ListJob;
 use crate::session::rule_on;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{ClusteredSettings, address_json, security_json};
 use crate::state::State;
-use crate::storage::record::SettingKind;
 
 const GROUPS_MAX: usize = 20;
 /// The queues, and the addresses, that a group names.

@@ -7,9 +7,9 @@ use hind_model::security::permissions::Permissions;
 use hind_model::settings::matches::Matches;
 
 use crate::additions::{Additions, Naming};
+use crate::journal::record::SettingKind;
 use crate::management::handler::{Handler, operation};
 use crate::settings::{address_json, security_json};
-use crate::storage::record::SettingKind;
 use crate::store::Store;
 
 /// The most matches in one result.

@@ -4,10 +4,10 @@
 use hind_model::security::rights::OwnershipPolicy;
 
 use crate::failure::Failure;
+use crate::journal::record::Record;
 use crate::management::handler::{Handler, operation};
 use crate::management::view::MQTT_SESSIONS;
 use crate::mqtt_session::ending::mark_expired;
-use crate::storage::record::Record;
 
 const NO_OWNERS: &str =
     "MQTT sessions have no owners, because security is disabled or ownership-policy is none";

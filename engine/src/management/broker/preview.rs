@@ -12,11 +12,11 @@ use super::matches::roles;
 use super::settings::check;
 use crate::additions::{Additions, Naming};
 use crate::failure::Failure;
+use crate::journal::record::SettingKind;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::session::rule_on;
 use crate::settings::{ClusteredSettings, address_json, security_json};
-use crate::storage::record::SettingKind;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     overload("explainAddressSettings", 1, |call, (), with| {

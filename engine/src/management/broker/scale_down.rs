@@ -5,11 +5,11 @@ use bytes::Bytes;
 use hind_model::json::Json;
 
 use crate::failure::Failure;
+use crate::journal::record::{DuplicateIdRecord, Record};
 use crate::management::facts::NodeRequest;
 use crate::management::handler::{Handler, operation};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::session::bridge_id_cache::{CACHES_MAX, is_bridge_cache, owner_prefix};
-use crate::storage::record::{DuplicateIdRecord, Record};
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("scaleDown", scale_down),

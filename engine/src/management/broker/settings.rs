@@ -6,13 +6,13 @@ use hind_model::json::Json;
 
 use crate::additions::{Additions, Naming};
 use crate::failure::Failure;
+use crate::journal::record::{Row, RowKey, SettingKind};
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{
     SettingKey, remove_setting, store_setting, store_with_additions,
 };
 use crate::settings::{ClusteredSettings, address_json, security_json};
-use crate::storage::record::{Row, RowKey, SettingKind};
 
 /// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
 const SETTINGS: [&str; 57] = [

@@ -8,11 +8,11 @@ use hind_model::json::Json;
 use hind_model::message::{Kind, Message};
 use hind_model::time::date;
 
+use crate::journal::record::Heuristic;
 use crate::management::handler::{Handler, operation};
 use crate::management::html::escaped;
 use crate::management::message::to_map;
 use crate::management::operation::{Call, Outcome};
-use crate::storage::record::Heuristic;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listPreparedTransactions", |call, (), _| {

@@ -10,6 +10,8 @@ use hind_model::message::Message;
 
 use super::{BulkOperation, PORTION, ScanPosition, Step, Task};
 use crate::flow_control::FlowControl;
+use crate::journal::page::Entries;
+use crate::journal::record::{LastAddress, PagePlace};
 use crate::management::Management;
 use crate::paging::chunk::PageChunk;
 use crate::paging::depage::next_place;
@@ -19,8 +21,6 @@ use crate::paging::{Depager, Reader};
 use crate::queue::page_cursor::Place;
 use crate::routing::Router;
 use crate::state::State;
-use crate::storage::page::Entries;
-use crate::storage::record::{LastAddress, PagePlace};
 use crate::turn::Turn;
 
 /// Bytes read at once, unless a message is larger.

@@ -7,9 +7,9 @@ use hind_model::json::Json;
 use crate::address::histories::History;
 use crate::history::lag::Lag;
 use crate::history::streams::Streams;
+use crate::journal::record::{HistoryId, StoredOffset};
 use crate::management::operation::Look;
 use crate::paging::history::history_settings;
-use crate::storage::record::{HistoryId, StoredOffset};
 use crate::store::Store;
 
 /// The most histories, or stored offsets, in one result.

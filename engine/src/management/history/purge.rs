@@ -7,9 +7,9 @@ use hind_model::json::Json;
 
 use crate::address::histories::History;
 use crate::history::retention::delete_oldest_page;
+use crate::journal::record::{HistoryBounds, HistoryRecord, Record};
 use crate::notice::Notice;
 use crate::notice::history::HistoryEvent;
-use crate::storage::record::{HistoryBounds, HistoryRecord, Record};
 use crate::store::Store;
 use crate::turn::Turn;
 

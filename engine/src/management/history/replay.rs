@@ -15,6 +15,7 @@ use hind_model::time::Instant;
 use super::scan::{Progress, Scan};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
+use crate::journal::Position;
 use crate::keys::SessionKey;
 use crate::management::operation::Outcome;
 use crate::notice::Notice;
@@ -23,7 +24,6 @@ use crate::paging::Depager;
 use crate::routing::Router;
 use crate::routing::replay::{ReplayRoute, Replayed, is_full};
 use crate::session::Session;
-use crate::storage::Position;
 use crate::store::Store;
 use crate::turn::Turn;
 

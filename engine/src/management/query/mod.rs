@@ -23,7 +23,7 @@ use super::resource::Resource;
 use super::{Executed, Management, explain};
 use crate::clients::Clients;
 use crate::clients::callers::Concluded;
-use crate::storage::Position;
+use crate::journal::Position;
 use crate::store::Store;
 
 pub use availability::{Availability, Standby};

@@ -11,9 +11,9 @@ use super::job::Row;
 use super::{Column, List, Shown};
 use crate::client_session::ClientSession;
 use crate::clients::Clients;
+use crate::journal::record::SubscriptionRecord;
 use crate::management::operation::Look;
 use crate::state::State;
-use crate::storage::record::SubscriptionRecord;
 use crate::store::Store;
 
 /// The topic filters that a row shows.

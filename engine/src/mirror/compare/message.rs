@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::summary::{ALL, Bounds, Certain, Key, RANGES_MAX, Range};
-use crate::storage::layout::{Reader, Sink};
-use crate::storage::record::{decode_runs, encode_runs};
+use crate::journal::layout::{Reader, Sink};
+use crate::journal::record::{decode_runs, encode_runs};
 use crate::store::mirror_mqtt::MqttItem;
 
 /// The body of a source's [`Action::Compare`](hind_model::site::mirror::Action::Compare).

@@ -8,7 +8,7 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::{MirrorId, filter_selects};
 
-use crate::storage::record::Runs;
+use crate::journal::record::Runs;
 
 /// The messages in a range, unless there are too many ranges or the ids are out of order.
 const RANGE_SIZE: u64 = 1_024;

@@ -17,12 +17,12 @@ use super::summary::{ALL, Key, Range, Scope, origin_hash, tally};
 use super::{Equality, Parts, Verified};
 use crate::bindings::mirror::definition;
 use crate::clients::Clients;
+use crate::journal::record::Standing;
 use crate::mirror::mqtt;
 use crate::mirror::reader::Read;
 use crate::mirror::removal::forget_early;
 use crate::mirror::scan::{Portion, Scan};
 use crate::queue::Queue;
-use crate::storage::record::Standing;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -11,9 +11,9 @@ use crate::bindings::temporary::delete_temporary_address;
 use crate::cluster::Cluster;
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::notification::Announcement;
+use crate::journal::record::{AddressRecord, Record};
 use crate::routing::Router;
 use crate::routing::advisory::Advisories;
-use crate::storage::record::{AddressRecord, Record};
 use crate::store::Store;
 use crate::turn::Turn;
 

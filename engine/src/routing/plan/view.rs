@@ -15,11 +15,11 @@ use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
+use crate::journal::record::{AddressRecord, QueueRecord};
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
 use crate::queue::{Queue, scoped_name};
 use crate::routing::cluster::remote_address::reaches_remote_queues;
-use crate::storage::record::{AddressRecord, QueueRecord};
 use crate::store::Store;
 
 /// Read access to what routing depends on.

@@ -14,11 +14,11 @@ use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
 use crate::address::registry::Addresses;
 use crate::client_session::sessions::ClientSessions;
+use crate::journal::record::MergedRecord;
 use crate::queue::consumer::Consumer;
 use crate::retained::Retained;
 use crate::settings::ClusteredSettings;
 use crate::settings::runtime::RuntimeSettings;
-use crate::storage::record::MergedRecord;
 use crate::work::Work;
 
 impl State {

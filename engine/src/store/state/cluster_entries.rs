@@ -8,8 +8,8 @@ use std::sync::Arc;
 use hind_model::id::SettingId;
 use hind_model::ordered::OrderedMap;
 
-use crate::storage::Liveness;
-use crate::storage::record::{ClusterEntry, Key, Record, Row, RowKey, Table};
+use crate::journal::Liveness;
+use crate::journal::record::{ClusterEntry, Key, Record, Row, RowKey, Table};
 
 /// The memory of an entry beside its texts, in bytes.
 const OVERHEAD: usize = 256;

@@ -5,7 +5,7 @@ use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 use hind_model::ordered::OrderedMap;
 
 use super::prepared::{PreparedBranch, PreparedBranches};
-use crate::storage::record::{CommitPart, CommitPartRecord, PartKind, PreparedRecord, Record};
+use crate::journal::record::{CommitPart, CommitPartRecord, PartKind, PreparedRecord, Record};
 
 /// What operations are prepared as.
 #[derive(Clone, Copy, Debug)]

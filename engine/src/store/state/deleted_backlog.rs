@@ -3,8 +3,8 @@
 
 use hind_model::id::{MessageId, QueueId};
 
+use crate::journal::Liveness;
 use crate::queue::Queue;
-use crate::storage::Liveness;
 use crate::store::state::State;
 
 /// Messages that leave at a time.

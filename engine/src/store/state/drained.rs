@@ -4,8 +4,8 @@
 use hind_model::id::{QueueId, SettingId};
 use hind_model::ordered::OrderedMap;
 
-use crate::storage::Liveness;
-use crate::storage::record::{DrainedRecord, Key};
+use crate::journal::Liveness;
+use crate::journal::record::{DrainedRecord, Key};
 
 /// It is part of the format, because no record ends an older one.
 const DRAINED_MAX: usize = 100_000;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use hind_model::ordered::OrderedMap;
 use rustc_hash::FxHashMap;
 
-use crate::storage::record::DuplicateIdRecord;
+use crate::journal::record::DuplicateIdRecord;
 
 /// The caches of all addresses.
 ///

@@ -7,7 +7,7 @@ use hind_model::id::LargeId;
 
 use super::State;
 use crate::address::pages::Stage;
-use crate::storage::file::File;
+use crate::journal::file::File;
 
 /// Messages in memory and in pages have separate reference counts.
 impl State {

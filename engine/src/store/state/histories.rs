@@ -5,10 +5,10 @@ use hind_model::history::stream;
 use hind_model::id::PageId;
 
 use super::State;
+use crate::journal::Liveness;
+use crate::journal::file::{FIRST_HISTORY_PAGE, is_history};
+use crate::journal::record::{HistoryRecord, Record};
 use crate::queue::Queue;
-use crate::storage::Liveness;
-use crate::storage::file::{FIRST_HISTORY_PAGE, is_history};
-use crate::storage::record::{HistoryRecord, Record};
 
 impl State {
     pub(super) fn apply_history(&mut self, record: &HistoryRecord, live: &mut Liveness) {

@@ -4,7 +4,7 @@
 use hind_model::id::PageId;
 
 use super::State;
-use crate::storage::record::{Key, PageRecord, Record};
+use crate::journal::record::{Key, PageRecord, Record};
 
 impl State {
     /// The record of a key with its current state, for compaction to rewrite.

@@ -4,7 +4,7 @@
 use hind_model::id::{MessageId, QueueId};
 
 use crate::id_map::IdMap;
-use crate::storage::record::Route;
+use crate::journal::record::Route;
 
 /// The queues of each live journal message.
 ///

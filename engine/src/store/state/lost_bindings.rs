@@ -8,8 +8,8 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, PageId, QueueId};
 
 use super::State;
-use crate::storage::Liveness;
-use crate::storage::record::{AddressRecord, QueueRecord, Record};
+use crate::journal::Liveness;
+use crate::journal::record::{AddressRecord, QueueRecord, Record};
 
 /// What the messages of a queue without a record show of its address.
 #[derive(Default)]
@@ -19,7 +19,7 @@ struct Hint {
 }
 
 impl State {
-    /// After a [`Salvage`](crate::storage::Salvage): the record by which no mirror's target removes a message with an id below
+    /// After a [`Salvage`](crate::journal::Salvage): the record by which no mirror's target removes a message with an id below
     /// `first` for being missing here.
     #[doc(hidden)]
     pub fn forget_runs(&self, first: u64) -> Option<Record> {
@@ -28,7 +28,7 @@ impl State {
         Some(Record::Mirrors(Box::new(record)))
     }
 
-    /// After a [`Salvage`](crate::storage::Salvage): applies and returns records for the queues and addresses that
+    /// After a [`Salvage`](crate::journal::Salvage): applies and returns records for the queues and addresses that
     /// messages refer to and that have none. `removed` are the queues whose removal was read; `address_of` gives the
     /// address name in a page's header.
     ///

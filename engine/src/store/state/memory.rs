@@ -9,9 +9,9 @@ use hind_model::ordered::OrderedMap;
 
 use super::State;
 use crate::address::ledger::{Ledger, OVERHEAD, weight};
+use crate::journal::record::PagePlace;
 use crate::keys::ConsumerKey;
 use crate::queue::Entry;
-use crate::storage::record::PagePlace;
 
 /// A message is charged to the address of the queue it is on, once however many queues of that address hold it.
 /// Nothing is charged before [`State::recount`]: during replay, queues may come before their addresses.

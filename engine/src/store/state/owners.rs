@@ -8,8 +8,8 @@ use hind_model::ordered::OrderedMap;
 
 use super::State;
 use crate::id_map::IdMap;
-use crate::storage::Liveness;
-use crate::storage::record::{Key, OwnerRecord};
+use crate::journal::Liveness;
+use crate::journal::record::{Key, OwnerRecord};
 
 /// The users, by the id of what they own.
 #[derive(Debug, Default)]

@@ -11,11 +11,11 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use super::State;
 use super::commit_part::BranchName;
 use crate::address::ledger::{Ledger, weight};
-use crate::session::transaction::Operation;
-use crate::storage::Liveness;
-use crate::storage::record::{
+use crate::journal::Liveness;
+use crate::journal::record::{
     CommitPart, CommitPartRecord, Key, PreparedRecord, PreparedSendRecord, Record, level_2,
 };
+use crate::session::transaction::Operation;
 
 /// An XA branch that is in doubt, or that an operator has ended heuristically; or a part of a large commit.
 #[derive(Debug, Default)]

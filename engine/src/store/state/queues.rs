@@ -10,8 +10,8 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use crate::fate::Fate;
 use crate::id_map::IndexedMap;
+use crate::journal::record::QueueRecord;
 use crate::queue::{Queue, scoped_name};
-use crate::storage::record::QueueRecord;
 
 /// The queues, by id and by name.
 ///

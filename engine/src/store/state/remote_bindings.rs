@@ -4,8 +4,8 @@
 use hind_model::id::QueueId;
 
 use crate::id_map::IdMap;
-use crate::storage::Liveness;
-use crate::storage::record::{Key, RemoteBindingRecord};
+use crate::journal::Liveness;
+use crate::journal::record::{Key, RemoteBindingRecord};
 
 /// The records of the remote bindings, by binding id.
 #[derive(Debug, Default)]

@@ -7,9 +7,9 @@ use hind_model::id::MessageId;
 use hind_model::message::Message;
 
 use super::State;
+use crate::journal::Liveness;
+use crate::journal::record::Key;
 use crate::retained::Put;
-use crate::storage::Liveness;
-use crate::storage::record::Key;
 
 /// Records about retained messages.
 impl State {

@@ -14,13 +14,13 @@ use super::State;
 use super::cluster_entries::ClusterEntries;
 use crate::additions::Additions;
 use crate::address::histories::HistoryLink;
+use crate::journal::Liveness;
+use crate::journal::record::{
+    ClusterEntry, Key, Row, RowKey, SettingKind, SettingRecord, Table, level_2,
+};
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{ClusteredSettings, Settings, address_json, security_json};
-use crate::storage::Liveness;
-use crate::storage::record::{
-    ClusterEntry, Key, Row, RowKey, SettingKind, SettingRecord, Table, level_2,
-};
 
 /// One merged value for all addresses that have the same matches.
 #[derive(Debug, Default)]

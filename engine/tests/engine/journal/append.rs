@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The basic use of the journal: append, store, compact, recover.
 
-use hind_engine::storage::checksum::BodyChecksum;
-use hind_engine::storage::record::{Key, Record};
-use hind_engine::storage::request::Request;
-use hind_engine::storage::{JournalSettings, Position, Recovered, Storage};
+use hind_engine::journal::checksum::BodyChecksum;
+use hind_engine::journal::record::{Key, Record};
+use hind_engine::journal::request::Request;
+use hind_engine::journal::{JournalSettings, Position, Recovered, Storage};
 use hind_model::id::{MessageId, QueueId};
 
 use crate::journal::disk::{Disk, branch, settings};

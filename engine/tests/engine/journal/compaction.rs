@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Compaction keeps the journal small and loses no live record.
 
-use hind_engine::storage::Position;
-use hind_engine::storage::record::Key;
+use hind_engine::journal::Position;
+use hind_engine::journal::record::Key;
 
 use crate::journal::model::Model;
 use crate::journal::random::seeds;
@@ -82,11 +82,11 @@ fn folding_the_history_twice_gives_the_same_state() {
 /// Segments without live records are still released.
 #[test]
 fn with_compact_min_files_zero_nothing_is_compacted() {
-    let settings = hind_engine::storage::JournalSettings {
+    let settings = hind_engine::journal::JournalSettings {
         compact_min_files: 0,
         ..crate::journal::disk::settings(FILE)
     };
-    let mut storage = hind_engine::storage::Storage::new(settings);
+    let mut storage = hind_engine::journal::Storage::new(settings);
     let mut disk = crate::journal::disk::Disk::default();
     storage.begin(crate::journal::disk::branch(1), vec![]);
     for id in 1..200 {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! After a power failure at any point, recovery gives a prefix of complete units that includes everything synced.
 
-use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Position, Storage};
+use hind_engine::journal::request::{Request, Segment};
+use hind_engine::journal::{Position, Storage};
 use hind_model::id::QueueId;
 
 use crate::journal::disk::{Crash, Disk, branch, settings};
@@ -177,7 +177,7 @@ fn a_lost_file_found_again_under_its_own_number_is_not_read_as_new() {
     let record = (bytes.len() - branch_start) / 3;
     disk.put(Segment(1), 0, &bytes[..bytes.len() - record]);
     let mut ids = vec![];
-    let visit = &mut |_: &mut _, _, record: hind_engine::storage::record::Record| {
+    let visit = &mut |_: &mut _, _, record: hind_engine::journal::record::Record| {
         ids.extend(record.key());
     };
     let (_, recovered) = disk.recover(settings(4096), visit).expect("torn");

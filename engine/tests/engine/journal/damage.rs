@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Corruption of needed data is reported; corruption of unneeded data is harmless.
 
-use hind_engine::storage::record::Record;
-use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Damage, Position};
+use hind_engine::journal::record::Record;
+use hind_engine::journal::request::Segment;
+use hind_engine::journal::{Damage, Position};
 
 use crate::journal::disk::{Crash, Disk, settings};
 use crate::journal::random::{Random, seeds};

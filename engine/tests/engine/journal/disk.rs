@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use hind_engine::storage::record::Record;
-use hind_engine::storage::request::{Batch, Request, Segment};
-use hind_engine::storage::{
+use hind_engine::journal::record::Record;
+use hind_engine::journal::request::{Batch, Request, Segment};
+use hind_engine::journal::{
     Branch, Content, Damage, JournalSettings, Liveness, Position, Recovered, Replay, Storage,
 };
 

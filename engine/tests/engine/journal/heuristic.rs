@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hind_engine::engine::{Engine, Turn};
+use hind_engine::journal::Storage;
+use hind_engine::journal::record::Heuristic;
 use hind_engine::settings::Settings;
-use hind_engine::storage::Storage;
-use hind_engine::storage::record::Heuristic;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::*;
 use hind_model::event::{Answer, Event, Refusal};

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A broker goes on writing after another has recovered the same files and begun a higher epoch.
 
-use hind_engine::storage::record::Record;
-use hind_engine::storage::request::{Batch, Segment};
-use hind_engine::storage::{LateTail, Position, Recovered, Storage};
+use hind_engine::journal::record::Record;
+use hind_engine::journal::request::{Batch, Segment};
+use hind_engine::journal::{LateTail, Position, Recovered, Storage};
 use hind_model::id::QueueId;
 
 use crate::journal::disk::{Disk, branch, settings};

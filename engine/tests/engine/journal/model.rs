@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::storage::Liveness;
-use hind_engine::storage::record::{
+use hind_engine::journal::Liveness;
+use hind_engine::journal::record::{
     AddressRecord, ClientSessionRecord, DuplicateIdRecord, Key, MergedRecord, MessageRecord,
     PreparedRecord, PreparedSendRecord, QueueRecord, Record, Route, SettingRecord,
     SubscriptionRecord,

@@ -4,9 +4,9 @@
 
 use std::collections::VecDeque;
 
-use hind_engine::storage::history::{History, last_common};
-use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Branch, Position};
+use hind_engine::journal::history::{History, last_common};
+use hind_engine::journal::request::{Request, Segment};
+use hind_engine::journal::{Branch, Position};
 
 use crate::journal::disk::{Crash, Disk};
 use crate::journal::random::{Random, seeds};

@@ -2,9 +2,9 @@
 //! A replica appends the active broker's records to its own journal and reaches the same state.
 
 use bytes::Bytes;
-use hind_engine::storage::record::{BranchStart, Key, Record, SettingKind, SettingRecord};
-use hind_engine::storage::request::Batch;
-use hind_engine::storage::{Position, Storage, StreamError};
+use hind_engine::journal::record::{BranchStart, Key, Record, SettingKind, SettingRecord};
+use hind_engine::journal::request::Batch;
+use hind_engine::journal::{Position, Storage, StreamError};
 use hind_model::id::{QueueId, SettingId};
 
 use crate::journal::disk::{Disk, branch, settings};

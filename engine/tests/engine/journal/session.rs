@@ -4,14 +4,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::merge::Progress;
-use hind_engine::storage::record::{
+use hind_engine::journal::record::{
     AddressRecord, ClientSessionRecord, DuplicateIdRecord, Flight, Heuristic, MergedRecord,
     MessageRecord, PreparedRecord, PreparedSendRecord, QueueRecord, Record, Route, SettingKind,
     SettingRecord, SubscriptionRecord,
 };
-use hind_engine::storage::request::Batch;
-use hind_engine::storage::{Branch, Damage, Position, Storage};
+use hind_engine::journal::request::Batch;
+use hind_engine::journal::{Branch, Damage, Position, Storage};
+use hind_engine::merge::Progress;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::client_session::{ClientSubscription, SessionExpiry};
 use hind_model::id::{
@@ -69,7 +69,7 @@ impl Session {
     fn begin(&mut self) {
         self.epoch += 1;
         self.storage.begin(branch(self.epoch), vec![[7; 16]]);
-        let start = hind_engine::storage::record::BranchStart {
+        let start = hind_engine::journal::record::BranchStart {
             branch: branch(self.epoch),
             in_sync: vec![[7; 16]],
             forced: false,

@@ -2,9 +2,9 @@
 //! Copies the body of a merged large message into a file of the active broker.
 
 use bytes::Bytes;
-use hind_engine::storage::file::File;
-use hind_engine::storage::large_message::{CHUNK, Chunks, Piece, Writer};
-use hind_engine::storage::request::Request;
+use hind_engine::journal::file::File;
+use hind_engine::journal::large_message::{CHUNK, Chunks, Piece, Writer};
+use hind_engine::journal::request::Request;
 use hind_model::id::LargeId;
 use hind_model::message::LargeBody;
 

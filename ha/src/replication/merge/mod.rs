@@ -21,10 +21,10 @@ mod sender;
 
 use bytes::Bytes;
 use hind_engine::engine::Engine;
+use hind_engine::journal::request::Completion;
+use hind_engine::journal::{Position, Storage};
 use hind_engine::merge::{Item, Progress, Tail};
 use hind_engine::state::State;
-use hind_engine::storage::request::Completion;
-use hind_engine::storage::{Position, Storage};
 use hind_model::time::{Instant, Now};
 
 use super::Replication;

@@ -4,10 +4,10 @@
 use std::collections::VecDeque;
 
 use hind_engine::engine::Engine;
+use hind_engine::journal::file::File;
+use hind_engine::journal::request::{Completion, LargeCompletion};
+use hind_engine::journal::{Position, Storage};
 use hind_engine::merge::{Item, MergeTarget, Tail};
-use hind_engine::storage::file::File;
-use hind_engine::storage::request::{Completion, LargeCompletion};
-use hind_engine::storage::{Position, Storage};
 use hind_model::time::Now;
 
 use super::large_body::{BodyTransfer, Stage};

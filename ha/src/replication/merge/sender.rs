@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use hind_engine::journal::Level;
+use hind_engine::journal::file::File;
+use hind_engine::journal::record::Record;
+use hind_engine::journal::request::{Completion, PageCompletion};
 use hind_engine::merge::{Item, MergeSource, Progress, Step, Tail};
 use hind_engine::state::State;
-use hind_engine::storage::Level;
-use hind_engine::storage::file::File;
-use hind_engine::storage::record::Record;
-use hind_engine::storage::request::{Completion, PageCompletion};
 use hind_model::id::PageId;
 use hind_model::time::Instant;
 

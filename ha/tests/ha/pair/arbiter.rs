@@ -2,7 +2,7 @@
 //! The simulated arbiter: one voter, three, or the voters of a cluster. Voters restart, requests are late, and replies
 //! are lost.
 
-use hind_engine::storage::Branch;
+use hind_engine::journal::Branch;
 use hind_ha::arbiter::{Answer, Asked, Question, Register};
 use hind_ha::identity::{BrokerId, Mark, NodeId, VoterSet};
 use hind_ha::pair::{Order, Pair};

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use hind_engine::journal::{Branch, Position};
 use hind_engine::merge::Tail;
-use hind_engine::storage::{Branch, Position};
 use hind_ha::identity::{BrokerId, NodeId, NodeState};
 use hind_ha::pair::{Order, Pair, PairSettings, Role, View};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};

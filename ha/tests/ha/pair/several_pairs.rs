@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A cluster of several pairs: an empty backup meets all primaries, and joins the one that accepts it.
 
-use hind_engine::storage::{Branch, Level, Position};
+use hind_engine::journal::{Branch, Level, Position};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::pair::{HaEvent, Order, Pair, Role};
 use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};

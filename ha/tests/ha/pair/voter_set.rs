@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_engine::storage::Branch;
+use hind_engine::journal::Branch;
 use hind_ha::arbiter::{Answer, Question};
 use hind_ha::identity::{Mark, VoterSet};
 use hind_ha::pair::{HaEvent, Order, Pair};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use bytes::Bytes;
-use hind_engine::storage::Position;
+use hind_engine::journal::Position;
 use hind_ha::identity::Mark;
 use hind_ha::pair::{HaEvent, Order, Pair, Progress as Followed, Role};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};

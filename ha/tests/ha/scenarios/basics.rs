@@ -5,7 +5,7 @@ use crate::scenarios::broker::*;
 
 use std::sync::Arc;
 
-use hind_engine::storage::request::Completion;
+use hind_engine::journal::request::Completion;
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::notice::Notice;
-use hind_engine::queue::Counters;
-use hind_engine::storage::Content;
-use hind_engine::storage::request::{
+use hind_engine::journal::Content;
+use hind_engine::journal::request::{
     Batch, Completion, PageCompletion, PageRequest, Request, Segment,
 };
+use hind_engine::notice::Notice;
+use hind_engine::queue::Counters;
 use hind_ha::arbiter::Asked;
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::Input;

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_engine::journal::request::{Completion, Segment};
+use hind_engine::journal::{Level, Manifest};
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::{Completion, Segment};
-use hind_engine::storage::{Level, Manifest};
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::identity::TailState;

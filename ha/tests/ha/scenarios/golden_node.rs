@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
-use hind_engine::storage::record::{Heuristic, Record, Table};
-use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Content, Replay};
+use hind_engine::journal::record::{Heuristic, Record, Table};
+use hind_engine::journal::request::Segment;
+use hind_engine::journal::{Content, Replay};
 use hind_ha::Settings;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 

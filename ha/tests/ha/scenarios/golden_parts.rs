@@ -28,7 +28,7 @@ fn recovered(length: usize) -> Broker {
     let mut broker = Broker::start(Settings::default());
     let mut file = JOURNAL.to_vec();
     file[length..].fill(0);
-    broker.files = [(hind_engine::storage::request::Segment(1), file)].into();
+    broker.files = [(hind_engine::journal::request::Segment(1), file)].into();
     broker.state = Some(Bytes::from_static(NODE_STATE));
     broker.manifest = None;
     broker.crash_and_restart();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! XA branches that are too large for one turn: they are prepared and ended in parts, and stay atomic.
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_ha::Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Anycast;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use hind_engine::storage::request::{LargeCompletion, LargeRequest};
+use hind_engine::journal::request::{LargeCompletion, LargeRequest};
 use hind_model::id::LargeId;
 
 /// The files, and what has been asked and not carried out.

@@ -2,8 +2,8 @@
 //! Bodies in files of their own: what comes in goes out, and nothing stays behind.
 
 use bytes::Bytes;
+use hind_engine::journal::request::LargeRequest;
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::LargeRequest;
 use hind_ha::input::{DiskUsage, Input};
 use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
 use hind_model::address::settings::{AddressSettingsOverrides, DiskFullPolicy};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! When a store rises to format level 3, and what a peer of level 2 may count on.
 
-use hind_engine::storage::{Level, Manifest};
+use hind_engine::journal::{Level, Manifest};
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};

@@ -2,8 +2,8 @@
 //! The limits of memory, pages and disk, and their log lines.
 
 use bytes::Bytes;
+use hind_engine::journal::large_message::{CHUNK, Chunks};
 use hind_engine::notice::{Notice, PageLimit};
-use hind_engine::storage::large_message::{CHUNK, Chunks};
 use hind_ha::Settings;
 use hind_ha::input::{DiskUsage, Input};
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The owners of MQTT sessions and XA branches through compaction, format levels and merges; and the names of new queues.
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 use hind_ha::Settings;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};

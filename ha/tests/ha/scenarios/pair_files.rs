@@ -3,8 +3,8 @@
 
 use std::collections::VecDeque;
 
+use hind_engine::journal::file::File;
 use hind_engine::notice::Notice;
-use hind_engine::storage::file::File;
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{JournalSettings, Level};
+use hind_engine::journal::request::{Completion, Request};
+use hind_engine::journal::{JournalSettings, Level};
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::identity::VoterSet;
 use hind_ha::input::{Input, Operation};

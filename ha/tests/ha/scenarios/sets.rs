@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_engine::journal::Level;
 use hind_engine::management::facts::Backup;
-use hind_engine::storage::Level;
 use hind_ha::arbiter::{Answer, Question, Register};
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+use hind_engine::journal::Level;
+use hind_engine::journal::request::{Batch, Completion};
 use hind_engine::notice::Notice;
-use hind_engine::storage::Level;
-use hind_engine::storage::request::{Batch, Completion};
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};

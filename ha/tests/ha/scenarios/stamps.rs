@@ -5,8 +5,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use hind_engine::journal::request::Segment;
 use hind_engine::management::facts::ConnectionFacts;
-use hind_engine::storage::request::Segment;
 use hind_ha::input::Input;
 use hind_ha::{ClusteredSettings, Settings};
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};

@@ -6,7 +6,7 @@ use crate::scenarios::client::*;
 use crate::scenarios::merge::{available, heal};
 use crate::scenarios::pairs::Pair;
 
-use hind_engine::storage::JournalSettings;
+use hind_engine::journal::JournalSettings;
 use hind_ha::Settings;
 use hind_ha::input::{Input, Operation};
 use hind_model::address::name::WildcardSyntax;

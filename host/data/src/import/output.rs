@@ -8,9 +8,9 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use hind_disk::Disk;
 use hind_disk::foreign::{self, named};
-use hind_engine::storage::Manifest;
-use hind_engine::storage::file::File;
-use hind_engine::storage::request::{Completion, Request};
+use hind_engine::journal::Manifest;
+use hind_engine::journal::file::File;
+use hind_engine::journal::request::{Completion, Request};
 use hind_startup::options::{Directories, JournalOptions};
 
 /// Hind's journal, pages and large bodies while they are written. Nothing is durable before [`Output::finish`].

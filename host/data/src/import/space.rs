@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use hind_config::Settings;
 use hind_disk::foreign::{self, named};
 use hind_disk::usage::{FreeSpaceLimit, usage};
-use hind_engine::storage::file::File;
+use hind_engine::journal::file::File;
 use hind_startup::options::Directories;
 
 /// The space on one file system.

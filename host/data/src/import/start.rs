@@ -14,7 +14,7 @@ use hind_disk::foreign::named;
 use hind_disk::import_marker::{Fingerprint, Marker, Stage};
 use hind_disk::lock_file::LockFile;
 use hind_disk::store_lock::IMPORTED_STORE;
-use hind_engine::storage::Manifest;
+use hind_engine::journal::Manifest;
 use hind_ha::identity::{BrokerId, NodeId, NodeState};
 use hind_logging::catalogue::import;
 use hind_startup::network::until_stop_marker;

@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_disk::data_directory;
+use hind_engine::journal::file::{FIRST_HISTORY_PAGE, File, HISTORY_PREFIX, is_history};
+use hind_engine::journal::index_set::IndexSet;
+use hind_engine::journal::page::Entries;
+use hind_engine::journal::part::Part;
 use hind_engine::state::State;
-use hind_engine::storage::file::{FIRST_HISTORY_PAGE, File, HISTORY_PREFIX, is_history};
-use hind_engine::storage::index_set::IndexSet;
-use hind_engine::storage::page::Entries;
-use hind_engine::storage::part::Part;
 use hind_model::id::{LargeId, PageId};
 use hind_startup::options::Directories;
 

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use hind_engine::address::histories::History;
 use hind_engine::address::page::Stage;
-use hind_engine::state::State;
-use hind_engine::storage::file::File;
-use hind_engine::storage::page::Entries;
-use hind_engine::storage::record::{
+use hind_engine::journal::file::File;
+use hind_engine::journal::page::Entries;
+use hind_engine::journal::record::{
     EntryContent, HistoryBounds, HistoryEntry, HistoryId, HistoryPlace, HistoryRecord, LastAddress,
     PagePlace,
 };
+use hind_engine::state::State;
 use hind_model::address::name::split_fqqn;
 use hind_model::id::PageId;
 use hind_startup::options::Directories;

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use hind_disk::Disk;
 use hind_disk::lock_file::LockFile;
+use hind_engine::journal::request::{Completion, Request, Segment};
+use hind_engine::journal::{Content, Level, Manifest, ManifestError, Position, Replay, Storage};
 use hind_engine::state::State;
-use hind_engine::storage::request::{Completion, Request, Segment};
-use hind_engine::storage::{Content, Level, Manifest, ManifestError, Position, Replay, Storage};
 use hind_ha::identity::{NodeState, StateError, stated_level};
 use hind_startup::options::{Directories, JournalOptions};
 

@@ -14,8 +14,8 @@ use std::io;
 use std::path::Path;
 
 use hind_config::Settings;
+use hind_engine::journal::Storage;
 use hind_engine::state::State;
-use hind_engine::storage::Storage;
 use hind_ha::identity::{BrokerId, Mark, NodeId, NodeState};
 use hind_startup::assembly;
 use hind_startup::options::JournalOptions;

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use hind_engine::journal::file::is_history;
+use hind_engine::journal::index_set::IndexSet;
+use hind_engine::journal::page::Entries;
+use hind_engine::journal::record::{LastAddress, MessageRecord, Record};
+use hind_engine::journal::request::Segment;
+use hind_engine::journal::{Liveness, Manifest, Position, Salvage, Storage};
 use hind_engine::state::State;
-use hind_engine::storage::file::is_history;
-use hind_engine::storage::index_set::IndexSet;
-use hind_engine::storage::page::Entries;
-use hind_engine::storage::record::{LastAddress, MessageRecord, Record};
-use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Liveness, Manifest, Position, Salvage, Storage};
 use hind_ha::Settings;
 use hind_ha::identity::{Mark, NodeState};
 use hind_model::id::{PageId, QueueId};

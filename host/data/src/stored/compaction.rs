@@ -9,10 +9,10 @@ use std::io;
 use std::path::Path;
 
 use hind_config::Settings;
+use hind_engine::journal::Storage;
+use hind_engine::journal::record::{HistoryRecord, Key, PagedRecord, Record};
+use hind_engine::journal::request::Request;
 use hind_engine::state::State;
-use hind_engine::storage::Storage;
-use hind_engine::storage::record::{HistoryRecord, Key, PagedRecord, Record};
-use hind_engine::storage::request::Request;
 use hind_ha::identity::{Mark, NodeState};
 use hind_model::id::PageId;
 use hind_startup::options::JournalOptions;

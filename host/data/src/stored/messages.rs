@@ -8,10 +8,10 @@ use std::io;
 use bytes::Bytes;
 use hind_disk::read_at;
 use hind_engine::address::page::{Page, Stage};
-use hind_engine::storage::file::File;
-use hind_engine::storage::large_message::Chunks;
-use hind_engine::storage::page::Entries;
-use hind_engine::storage::record::LastAddress;
+use hind_engine::journal::file::File;
+use hind_engine::journal::large_message::Chunks;
+use hind_engine::journal::page::Entries;
+use hind_engine::journal::record::LastAddress;
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::message::LargeBody;
 

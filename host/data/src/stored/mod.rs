@@ -13,10 +13,10 @@ use hind_config::Settings;
 use hind_disk::lock_file::LockFile;
 use hind_disk::{foreign, read_ahead, segment_number};
 use hind_engine::address::histories::History;
+use hind_engine::journal::record::{HistoryId, StoredOffset};
+use hind_engine::journal::request::Segment;
+use hind_engine::journal::{Manifest, Storage};
 use hind_engine::state::State;
-use hind_engine::storage::record::{HistoryId, StoredOffset};
-use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Manifest, Storage};
 use hind_ha::identity::{NodeState, stated_level};
 use hind_model::id::QueueId;
 use hind_model::message::Message;
@@ -25,8 +25,8 @@ use hind_startup::options::Directories;
 
 use crate::recovery::journal;
 pub use compaction::{Compacted, compact};
-pub use hind_engine::storage::Footprint;
-pub use hind_engine::storage::record::{
+pub use hind_engine::journal::Footprint;
+pub use hind_engine::journal::record::{
     AddressRecord, MessageRecord, PagePlace, PreparedRecord, QueueRecord, Route, SettingKind,
     SettingRecord,
 };

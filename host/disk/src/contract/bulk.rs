@@ -2,7 +2,7 @@
 //! The contract's cases for pages and large messages.
 
 use bytes::Bytes;
-use hind_engine::storage::request::{
+use hind_engine::journal::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
 use hind_model::id::{LargeId, PageId};

@@ -2,8 +2,8 @@
 //! The contract's cases for `journal.manifest` and the reads of the scrub.
 
 use bytes::Bytes;
-use hind_engine::storage::Content;
-use hind_engine::storage::request::{Completion, Request, Segment};
+use hind_engine::journal::Content;
+use hind_engine::journal::request::{Completion, Request, Segment};
 
 use super::{Case, Step, stores, write};
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The contract's cases for setting records aside and truncating the journal.
 
-use hind_engine::storage::request::{Completion, Request, Segment};
+use hind_engine::journal::request::{Completion, Request, Segment};
 
 use super::{Case, Step, lists, stores, write};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use hind_engine::storage::request::Request;
+use hind_engine::journal::request::Request;
 use rustix::io::Errno;
 
 use super::volume::Volume;

@@ -50,7 +50,7 @@ fn empty(directory: &Path) -> io::Result<bool> {
 
 #[cfg(test)]
 mod tests {
-    use hind_engine::storage::{Branch, Position};
+    use hind_engine::journal::{Branch, Position};
     use hind_ha::identity::{BrokerId, SetAside};
 
     use super::*;

@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use hind_engine::address::page::Stage;
-use hind_engine::storage::file::is_history;
-use hind_engine::storage::page::Entries;
+use hind_engine::journal::file::is_history;
+use hind_engine::journal::page::Entries;
 use hind_model::id::PageId;
 
 use super::Violation;

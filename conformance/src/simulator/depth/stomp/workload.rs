@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The random workload of the STOMP clients, weighted so that queues neither run dry nor grow.
 
-use hind_engine::storage::large_message::CHUNK;
+use hind_engine::journal::large_message::CHUNK;
 
 use super::Client;
 use crate::simulator::clock;

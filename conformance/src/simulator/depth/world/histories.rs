@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Connects the readers of histories to the world's event loop and network, and runs the checks of histories.
 
+use hind_engine::journal::file::is_history;
 use hind_engine::notice::history::HistoryEvent;
-use hind_engine::storage::file::is_history;
 use hind_model::id::PageId;
 
 use super::{NODE, Phase, World};

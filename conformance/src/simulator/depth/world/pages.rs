@@ -2,9 +2,9 @@
 //! Tells the model which messages a damaged page or large-message file held.
 
 use bytes::Bytes;
-use hind_engine::storage::file::is_history;
-use hind_engine::storage::page::Entries;
-use hind_engine::storage::record::LastAddress;
+use hind_engine::journal::file::is_history;
+use hind_engine::journal::page::Entries;
+use hind_engine::journal::record::LastAddress;
 use hind_model::message::Body;
 
 use super::World;

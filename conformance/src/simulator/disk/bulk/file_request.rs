@@ -2,7 +2,7 @@
 //! A common form for page requests and large-message requests.
 
 use bytes::Bytes;
-use hind_engine::storage::request::{LargeRequest, PageRequest, Request};
+use hind_engine::journal::request::{LargeRequest, PageRequest, Request};
 
 use super::Name;
 

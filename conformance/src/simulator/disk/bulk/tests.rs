@@ -3,8 +3,8 @@
 //! all disks share.
 
 use hind_disk::contract::{self, Subject};
-use hind_engine::storage::Position;
-use hind_engine::storage::request::{Batch, PageRequest, Segment, Write};
+use hind_engine::journal::Position;
+use hind_engine::journal::request::{Batch, PageRequest, Segment, Write};
 
 use super::*;
 use crate::simulator::disk::Disk;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_engine::journal::request::Segment;
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::Segment;
 use hind_ha::ClusteredSettings as Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::storage::request::Segment;
+use hind_engine::journal::request::Segment;
 use hind_ha::ClusteredSettings as Settings;
 use hind_ha::effect::HostCommand;
 use hind_model::address::routing_type::RoutingType::Anycast;

@@ -12,9 +12,9 @@ mod streams;
 
 use std::ops::Range;
 
+use hind_engine::journal::file::is_history;
 use hind_engine::notice::Notice;
 use hind_engine::notice::history::HistoryEvent;
-use hind_engine::storage::file::is_history;
 use hind_ha::Settings;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::AddressSettingsOverrides;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Histories when the brokers of a pair differ: in their format level, or in their content after a split brain.
 
-use hind_engine::storage::Level;
+use hind_engine::journal::Level;
 
 use super::*;
 use crate::scenarios::levels::at_level_2;

@@ -360,7 +360,7 @@ fn a_change_waits_for_the_replica() {
 
 #[test]
 fn a_disk_failure_ends_the_queries_that_wait() {
-    use hind_engine::storage::request::Completion;
+    use hind_engine::journal::request::Completion;
     let mut broker = Broker::start(Settings::default());
     broker.hold_disk = true;
     broker.begin_query("admin", create("q"));

@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_engine::journal::JournalSettings;
+use hind_engine::journal::request::Segment;
 use hind_engine::notice::Notice;
 use hind_engine::notice::site::{MirrorNotice, SiteEvent};
-use hind_engine::storage::JournalSettings;
-use hind_engine::storage::request::Segment;
 use hind_ha::Settings;
 use hind_ha::input::Input;
 use hind_ha::pair::PairOptions;

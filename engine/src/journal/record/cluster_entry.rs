@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The records of what a node stores about its links to other brokers. FORMAT.md, "Cluster entries".
+
+use std::borrow::Cow;
+
+use hind_model::id::SettingId;
+
+use super::kind;
+use super::row::Row;
+use crate::journal::layout::{Reader, Sink};
+
+/// The table that a [`ClusterEntry`] belongs to. The numbers are those in the record; [`Row`] has their content.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Table {
+    Groups = 0,
+    Deletions = 1,
+    ScaleDowns = 2,
+    Connectors = 3,
+    Bridges = 4,
+    SessionMoves = 5,
+    Mirrors = 6,
+    MirrorAcknowledgements = 7,
+    MirrorSpans = 8,
+    RouterTargets = 9,
+    Stamps = 10,
+    /// Has a record kind of its own, because it needs level 5.
+    PreservedCounts = 11,
+}
+
+impl Table {
+    /// Every table, by number.
+    pub(crate) const ALL: [Self; 12] = [
+        Self::Groups,
+        Self::Deletions,
+        Self::ScaleDowns,
+        Self::Connectors,
+        Self::Bridges,
+        Self::SessionMoves,
+        Self::Mirrors,
+        Self::MirrorAcknowledgements,
+        Self::MirrorSpans,
+        Self::RouterTargets,
+        Self::Stamps,
+        Self::PreservedCounts,
+    ];
+    /// The tables that format level 2 can store.
+    pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
+}
+
+/// An entry of a [`Table`]. It replaces an entry with the same key and a lower id.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ClusterEntry {
+    /// From the same sequence as the ids of settings and messages.
+    pub id: SettingId,
+    /// When the decision or the deletion was made, ms since 1970; 0 for a connector or a bridge.
+    pub time: u64,
+    pub(crate) row: Box<Row>,
+}
+
+impl ClusterEntry {
+    pub(crate) fn new(id: SettingId, time: u64, row: Row) -> Self {
+        let row = Box::new(row);
+        Self { id, time, row }
+    }
+
+    /// Its table.
+    pub fn table(&self) -> Table {
+        self.row.key().table()
+    }
+
+    /// Its key and its value, as they are stored.
+    pub fn texts(&self) -> (Cow<'_, str>, Cow<'_, str>) {
+        (self.row.key().text(), self.row.value())
+    }
+
+    pub(super) fn kind(&self) -> u8 {
+        match self.table() {
+            Table::PreservedCounts => kind::PRESERVED_COUNT,
+            _ => kind::CLUSTER_ENTRY,
+        }
+    }
+
+    pub(super) fn encode(&self, out: &mut impl Sink) {
+        out.u64(self.id.0);
+        if let Row::PreservedCount { pattern, is_on } = &*self.row {
+            out.u8(u8::from(*is_on));
+            out.text(pattern);
+            return;
+        }
+        let (key, value) = self.texts();
+        out.u8(self.table() as u8);
+        out.u64(self.time);
+        out.text(&key);
+        out.text(&value);
+    }
+
+    pub(super) fn decode(mut from: Reader<'_>) -> Option<Self> {
+        let id = SettingId(from.u64()?);
+        let table = *Table::ALL.get(usize::from(from.u8()?))?;
+        let (time, key, value) = (from.u64()?, from.shared_text()?, from.shared_text()?);
+        from.end()?;
+        Some(Self::new(id, time, Row::parse(table, &key, &value)?))
+    }
+
+    pub(super) fn decode_preserved_count(mut from: Reader<'_>) -> Option<Self> {
+        let id = SettingId(from.u64()?);
+        let is_on = from.u8().filter(|it| *it <= 1)? == 1;
+        let pattern = from.shared_text()?;
+        from.end()?;
+        Some(Self::new(id, 0, Row::PreservedCount { pattern, is_on }))
+    }
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A segment as read from the disk. The reading thread verifies and decodes its records, outside the node's turn.
+
+use std::fmt;
+use std::ops::{Deref, Range};
+
+use bytes::Bytes;
+
+use super::damage::Damage;
+use super::head::{Head, generation, record_size};
+use super::header::{Found, HEADER, Header};
+use crate::journal::Position;
+use crate::journal::record::{Neighbours, Record, kind};
+use crate::journal::request::Segment;
+
+/// The whole content of a segment's file.
+///
+/// *Invariants*: `records` are the consecutive records after the header that verify. [`Replay`](super::Replay) decides whether
+/// they belong to the log.
+#[derive(Clone)]
+pub struct Content {
+    bytes: Bytes,
+    header: Option<Header>,
+    pub(super) records: Vec<Verified>,
+}
+
+/// A record with a valid checksum.
+#[derive(Clone)]
+pub(super) struct Verified {
+    pub head: Head,
+    pub offset: usize,
+    /// `None`: the format is unknown.
+    pub record: Option<Record>,
+}
+
+impl Content {
+    /// Verifies and decodes the file of `segment`. This is most of the work of recovery, and needs only the bytes. Bodies are
+    /// copied. No input makes it panic.
+    pub fn of(segment: Segment, bytes: Bytes) -> Self {
+        let mut records = Vec::new();
+        let header = match Header::find(&bytes, segment) {
+            Found::Header(header) => Some(header),
+            _ => None,
+        };
+        if header.is_some() {
+            let generation = generation(segment);
+            let mut near = Neighbours::default();
+            let mut offset = HEADER;
+            while let Some((head, payload)) = Head::verify(&bytes, offset, generation) {
+                records.push(Verified {
+                    head,
+                    offset,
+                    record: Record::decode(head.kind, payload, &mut near),
+                });
+                offset += record_size(head.payload);
+            }
+        }
+        Self {
+            bytes,
+            header,
+            records,
+        }
+    }
+
+    /// The records at `from` to `to`, both included, as a replica [follows](super::Storage::follow) them: in pieces of
+    /// whole records, each about 256 KiB long or one record. The bytes are shared.
+    ///
+    /// Nothing after `to` is examined, so that part may still be being written.
+    pub fn stream(&self, from: Position, to: Position) -> Vec<Bytes> {
+        const PIECE: usize = 256 * 1024;
+        let mut pieces: Vec<Range<usize>> = Vec::new();
+        let records = self
+            .in_order()
+            .skip_while(|record| record.head.position < from);
+        for record in records.take_while(|record| record.head.position <= to) {
+            let end = record.offset + record_size(record.head.payload);
+            match pieces.last_mut() {
+                // Notes between two records are included.
+                Some(last) if end - last.start <= PIECE => last.end = end,
+                _ => pieces.push(record.offset..end),
+            }
+        }
+        let pieces = pieces.into_iter();
+        pieces.map(|piece| self.bytes.slice(piece)).collect()
+    }
+
+    /// The segment's last position at or before `to`.
+    pub fn last_up_to(&self, to: Position) -> Option<Position> {
+        let positions = self.in_order().map(|record| record.head.position);
+        positions.take_while(|position| *position <= to).last()
+    }
+
+    /// The segment's last position at or before `to` that ends a unit. A replica accepts only complete units.
+    pub fn last_whole_up_to(&self, to: Position) -> Option<Position> {
+        let records = self.in_order();
+        let records = records.take_while(|record| record.head.position <= to);
+        let whole = records.filter(|record| !record.head.more).last();
+        Some(whole?.head.position)
+    }
+
+    /// Where the record at this position begins, in bytes from the start of the segment.
+    pub fn offset_of(&self, position: Position) -> Option<u64> {
+        let mut records = self.in_order();
+        let record = records.find(|record| record.head.position == position)?;
+        Some(record.offset as u64)
+    }
+
+    /// The damage, given that the file of `segment` must hold the record at `position` and its records end before that.
+    pub fn damage(&self, segment: Segment, position: Position) -> Damage {
+        let end = self
+            .records
+            .last()
+            .map(|it| it.offset + record_size(it.head.payload));
+        Damage {
+            offset: end.unwrap_or(0) as u64,
+            position,
+            ..Damage::of_file(
+                segment,
+                "bad checksum, or the file is truncated or missing".to_owned(),
+            )
+        }
+    }
+
+    /// The records without the notes, up to the first one that is out of sequence.
+    fn in_order(&self) -> impl Iterator<Item = &Verified> {
+        let header = self.header.as_ref();
+        let mut next = header.map_or(Position(0), |header| header.first);
+        let mut branch = header.map(|header| header.branch);
+        let records = self.records.iter();
+        records
+            .filter(|record| record.head.kind != kind::SYNCED)
+            .take_while(move |record| {
+                let follows = record.head.follows(next, branch);
+                next = record.head.position.next();
+                branch = Some(record.head.branch);
+                follows
+            })
+    }
+}
+
+impl Deref for Content {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// The records are derived from the bytes.
+impl PartialEq for Content {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
+    }
+}
+
+impl Eq for Content {}
+
+impl fmt::Debug for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Content")
+            .field("bytes", &self.bytes.len())
+            .field("records", &self.records.len())
+            .finish()
+    }
+}
