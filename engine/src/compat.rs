@@ -15,6 +15,10 @@ pub(crate) mod root {
 
     #[deprecated(note = "use hind_engine::journal")]
     pub use crate::journal as storage;
+
+    pub use crate::clients::session;
+    pub use crate::delivery::terminus;
+    pub use crate::mqtt_state::{self as client_session, retained};
 }
 
 mod engine_methods {
@@ -23,11 +27,11 @@ mod engine_methods {
     use hind_model::id::ConnectionId;
     use hind_model::topology::Topology;
 
+    use crate::clients::session::facts::ConnectionFacts;
     use crate::engine::{Engine, Turn};
     use crate::journal::file::File;
     use crate::journal::request::{LargeCompletion, PageCompletion};
     use crate::management::facts::{Backup, LockState, NodeRequest};
-    use crate::session::facts::ConnectionFacts;
 
     impl Engine {
         /// The former name of [`Engine::take_node_requests`].
@@ -261,7 +265,7 @@ mod unclustered {
     use hind_model::event::Refusal;
     use hind_model::security::permissions::Permission;
 
-    use crate::session::Session;
+    use crate::clients::session::Session;
     use crate::settings::Settings;
     use crate::state::State;
 

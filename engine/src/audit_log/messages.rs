@@ -11,7 +11,7 @@ use crate::audit::AuditLogger;
 use crate::audit_log::audit;
 use crate::clients::Clients;
 use crate::queue::dispatch::{Guarded, all_deliveries};
-use crate::session::transaction::Operation;
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::Turn;
 

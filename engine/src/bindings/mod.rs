@@ -3,6 +3,7 @@
 
 pub(crate) mod delete_address;
 pub(crate) mod mirror;
+pub(crate) mod queue_configuration;
 pub(crate) mod queue_json;
 pub(crate) mod temporary;
 
@@ -20,8 +21,8 @@ use crate::bindings::temporary::delete_temporary_address;
 use crate::clients::Clients;
 use crate::journal::record::{AddressRecord, QueueRecord, Record};
 use crate::keys::SessionKey;
+use crate::mqtt_state::retained::RESERVED;
 use crate::plugin_log::log_queue;
-use crate::retained::RESERVED;
 use crate::store::Store;
 use crate::store::facts::{Binding, Fact, Subject, Subscriber};
 use crate::turn::{Turn, Unit};

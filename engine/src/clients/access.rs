@@ -12,11 +12,11 @@ use hind_model::security::rights::OwnershipPolicy;
 
 use super::Clients;
 use super::denials::Denials;
+use crate::clients::session::reviews::Review;
+use crate::clients::session::{Session, rule_of_queue};
 use crate::keys::{ConsumerKey, SessionKey};
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
-use crate::session::reviews::Review;
-use crate::session::{Session, rule_of_queue};
 use crate::store::Store;
 
 /// How many security checks of one kind have succeeded and failed. Both stay 0 while security is disabled.

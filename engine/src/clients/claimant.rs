@@ -12,9 +12,9 @@ use hind_model::security::user::Identity;
 use hind_model::settings::matches::Principal;
 
 use super::Clients;
+use crate::clients::session::{Session, rule_on};
 use crate::journal::layout::{Reader, Sink};
 use crate::keys::SessionKey;
-use crate::session::{Session, rule_on};
 use crate::store::Store;
 
 /// A user who asks for something that may have another owner. Its connection may be on another node.

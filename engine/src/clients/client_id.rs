@@ -11,8 +11,8 @@ use hind_model::security::user::Identity;
 
 use super::Clients;
 use super::claimant::Claimant;
-use crate::client_session::sessions::ClientSession;
 use crate::keys::SessionKey;
+use crate::mqtt_state::sessions::ClientSession;
 use crate::queue::Queue;
 use crate::store::Store;
 

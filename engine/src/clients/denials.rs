@@ -7,7 +7,7 @@ use std::sync::Arc;
 use hind_model::security::permissions::Permission;
 use hind_model::security::user::Identity;
 
-use crate::session::Session;
+use crate::clients::session::Session;
 
 /// The most denials that are kept.
 const DENIALS_MAX: usize = 128;

@@ -9,6 +9,7 @@ pub(crate) mod denials;
 pub(crate) mod federated;
 pub(crate) mod outgoing;
 pub(crate) mod replies;
+pub mod session;
 pub(crate) mod settlements;
 
 use std::collections::VecDeque;
@@ -18,10 +19,10 @@ use hind_model::id::ConnectionId;
 use hind_model::management::Caller;
 use hind_model::ordered::OrderedMap;
 
+use crate::clients::session::Client;
+use crate::clients::session::blocks::Blocks;
+use crate::clients::session::reviews::Reviews;
 use crate::id_map::IndexedMap;
-use crate::session::Client;
-use crate::session::blocks::Blocks;
-use crate::session::reviews::Reviews;
 use crate::store::Store;
 use access::Checks;
 use callers::{Callers, Concluded};

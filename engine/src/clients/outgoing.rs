@@ -5,9 +5,9 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::security::rights::PeerRole;
 
 use super::Clients;
+use crate::clients::session::Client;
+use crate::clients::session::role::Role;
 use crate::queue::consumer::Consumer;
-use crate::session::Client;
-use crate::session::role::Role;
 use crate::store::Store;
 
 /// What the consumers of an outgoing connection have done.

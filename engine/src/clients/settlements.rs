@@ -6,7 +6,7 @@ use std::vec;
 use hind_model::id::{ConnectionId, QueueId};
 
 use super::Clients;
-use crate::session::transaction::Operation;
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -22,8 +22,8 @@ use super::notification::{
     MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::allows_moves;
-use crate::client_session::STAGING;
 use crate::clients::Clients;
+use crate::mqtt_state::STAGING;
 use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;

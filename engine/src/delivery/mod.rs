@@ -11,6 +11,7 @@ mod retained_copies;
 pub(crate) mod settle;
 mod slow_consumer;
 mod source;
+pub mod terminus;
 
 use hind_model::id::Ticket;
 use hind_model::time::Instant;

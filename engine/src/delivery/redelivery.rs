@@ -25,8 +25,8 @@ use crate::routing::undelivered::{
     Cause, copy_of, dead_copy_of, is_own_expiry_queue, undelivered_settings,
 };
 use crate::routing::{Router, Target};
-use crate::session::transaction::Operation;
 use crate::state::State;
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

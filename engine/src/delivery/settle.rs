@@ -16,7 +16,7 @@ use crate::queue::consumer::Settled;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
-use crate::session::transaction::Operation;
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -9,12 +9,12 @@ use hind_model::id::{ConnectionId, SessionId};
 use super::Engine;
 use crate::audit_log::audit_connection;
 use crate::bindings::temporary::delete_temporary;
+use crate::clients::session::facts::ConnectionFacts;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::redelivery::count_held_deliveries;
 use crate::large_message::download::close_downloads;
 use crate::plugin_log::{Change, log_session};
 use crate::routing::plugin_events::report_connection;
-use crate::session::facts::ConnectionFacts;
 use crate::turn::Turn;
 
 impl Engine {

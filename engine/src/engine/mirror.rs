@@ -9,7 +9,7 @@ use hind_model::terminus::TerminusCommand;
 use super::Engine;
 use crate::flow_control::refusal_without_replica;
 use crate::keys::SessionKey;
-use crate::mirror::Applied;
+use crate::links::mirror::Applied;
 use crate::turn::Turn;
 
 /// Lends an engine's parts to the event of a mirror.

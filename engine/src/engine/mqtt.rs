@@ -8,9 +8,9 @@ use hind_model::message::Message;
 
 use super::Engine;
 use crate::keys::SessionKey;
-use crate::mqtt_session::attach::{admit_connect, run_session_timers};
-use crate::mqtt_session::takeover::WaitingConnect;
-use crate::roaming::{Action, Envelope};
+use crate::mqtt::attach::{admit_connect, run_session_timers};
+use crate::mqtt::roaming::{Action, Envelope};
+use crate::mqtt::takeover::WaitingConnect;
 use crate::routing::bridge_id;
 use crate::turn::Turn;
 

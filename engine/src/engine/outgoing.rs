@@ -11,8 +11,8 @@ use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
 
 use super::Engine;
 use crate::keys::{LinkAttempt, SessionKey};
+use crate::links::scale_down::Dialer;
 use crate::management::bridge_deployments;
-use crate::scale_down::Dialer;
 use crate::turn::Turn;
 
 impl Engine {

@@ -10,11 +10,11 @@ use hind_model::security::rights::Rights;
 
 use super::Engine;
 use crate::clients::Clients;
+use crate::clients::session::reviews::Review;
 use crate::delivery::consumer::close_consumer;
 use crate::history::access::DeniedQueues;
 use crate::keys::ConsumerKey;
-use crate::mqtt_session::will::sign_again;
-use crate::session::reviews::Review;
+use crate::mqtt::will::sign_again;
 use crate::store::Store;
 use crate::turn::Turn;
 

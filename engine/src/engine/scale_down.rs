@@ -4,8 +4,8 @@
 use hind_model::ha::connector::Connector;
 
 use super::Engine;
+use crate::links::scale_down::has_clients;
 use crate::management::facts::NodeRequest;
-use crate::scale_down::has_clients;
 use crate::turn::Turn;
 
 impl Engine {

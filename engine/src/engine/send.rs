@@ -12,6 +12,7 @@ use hind_model::message::properties::is_forwarding_header;
 use hind_model::terminus::{Tag, TerminusCommand};
 
 use super::Engine;
+use crate::clients::session::role::Role;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
@@ -28,7 +29,6 @@ use crate::routing::forwarded;
 use crate::routing::place::note_unrouted;
 use crate::routing::send::Sender;
 use crate::routing::target::is_management_request;
-use crate::session::role::Role;
 use crate::turn::{Turn, Unit};
 
 impl Engine {

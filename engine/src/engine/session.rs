@@ -8,13 +8,13 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId};
 use super::Engine;
 use super::deferred::ClosingSession;
 use crate::clients::Clients;
+use crate::clients::session::Session;
+use crate::clients::session::role::Role;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::credit::stop_consumers;
 use crate::flow_control::producer_credit::CreditRequest;
 use crate::keys::SessionKey;
 use crate::plugin_log::{Change, log_metadata, log_session};
-use crate::session::Session;
-use crate::session::role::Role;
 use crate::store::Store;
 use crate::turn::Turn;
 

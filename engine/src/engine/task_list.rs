@@ -7,7 +7,7 @@ use super::Engine;
 use super::tasks::{Task, Timer, Turns};
 use crate::bindings::delete_queue;
 use crate::large_message::delete_unreferenced;
-use crate::mqtt_session::attach::expire_client_sessions;
+use crate::mqtt::attach::expire_client_sessions;
 use crate::routing::cluster::inbound::continue_review;
 use crate::routing::retroactive::copy_retroactive;
 use crate::transaction::end::continue_settlements;

@@ -9,11 +9,11 @@ use hind_model::trace::{Peer, Sampler, Span};
 
 use super::Engine;
 use crate::clients::Clients;
+use crate::clients::session::Client;
+use crate::clients::session::role::Role;
 use crate::queue::Queue;
 use crate::routing::forwarded::has_headers;
 use crate::routing::target::is_management_request;
-use crate::session::Client;
-use crate::session::role::Role;
 use crate::tracer::Tracer;
 use crate::turn::Turn;
 

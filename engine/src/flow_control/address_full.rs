@@ -12,11 +12,11 @@ use super::FlowControl;
 use crate::address::full_policy::{Admission, Verdict};
 use crate::address::registry::Address;
 use crate::clients::Clients;
+use crate::clients::session::role::Role;
 use crate::incident::Incident;
 use crate::notice::{Fill, Notice};
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
-use crate::session::role::Role;
 use crate::store::Store;
 use crate::turn::Turn;
 

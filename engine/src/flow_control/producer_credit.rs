@@ -13,8 +13,8 @@ use hind_model::ordered::OrderedMap;
 use super::FlowControl;
 use super::no_replica::must_block;
 use crate::clients::Clients;
+use crate::clients::session::role::Role;
 use crate::paging::PageStore;
-use crate::session::role::Role;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -12,11 +12,11 @@ use hind_model::protocol::InflationFailure;
 
 use super::LargeMessages;
 use crate::clients::Clients;
+use crate::clients::session::transfer::Download;
 use crate::journal::large_message::{Chunks, Span};
 use crate::journal::request::{LargeRequest, Request};
 use crate::keys::ConsumerKey;
 use crate::notice::Notice;
-use crate::session::transfer::Download;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -7,12 +7,12 @@ use hind_model::id::{ConnectionId, DownloadId, LargeId, MessageId, QueueId};
 
 use super::LargeMessages;
 use crate::clients::Clients;
+use crate::clients::session::transfer::Download;
 use crate::fate::Fate;
 use crate::journal::request::{LargeRequest, Request};
 use crate::notice::Notice;
 use crate::queue::Place;
 use crate::queue_operation::remove::remove_message;
-use crate::session::transfer::Download;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

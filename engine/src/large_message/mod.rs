@@ -30,7 +30,7 @@ use download::Read;
 pub(crate) use download::Inspected;
 
 pub use crate::body_references::References;
-pub use crate::session::transfer::{Download, Upload};
+pub use crate::clients::session::transfer::{Download, Upload};
 
 /// The uploads and reads of large bodies that are in progress.
 #[derive(Debug, Default)]

@@ -14,6 +14,8 @@ use hind_model::site::mirror::is_mirror_queue;
 
 use super::LargeMessages;
 use crate::clients::Clients;
+use crate::clients::session::role::Role;
+use crate::clients::session::transfer::{Stage, Upload};
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::note_dropped;
 use crate::journal::large_message::{Piece, Writer};
@@ -21,8 +23,6 @@ use crate::journal::request::{LargeRequest, Request};
 use crate::keys::UploadKey;
 use crate::paging::PageStore;
 use crate::routing::Router;
-use crate::session::role::Role;
-use crate::session::transfer::{Stage, Upload};
 use crate::store::Store;
 use crate::turn::Turn;
 

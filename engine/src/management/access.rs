@@ -15,8 +15,8 @@ use hind_model::security::permissions::Permission;
 use hind_model::settings::MessageRbac;
 
 use super::operation::Call;
+use crate::clients::session::Session;
 use crate::routing::Router;
-use crate::session::Session;
 use crate::store::Store;
 
 /// The units of work of one check, which builds an address and matches it against the security settings.

@@ -10,9 +10,11 @@ use hind_model::settings::{ADD_HEADERS, BridgeDeployment};
 
 use super::handler::{Handler, operation};
 use super::operation::{Attribute, Call, Look, Outcome};
-use crate::bridge::{Bridge, BridgeId, Control, Target, Trouble, group_name, static_connectors};
 use crate::clients::outgoing::Forwarded;
 use crate::failure::Failure;
+use crate::links::bridge::{
+    Bridge, BridgeId, Control, Target, Trouble, group_name, static_connectors,
+};
 
 /// The attributes of a Core bridge.
 pub(super) const ATTRIBUTES: &[Attribute<Bridge>] = &[

@@ -12,8 +12,8 @@ use hind_model::site::{BrokerConnection, Wire};
 use super::bridge::{limit, millis};
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Attribute, Call, Look, Outcome};
-use crate::bridge::{Bridge, BridgeId, Control};
 use crate::failure::Failure;
+use crate::links::bridge::{Bridge, BridgeId, Control};
 use crate::routing::standby::take_over;
 
 pub(super) use state::{Site, states};

@@ -8,8 +8,8 @@ use hind_model::ordered::OrderedMap;
 use super::bridge::{connector_names, limit, metrics, millis, state};
 use super::handler::{Handler, operation};
 use super::operation::{Attribute, Call, Look, Outcome};
-use crate::bridge::{Bridge, group_name};
 use crate::clients::outgoing::Forwarded;
+use crate::links::bridge::{Bridge, group_name};
 
 type View<'a> = Look<'a, ClusterConnection>;
 

@@ -9,10 +9,11 @@ use hind_model::outgoing;
 use hind_model::topology::Member;
 
 use super::host::HostRequest;
+pub use crate::links::scale_down::ScaleDownEnd;
 
+pub use crate::clients::session::facts::{ConnectionFacts, ProxyFacts};
 #[doc(hidden)]
 pub use crate::compat::facts::*;
-pub use crate::session::facts::{ConnectionFacts, ProxyFacts};
 pub use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
 
 /// The state of a lock coordinator.
@@ -71,16 +72,6 @@ impl Backup {
     pub(crate) const fn is_present(self) -> bool {
         !matches!(self, Self::Absent | Self::AwaitedAbsent | Self::Spare)
     }
-}
-
-/// How this node's scale-down has ended.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct ScaleDownEnd {
-    /// The target has everything.
-    pub is_complete: bool,
-    /// The node has been asked to stop.
-    pub stops: bool,
 }
 
 /// A management request that the node or the host carries out, not the engine.

@@ -9,11 +9,11 @@ use super::operation::{Attribute, Look};
 use super::{bridge, broker_connection, cluster_connection};
 use crate::address::histories::History;
 use crate::address::registry::Address;
-use crate::bridge::Bridge;
 use crate::fate::{Counter, DeadReason, Fate};
 use crate::incident::{Incident, Incidents};
+use crate::links::bridge::Bridge;
+use crate::links::federation::orphans::is_for_federation;
 use crate::queue::{Entry, Place, Queue};
-use crate::site::orphans::is_for_federation;
 use crate::store::own_address::is_announced;
 
 pub(super) const BROKER: &[Attribute<()>] = &[

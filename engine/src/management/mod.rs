@@ -61,17 +61,17 @@ use hind_model::settings::{AcceptorFacts, BrokerFacts};
 use hind_model::topology::Topology;
 
 use crate::bindings::delete_address::AddressDeletions;
-use crate::bridge::Bridges;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::history::streams::Streams;
 use crate::keys::ConsumerKey;
+use crate::links::bridge::Bridges;
+use crate::links::federation::Sites;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
 use crate::settings::ClusteredSettings;
-use crate::site::Sites;
 use crate::transaction::Transactions;
 use crate::turn::{Turn, Unit};
 use audit::{End, audit_end, audit_request};
@@ -83,7 +83,7 @@ use reply::{reply_waits, send_reply};
 use request::{Ask, Reply, Request};
 use sampler::Sampler;
 
-pub(crate) use broker::{QueueConfiguration, bridge_deployments};
+pub(crate) use broker::bridge_deployments;
 pub use hind_model::json;
 
 const NO_REQUEST: &str =

@@ -14,8 +14,8 @@ use super::{
     connection_router, divert, metrics, queue,
 };
 use crate::address::registry::Address;
-use crate::bridge::BridgeId;
 use crate::failure::Failure;
+use crate::links::bridge::BridgeId;
 use crate::queue::Queue;
 
 /// A manageable resource.

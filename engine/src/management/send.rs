@@ -11,6 +11,7 @@ use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use super::operation::{Arguments, Call, Outcome};
 use crate::address::full_policy::Admission;
+use crate::clients::session::{Client, Session};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::keys::SessionKey;
@@ -18,7 +19,6 @@ use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
 use crate::routing::address_stamps::stamp_sent;
 use crate::routing::send::Sender;
-use crate::session::{Client, Session};
 use crate::store::Store;
 use crate::turn::Unit;
 

@@ -10,10 +10,10 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 use hind_model::settings::ClusterSettings;
 
-use crate::bridge::group_name;
 use crate::connector_url;
 use crate::failure::Failure;
 use crate::journal::record::{ClusterEntry, Record, Row, SettingKind, SettingRecord};
+use crate::links::bridge::group_name;
 use crate::settings::bridge_json::{self, References};
 use crate::settings::{address_json, divert_json, security_json};
 

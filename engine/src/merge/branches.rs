@@ -18,9 +18,9 @@ use crate::journal::record::{MessageRecord, PreparedRecord, PreparedSendRecord, 
 use crate::queue::Place;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
-use crate::session::transaction::Operation;
 use crate::state::State;
 use crate::state::commit_part::{Decision, StoredParts};
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::transaction::end::undo_operations;
 use crate::turn::{Turn, Unit};

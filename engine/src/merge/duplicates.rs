@@ -10,9 +10,9 @@ use super::target::MergeTarget;
 use crate::journal::record::MessageRecord;
 use crate::routed::{address_of, duplicate_id};
 use crate::routing::named::reaches;
-use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
+use crate::state::bridge_id_cache::is_bridge_cache;
 
 /// Whether another broker has sent the source a message since the split.
 pub(super) fn has_forwarded(state: &State, highest_id: u64) -> bool {

@@ -14,11 +14,11 @@ use smallvec::SmallVec;
 
 use super::Item;
 use super::target::MergeTarget;
-use crate::client_session::STAGING;
 use crate::cluster::destination::{Destination, remote_ids};
 use crate::cluster::notification::Announcement;
 use crate::journal::record::{QueueRecord, Record, RemoteBindingRecord};
-use crate::roaming::unwrap_message;
+use crate::mqtt::roaming::unwrap_message;
+use crate::mqtt_state::STAGING;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::cluster::reroute::Rerouting;

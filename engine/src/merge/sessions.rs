@@ -9,7 +9,7 @@ use hind_model::id::{ClientSessionId, SubscriptionId};
 use super::Item;
 use super::target::MergeTarget;
 use crate::journal::record::{ClientSessionRecord, OwnerRecord, Record, SubscriptionRecord};
-use crate::mqtt_session::attach::{exclude_publishers, set_session_timers};
+use crate::mqtt::attach::{exclude_publishers, set_session_timers};
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;

@@ -30,9 +30,9 @@ use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, InHistory, Outcome};
 use crate::routing::retain::retain;
 use crate::routing::{Router, Target};
-use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
+use crate::state::bridge_id_cache::is_bridge_cache;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -11,9 +11,9 @@ use hind_model::selector::{Fields, Value};
 
 use super::dispatch::{Dispatched, Guarded};
 use super::{Place, Queue};
-use crate::client_session::ClientSessions;
 use crate::journal::record::{Flight, Record};
 use crate::keys::ConsumerKey;
+use crate::mqtt_state::ClientSessions;
 
 /// How one delivery is settled.
 enum Terms {

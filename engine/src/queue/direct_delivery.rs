@@ -11,8 +11,8 @@ use hind_model::message::{Message, Qos};
 
 use super::Queue;
 use super::deliver::qos_of;
-use crate::client_session::ClientSessions;
 use crate::journal::record::Flight;
+use crate::mqtt_state::ClientSessions;
 
 impl Queue {
     /// Delivers a message to the only consumer of an empty queue. `None`: the message must be enqueued instead.

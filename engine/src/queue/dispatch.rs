@@ -9,9 +9,9 @@ use super::consumer::Consumer;
 use super::depage_limit::Window;
 use super::roster::Rank;
 use super::standby::Standby;
-use crate::client_session::ClientSessions;
 use crate::journal::record::Record;
 use crate::keys::ConsumerKey;
+use crate::mqtt_state::ClientSessions;
 
 /// The most deliveries in one round of dispatch.
 const DELIVERIES_MAX: usize = 2_048;

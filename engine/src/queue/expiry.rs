@@ -5,7 +5,7 @@ use hind_model::id::MessageId;
 
 use super::standby::Standby;
 use super::{Place, Queue};
-use crate::client_session::ClientSessions;
+use crate::mqtt_state::ClientSessions;
 
 impl Queue {
     /// At most `limit` messages that have expired by `wall` and are not being delivered. A message in flight to one of

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Deliveries that pass from one consumer to the next of the same [terminus](crate::terminus).
+//! Deliveries that pass from one consumer to the next of the same [terminus](crate::delivery::terminus).
 
 use hind_model::command::Deliveries;
 use hind_model::event::{Delivery, Event};

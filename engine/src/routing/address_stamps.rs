@@ -18,9 +18,9 @@ use hind_model::message::properties::{ROUTE_TO, SCALE_DOWN_TO};
 use hind_model::message::{BrokerValue, Message};
 
 use crate::clients::Clients;
+use crate::clients::session::role::Role;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::keys::SessionKey;
-use crate::session::role::Role;
 use crate::store::Store;
 
 /// What is known about the sender of a message.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Recognises a message that a bridge sends again, by its [`BRIDGE_DUPLICATE_ID`].
 //!
-//! Each stream of messages has [a cache of its own](crate::session::bridge_id_cache), so that no other sender can evict or
+//! Each stream of messages has [a cache of its own](crate::state::bridge_id_cache), so that no other sender can evict or
 //! forge its ids. The ids are journalled with their messages whatever `persist-id-cache` says.
 
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use hind_model::message::{Message, Value};
 
 use crate::clients::Clients;
 use crate::journal::record::{DuplicateIdRecord, Record};
-use crate::session::bridge_id_cache::{CACHES_MAX, Stream, owner_prefix};
+use crate::state::bridge_id_cache::{CACHES_MAX, Stream, owner_prefix};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Recognises a message that a link from another site brings again, by its [`LinkStamp`].
 //!
-//! The ids are in [caches like those of bridges](crate::session::bridge_id_cache): a few for each site and user.
+//! The ids are in [caches like those of bridges](crate::state::bridge_id_cache): a few for each site and user.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 use super::bridge_id::add_to_cache;
 use crate::clients::Clients;
 use crate::keys::SessionKey;
-use crate::session::bridge_id_cache::Stream;
+use crate::state::bridge_id_cache::Stream;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

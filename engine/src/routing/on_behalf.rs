@@ -4,7 +4,7 @@
 use hind_model::id::{ConnectionId, SessionId};
 
 use super::Router;
-use crate::session::{Client, Session};
+use crate::clients::session::{Client, Session};
 
 const EXECUTOR: ConnectionId = ConnectionId(u64::MAX);
 const SESSION: SessionId = SessionId(0);

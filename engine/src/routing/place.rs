@@ -20,6 +20,7 @@ use super::plan::{
     Advances, Arrival, Copied, Hop, InHistory, NotCopied, Outcome, Plan, Planner, prepare,
 };
 use crate::bindings::{MissingQueue, auto_create_queue, create_broker_queue, ensure_address};
+use crate::clients::session::role::Role;
 use crate::flow_control::address_full::note_dropped;
 use crate::incident::Incident;
 use crate::keys::SessionKey;
@@ -27,7 +28,6 @@ use crate::notice::Notice;
 use crate::plugin_log::log_routed;
 use crate::routed::{Routed, duplicate_record};
 use crate::routing::mirror::mirror_message;
-use crate::session::role::Role;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -69,7 +69,7 @@ fn follow(router: &mut Router<'_>) {
             .map(|(key, it)| (*key, clients.role_of(key.0, it.session)))
             .filter(|it| it.1.is_link());
         for (key, role) in Vec::from_iter(links) {
-            let standby = store.standby_for(role, id);
+            let standby = store.standby_for(role.is_link(), id);
             store
                 .queue_mut(id)
                 .into_iter()

@@ -18,11 +18,11 @@ use super::{Dropped, Store};
 use crate::address::histories::Histories;
 use crate::address::pages::{Page, Pages};
 use crate::address::registry::{Address, Addresses};
-use crate::client_session::sessions::ClientSessions;
 use crate::gate::Gate;
 use crate::keys::QueuedMessage;
+use crate::mqtt_state::retained::Retained;
+use crate::mqtt_state::sessions::ClientSessions;
 use crate::queue::Queue;
-use crate::retained::Retained;
 use crate::settings::ClusteredSettings;
 use crate::tracer::Tracer;
 
@@ -128,7 +128,7 @@ impl Store {
         &self.mirrors
     }
 
-    /// The store keeps the mirrors, because it writes their events with their causes. [`crate::mirror`] runs them.
+    /// The store keeps the mirrors, because it writes their events with their causes. [`crate::links::mirror`] runs them.
     #[inline]
     pub(crate) fn mirrors_mut(&mut self) -> &mut MirrorWatch {
         &mut self.mirrors

@@ -16,7 +16,6 @@ use super::Store;
 use crate::address::histories::History;
 use crate::address::pages::{Page, Unwritten};
 use crate::address::registry::Address;
-use crate::client_session::sessions::ClientSession;
 use crate::fate::Fate;
 use crate::incident::Incident;
 use crate::journal::record::{
@@ -24,10 +23,11 @@ use crate::journal::record::{
 };
 use crate::journal::{Liveness, Position};
 use crate::keys::ConsumerKey;
+use crate::mqtt_state::sessions::ClientSession;
 use crate::queue::dispatch::{Dispatched, RoundLimits};
 use crate::queue::{Entry, Queue};
-use crate::session::transaction::Operation;
 use crate::settings::reload::Reloadable;
+use crate::state::operation::Operation;
 use crate::turn::Turn;
 
 impl Store {
@@ -301,23 +301,23 @@ impl Store {
         self.state.histories.make_all_durable();
     }
 
-    /// See [`ClientSessions::get_mut`](crate::client_session::sessions::ClientSessions::get_mut).
+    /// See [`ClientSessions::get_mut`](crate::mqtt_state::sessions::ClientSessions::get_mut).
     #[inline]
     pub(crate) fn client_session_mut(&mut self, id: ClientSessionId) -> Option<&mut ClientSession> {
         self.state.client_sessions.get_mut(id)
     }
 
-    /// See [`ClientSessions::insert`](crate::client_session::sessions::ClientSessions::insert).
+    /// See [`ClientSessions::insert`](crate::mqtt_state::sessions::ClientSessions::insert).
     pub(crate) fn add_client_session(&mut self, session: ClientSession) {
         self.state.client_sessions.insert(session);
     }
 
-    /// See [`ClientSessions::remove`](crate::client_session::sessions::ClientSessions::remove).
+    /// See [`ClientSessions::remove`](crate::mqtt_state::sessions::ClientSessions::remove).
     pub(crate) fn remove_client_session(&mut self, id: ClientSessionId) -> Vec<SubscriptionRecord> {
         self.state.client_sessions.remove(id)
     }
 
-    /// See [`ClientSessions::set_times`](crate::client_session::sessions::ClientSessions::set_times).
+    /// See [`ClientSessions::set_times`](crate::mqtt_state::sessions::ClientSessions::set_times).
     pub(crate) fn set_session_times(
         &mut self,
         id: ClientSessionId,
@@ -327,7 +327,7 @@ impl Store {
         self.state.client_sessions.set_times(id, will_at, ends_at);
     }
 
-    /// See [`ClientSessions::recall`](crate::client_session::sessions::ClientSessions::recall).
+    /// See [`ClientSessions::recall`](crate::mqtt_state::sessions::ClientSessions::recall).
     #[inline]
     pub(crate) fn recall_packet(
         &mut self,

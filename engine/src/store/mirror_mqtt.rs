@@ -30,7 +30,7 @@ impl MqttItem {
 pub(crate) struct MqttChange {
     /// The node from whose mirror it has come.
     pub via: Option<Arc<str>>,
-    /// See [`ClientSession::connected_at`](crate::client_session::ClientSession::connected_at). It outlasts the session.
+    /// See [`ClientSession::connected_at`](crate::mqtt_state::ClientSession::connected_at). It outlasts the session.
     pub connected_at: u64,
     /// The session's first known owner since the mirrors were last told.
     pub former_owner: Option<Arc<str>>,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Store;
 use crate::journal::record::{MirrorsRecord, Record, Runs, Standing};
 use crate::queue::standby::Standby;
-use crate::session::role::Role;
+
 use crate::turn::Turn;
 
 /// The most runs, and the most sources. A further one replaces the oldest.
@@ -97,9 +97,9 @@ impl Store {
         }
     }
 
-    /// The messages that a consumer with this role leaves alone. A queue that scales down hands over all.
-    pub(crate) fn standby_for(&self, role: Role, queue: QueueId) -> Option<Arc<Standby>> {
-        let standby = self.mirrors.standby.as_ref().filter(|_| role.is_link())?;
+    /// The messages that a consumer leaves alone if it is a link. A queue that scales down hands over all.
+    pub(crate) fn standby_for(&self, is_link: bool, queue: QueueId) -> Option<Arc<Standby>> {
+        let standby = self.mirrors.standby.as_ref().filter(|_| is_link)?;
         self.queue(queue)
             .is_some_and(|it| self.is_mirrored(it) && !it.is_handed_over())
             .then(|| Arc::clone(standby))

@@ -4,7 +4,7 @@
 use hind_model::advisory;
 use hind_model::site::mirror::QUEUE_PREFIX;
 
-use crate::retained::RESERVED;
+use crate::mqtt_state::retained::RESERVED;
 use crate::settings::ClusteredSettings;
 
 /// Whether other brokers learn of an address and its queues. They do not if it is one of the broker's own.

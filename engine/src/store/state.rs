@@ -7,6 +7,7 @@
 
 mod accessors;
 mod arriving;
+pub(crate) mod bridge_id_cache;
 pub(crate) mod cluster_entries;
 pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
@@ -21,6 +22,7 @@ mod live_records;
 mod logged;
 mod lost_bindings;
 mod memory;
+pub(crate) mod operation;
 mod owners;
 mod pause;
 pub mod prepared;
@@ -41,21 +43,21 @@ use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
 use crate::address::registry::Addresses;
 use crate::body_references::References;
-use crate::client_session::ClientSessions;
 use crate::compat::with_released_fields;
 use crate::journal::Liveness;
 use crate::journal::record::{
     AddressRecord, BranchStart, Key, MergedRecord, MessageRecord, MirrorsRecord, PagePlace,
     PageRecord, QueueRecord, Record, Route,
 };
+use crate::mqtt_state::ClientSessions;
+use crate::mqtt_state::retained::Retained;
 use crate::queue::Queue;
-use crate::retained::Retained;
-use crate::session::bridge_id_cache::{self, is_bridge_cache};
 use crate::settings::runtime::RuntimeSettings;
 use crate::settings::store_and_forward::{is_store_and_forward, make_lossless, of_mirror};
 use crate::settings::{ClusteredSettings, Settings};
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
+use bridge_id_cache::is_bridge_cache;
 use cluster_entries::ClusterEntries;
 use drained::DrainedQueues;
 use duplicate_id_cache::DuplicateIdCaches;

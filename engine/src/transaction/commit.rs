@@ -14,13 +14,14 @@ use super::{Transactions, keep};
 use crate::address::full_policy::Verdict;
 use crate::audit_log::messages::{TransactionStep, audit_operation};
 use crate::clients::Clients;
+use crate::clients::session::transaction::Transaction;
 use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};
 use crate::flow_control::FlowControl;
 use crate::keys::{ConsumerKey, SessionKey};
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::routing::stamp::stamp;
-use crate::session::transaction::{Operation, Transaction};
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

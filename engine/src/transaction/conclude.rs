@@ -10,14 +10,14 @@ use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use super::large_branch::Decision;
 use super::large_commit::Requester;
 use crate::clients::Clients;
+use crate::clients::session::Session;
 use crate::flow_control::FlowControl;
 use crate::journal::record::{Heuristic, PreparedRecord, Record};
 use crate::keys::SessionKey;
 use crate::routed::is_duplicate;
 use crate::routing::{Router, Target};
-use crate::session::Session;
-use crate::session::transaction::Operation;
 use crate::state::State;
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

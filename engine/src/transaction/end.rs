@@ -12,6 +12,7 @@ use hind_model::ordered::OrderedSet;
 
 use super::keep;
 use crate::audit_log::messages::{audit_acknowledged, audit_sent};
+use crate::clients::session::transaction::Transaction;
 use crate::clients::settlements::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
 use crate::fate::Fate;
@@ -21,8 +22,8 @@ use crate::routed::{Routed, duplicate_id, is_duplicate};
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
 use crate::routing::{Router, Target};
-use crate::session::transaction::{Operation, Transaction};
 use crate::state::State;
+use crate::state::operation::Operation;
 use crate::turn::{Turn, Unit};
 
 /// Why a transaction cannot be committed, if it cannot: it has already failed, the disk lacks space for `copies` copies of

@@ -20,12 +20,13 @@ use super::end::{duplicate_refusal, early_refusal, targets_of, undo_operations};
 use super::large_branch::{join_all, write_link};
 use super::prepare::write_prepared;
 use crate::clients::Clients;
+use crate::clients::session::transaction::Transaction;
 use crate::flow_control::FlowControl;
 use crate::journal::record::{CommitPart, PartKind, Record};
 use crate::journal::{Level, Position};
 use crate::routing::Router;
-use crate::session::transaction::{Operation, Transaction};
 use crate::state::commit_part::{BranchName, Decision};
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -24,7 +24,8 @@ use branches::Branches;
 use large_commit::LargeCommits;
 use xa::Request;
 
-pub use crate::session::transaction::{Operation, Transaction};
+pub use crate::clients::session::transaction::Transaction;
+pub use crate::state::operation::Operation;
 
 #[doc(hidden)]
 pub use crate::compat::transaction::*;

@@ -13,7 +13,7 @@ use super::Transactions;
 use crate::clients::Clients;
 use crate::clients::claimant::Claimant;
 use crate::keys::SessionKey;
-use crate::session::transaction::Operation;
+use crate::state::operation::Operation;
 use crate::store::Store;
 
 /// What an operation of a branch concerns.

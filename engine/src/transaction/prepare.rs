@@ -13,13 +13,14 @@ use hind_model::xa::XaError;
 use super::Transactions;
 use super::conclude::{prepared_id, targets_of_branch};
 use super::end::{commit_refusal, undo_operations};
+use crate::clients::session::transaction::Transaction;
 use crate::flow_control::FlowControl;
 use crate::journal::record::{MessageRecord, PreparedSendRecord, Record, Route};
 use crate::queue::Entry;
 use crate::routing::Router;
-use crate::session::transaction::{Operation, Transaction};
 use crate::state::State;
 use crate::state::commit_part::BranchName;
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 

@@ -6,7 +6,7 @@ use hind_model::id::PreparedId;
 use super::end::apply_operations;
 use crate::journal::record::Record;
 use crate::routing::Router;
-use crate::session::transaction::Operation;
+use crate::state::operation::Operation;
 use crate::turn::{Turn, Unit};
 
 /// Removes the branch with its sends and the messages that it acknowledges, in one unit: the other node has both.

@@ -6,7 +6,7 @@ use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, Transactio
 use hind_model::ordered::OrderedMap;
 
 use crate::clients::Clients;
-use crate::session::transaction::Operation;
+use crate::state::operation::Operation;
 use crate::store::Store;
 
 /// Returns to their consumers those of `deliveries` that a local transaction holds.

@@ -5,8 +5,8 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::json::Json;
 
-use super::queue_configuration::routing_type;
 use crate::address::registry::Address;
+use crate::bindings::queue_configuration::routing_type;
 use crate::bindings::{check_new_binding, ensure_address};
 use crate::failure::Failure;
 use crate::journal::record::Record;

@@ -9,9 +9,9 @@ use hind_model::settings::BridgeDeployment;
 
 use super::connectors;
 use super::diverts::transformer;
-use crate::bridge::group_name;
 use crate::failure::Failure;
 use crate::journal::record::{Row, RowKey, Table};
+use crate::links::bridge::group_name;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_row, store_row};

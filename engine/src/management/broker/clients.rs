@@ -6,6 +6,7 @@ use hind_model::id::ConnectionId;
 use hind_model::json::Json;
 use hind_model::ordered::OrderedSet;
 
+use crate::clients::session::facts::OPENWIRE;
 use crate::management::Close;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
@@ -15,7 +16,6 @@ use crate::management::view::clients::{
 use crate::management::view::{
     CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow,
 };
-use crate::session::facts::OPENWIRE;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listConnections", |call, (), with| {

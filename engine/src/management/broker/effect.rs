@@ -16,10 +16,10 @@ use hind_model::site::mirror::is_mirror_queue;
 
 use super::matches::roles;
 use crate::additions::{Additions, Naming};
+use crate::clients::session::rule_on;
 use crate::journal::record::SettingKind;
 use crate::management::operation::Look;
 use crate::management::view::ListJob;
-use crate::session::rule_on;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{ClusteredSettings, address_json, security_json};
 use crate::state::State;

@@ -16,7 +16,6 @@ mod message_counters;
 mod mqtt_sessions;
 mod node;
 mod preview;
-mod queue_configuration;
 mod queues;
 mod scale_down;
 pub(crate) mod settings;
@@ -27,7 +26,7 @@ use super::handler::Handler;
 pub(super) use attributes::ATTRIBUTES;
 pub(crate) use bridges::deployments as bridge_deployments;
 pub(super) use instance::READ_LOG;
-pub(crate) use queue_configuration::QueueConfiguration;
+
 pub(super) use transactions::name as xid_name;
 
 /// The operation tables of the broker.

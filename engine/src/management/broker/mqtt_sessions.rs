@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::journal::record::Record;
 use crate::management::handler::{Handler, operation};
 use crate::management::view::MQTT_SESSIONS;
-use crate::mqtt_session::ending::mark_expired;
+use crate::mqtt::ending::mark_expired;
 
 const NO_OWNERS: &str =
     "MQTT sessions have no owners, because security is disabled or ownership-policy is none";

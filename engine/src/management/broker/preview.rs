@@ -11,11 +11,11 @@ use super::effect::{Effect, address_values, members, values_of};
 use super::matches::roles;
 use super::settings::check;
 use crate::additions::{Additions, Naming};
+use crate::clients::session::rule_on;
 use crate::failure::Failure;
 use crate::journal::record::SettingKind;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::session::rule_on;
 use crate::settings::{ClusteredSettings, address_json, security_json};
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[

@@ -9,7 +9,7 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
 use hind_model::selector::Selector;
 
-use super::queue_configuration::{QueueConfiguration, describe};
+use crate::bindings::queue_configuration::{QueueConfiguration, describe};
 use crate::bindings::queue_json::to_json;
 use crate::bindings::{
     NewQueue, check_new_binding, create_queue, delete_address, delete_queue, ensure_address,
@@ -176,12 +176,12 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 
 impl Call<'_, '_> {
     fn create_from_parameters(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
-        self.create(&QueueConfiguration::of(fields, with)?, false)?;
+        self.create(&configuration_of(fields, with)?, false)?;
         Ok(Json::Null)
     }
 
     fn create_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
-        let id = self.create(&QueueConfiguration::of(fields, with)?, false)?;
+        let id = self.create(&configuration_of(fields, with)?, false)?;
         Ok(self.router.store.queue(id).map(describe).into())
     }
 
@@ -238,7 +238,7 @@ impl Call<'_, '_> {
     }
 
     fn update_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
-        let queue = self.update(QueueConfiguration::of(fields, with)?)?;
+        let queue = self.update(configuration_of(fields, with)?)?;
         Ok(describe(queue).into())
     }
 
@@ -345,4 +345,22 @@ impl Call<'_, '_> {
         let queues = queues.filter(|queue| routing.is_empty() || queue.routing().word() == routing);
         queues.map(|queue| queue.name()).collect()
     }
+}
+
+/// Reads positional parameters; `fields` gives the name of each.
+///
+/// # Errors
+/// A value is invalid for its field.
+fn configuration_of(
+    fields: &[&str],
+    arguments: Arguments<'_>,
+) -> Result<QueueConfiguration, Failure> {
+    let mut config = QueueConfiguration::default();
+    for (place, field) in fields.iter().enumerate() {
+        match (*field, arguments.text(place)) {
+            ("routing-type", Some(word)) => config.set(field, &word.to_uppercase().into())?,
+            _ => config.set(field, arguments.get(place))?,
+        }
+    }
+    Ok(config)
 }

@@ -9,7 +9,7 @@ use crate::journal::record::{DuplicateIdRecord, Record};
 use crate::management::facts::NodeRequest;
 use crate::management::handler::{Handler, operation};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::session::bridge_id_cache::{CACHES_MAX, is_bridge_cache, owner_prefix};
+use crate::state::bridge_id_cache::{CACHES_MAX, is_bridge_cache, owner_prefix};
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("scaleDown", scale_down),

@@ -5,10 +5,10 @@ use hind_model::id::ConnectionId;
 use hind_model::json::Json;
 use hind_model::site::{BROKER_CONNECTION, FEDERATION_NAME};
 
+use crate::links::federation::Peer;
 use crate::management::explain::wording::excerpt;
 use crate::management::operation::Look;
 use crate::management::view::ListJob;
-use crate::site::Peer;
 
 const LISTED_MAX: usize = 1_000;
 

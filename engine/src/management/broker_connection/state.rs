@@ -5,10 +5,10 @@ use hind_model::json::Json;
 use hind_model::site::{Direction, Policy, PolicyKind};
 
 use super::protocol;
-use crate::bridge::{Bridge, Control};
+use crate::links::bridge::{Bridge, Control};
+use crate::links::federation::{LinkState, Peer, PolicyState, Stage};
 use crate::management::explain::wording::excerpt;
 use crate::management::operation::Look;
-use crate::site::{LinkState, Peer, PolicyState, Stage};
 
 /// The most links in one list.
 const LISTED_MAX: usize = 1_000;

@@ -10,10 +10,10 @@ use super::consumers::HEAD;
 use super::report::{Culprit, Report};
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
-use crate::bridge::{Bridge, Control, Target, Trouble};
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::member::Member;
 use crate::cluster::outbound::routing_name;
+use crate::links::bridge::{Bridge, Control, Target, Trouble};
 use crate::queue::Entry;
 use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
 

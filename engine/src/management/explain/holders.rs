@@ -4,8 +4,8 @@
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject};
-use crate::client_session::ClientSession;
 use crate::keys::ConsumerKey;
+use crate::mqtt_state::ClientSession;
 use crate::queue::consumer::Consumer;
 
 /// A consumer that still receives is reported after this many ms without settling. Clients acknowledge in batches.

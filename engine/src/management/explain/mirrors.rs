@@ -10,7 +10,7 @@ use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
 use crate::address::registry::Address;
 use crate::clients::replies::Reason;
-use crate::site::orphans::is_for_federation;
+use crate::links::federation::orphans::is_for_federation;
 use crate::store::mirrors::Source;
 
 /// A target that is connected counts as stalled after this many ms without a confirmation.

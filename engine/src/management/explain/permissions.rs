@@ -15,8 +15,8 @@ use super::wording::{duration, excerpt};
 use super::{EXAMINED_MAX, Scene, Subject};
 use crate::clients::Clients;
 use crate::clients::denials::Denial;
+use crate::clients::session::{Session, rule_on};
 use crate::incident::RECENT;
-use crate::session::{Session, rule_on};
 use crate::settings::ClusteredSettings;
 use crate::store::Store;
 

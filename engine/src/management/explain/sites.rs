@@ -11,10 +11,10 @@ use hind_model::site::{Direction, Policy, PolicyKind, Scope};
 use super::report::{Culprit, Report};
 use super::wording::{counted, excerpt};
 use super::{Scene, Subject};
-use crate::bridge::{Bridge, Control};
 use crate::cluster::outbound::is_announced;
+use crate::links::bridge::{Bridge, Control};
+use crate::links::federation::{LinkState, Stage};
 use crate::management::broker_connection::Site;
-use crate::site::{LinkState, Stage};
 use crate::store::facts::Subject as Watched;
 
 /// The start of the name of a queue that collects an address's messages for a bridge.

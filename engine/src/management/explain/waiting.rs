@@ -9,8 +9,9 @@ use hind_model::message::Message;
 use super::report::Report;
 use super::wording::{counted, duration};
 use super::{EXAMINED_MAX, STUCK_AFTER, Scene, Subject};
+use crate::clients::session::transaction::Transaction;
 use crate::management::broker::xid_name;
-use crate::session::transaction::{Operation, Transaction};
+use crate::state::operation::Operation;
 
 /// The operations of one transaction that are examined.
 const OPERATIONS_MAX: usize = 1_000;

@@ -13,6 +13,7 @@ use hind_model::security::user::Identity;
 use hind_model::time::Instant;
 
 use super::scan::{Progress, Scan};
+use crate::clients::session::Session;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::journal::Position;
@@ -23,7 +24,6 @@ use crate::notice::history::{HistoryEvent, ReplayEnd, ReplayReport};
 use crate::paging::Depager;
 use crate::routing::Router;
 use crate::routing::replay::{ReplayRoute, Replayed, is_full};
-use crate::session::Session;
 use crate::store::Store;
 use crate::turn::Turn;
 

@@ -6,8 +6,8 @@ use hind_model::management::{Caller, Cause, Fault, Kind, Resource};
 use hind_model::security::permissions::Permission;
 
 use super::Availability;
+use crate::clients::session::Session;
 use crate::management::access::{CHECK, permission_for, report_denial};
-use crate::session::Session;
 use crate::store::Store;
 
 /// Checks the permissions of one query.

@@ -11,8 +11,8 @@ use hind_model::selector::Selector;
 
 use super::DryRun;
 use crate::address::divert::Divert;
-use crate::bridge::Control;
 use crate::cluster::binding::RemoteBinding;
+use crate::links::bridge::Control;
 use crate::management::explain::EXAMINED_MAX;
 use crate::management::explain::wording::{counted, excerpt};
 use crate::queue::Queue;

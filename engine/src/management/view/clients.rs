@@ -17,8 +17,8 @@ use super::Shown::{Plain, Text};
 use super::job::Row;
 use super::{Column, List, Shown};
 use crate::clients::Clients;
+use crate::clients::session::facts::{ConnectionFacts, OPENWIRE};
 use crate::management::operation::Look;
-use crate::session::facts::{ConnectionFacts, OPENWIRE};
 use crate::store::Store;
 
 /// A connection, as lists show it.

@@ -9,10 +9,10 @@ use hind_model::json::Json;
 
 use super::job::Row;
 use super::{Column, List, Shown};
-use crate::client_session::ClientSession;
 use crate::clients::Clients;
 use crate::journal::record::SubscriptionRecord;
 use crate::management::operation::Look;
+use crate::mqtt_state::ClientSession;
 use crate::state::State;
 use crate::store::Store;
 

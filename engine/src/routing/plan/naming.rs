@@ -16,9 +16,9 @@ use hind_model::uuid::Uuid;
 
 use super::view::View;
 use crate::clients::claimant::Claimant;
+use crate::clients::session::{Session, rule_of_queue, rule_on};
 use crate::keys::SessionKey;
 use crate::queue::scoped_name;
-use crate::session::{Session, rule_of_queue, rule_on};
 use crate::store::Store;
 
 /// The client for which a plan names its new queues.

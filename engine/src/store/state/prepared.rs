@@ -15,7 +15,7 @@ use crate::journal::Liveness;
 use crate::journal::record::{
     CommitPart, CommitPartRecord, Key, PreparedRecord, PreparedSendRecord, Record, level_2,
 };
-use crate::session::transaction::Operation;
+use crate::state::operation::Operation;
 
 /// An XA branch that is in doubt, or that an operator has ended heuristically; or a part of a large commit.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use hind_model::message::Message;
 use super::State;
 use crate::journal::Liveness;
 use crate::journal::record::Key;
-use crate::retained::Put;
+use crate::mqtt_state::retained::Put;
 
 /// Records about retained messages.
 impl State {

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A session as records for another node, and creating its subscriptions from them.
+
+use std::sync::Arc;
+
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId, SubscriptionId};
+
+use super::exchange::Exchange;
+use crate::bindings::{NewQueue, create_queue, ensure_address};
+use crate::delivery::mqtt_subscription::make_queue_durable;
+use crate::history::sessions::begin_after_move;
+use crate::journal::record::{
+    AddressRecord, ClientSessionRecord, QueueRecord, Record, SubscriptionRecord,
+};
+use crate::mqtt_state::sessions::ClientSession;
+use crate::queue::Queue;
+use crate::state::State;
+
+/// A session with more subscriptions stays on its node, because its queues are retired and created in one turn.
+const SUBSCRIPTIONS_MAX: usize = 1_000;
+
+/// Whether a session is persistent, has not expired, and is within the limit.
+pub(super) fn can_move(state: &State, session: &ClientSession, wall: u64) -> bool {
+    let mut subscriptions = state.client_sessions().subscriptions_by_filter(session.id);
+    session.kept
+        && session.ends_at.is_none_or(|at| at > wall)
+        && subscriptions.nth(SUBSCRIPTIONS_MAX).is_none()
+}
+
+/// The queue of a subscription, unless that reads one that exists by itself.
+pub(super) fn queue_of<'a>(
+    state: &'a State,
+    subscription: &SubscriptionRecord,
+) -> Option<&'a Queue> {
+    let queue = state.queues().named(&subscription.queue);
+    queue.filter(|it| it.is_durable() && it.routing() == RoutingType::Multicast)
+}
+
+/// The records of [`Control::Offer`](super::control::Control::Offer). A message in flight has only its packet id, until the
+/// message itself arrives.
+pub(super) fn records(state: &State, session: &ClientSession) -> Vec<Record> {
+    let mut record = session.record();
+    for (_, flight) in &mut record.sent {
+        (flight.queue, flight.message, flight.place) = (QueueId(0), MessageId(0), None);
+    }
+    let mut all = vec![Record::ClientSession(record)];
+    for subscription in state.client_sessions().subscriptions_of(session.id) {
+        all.push(Record::Subscription(subscription.clone()));
+        if let Some(queue) = queue_of(state, subscription)
+            && let Some(address) = state.addresses().get(queue.address_id())
+        {
+            all.extend([
+                Record::Address(address.record.clone()),
+                Record::Queue(queue.record().clone()),
+            ]);
+        }
+    }
+    all
+}
+
+/// A session of another node.
+pub(super) struct Offer<'a> {
+    pub session: &'a ClientSessionRecord,
+    subscriptions: Vec<(
+        &'a SubscriptionRecord,
+        Option<(&'a AddressRecord, &'a QueueRecord)>,
+    )>,
+}
+
+impl<'a> Offer<'a> {
+    /// `None` if the records are no offer, or one of its queues exists here on another address.
+    pub fn read(records: &'a [Record], state: &State) -> Option<Self> {
+        let (Record::ClientSession(session), mut rest) = records.split_first()? else {
+            return None;
+        };
+        let mut subscriptions = Vec::new();
+        while let [Record::Subscription(subscription), after @ ..] = rest {
+            let queue;
+            (queue, rest) = match after {
+                [Record::Address(address), Record::Queue(queue), after @ ..] => {
+                    (Some((address, queue)), after)
+                }
+                _ => (None, after),
+            };
+            subscriptions.push((subscription, queue));
+        }
+        let mut queues = subscriptions.iter().filter_map(|it| it.1);
+        let fits = queues.all(|(address, queue)| {
+            state
+                .queues()
+                .named(&queue.name)
+                .is_none_or(|it| *it.address_name() == address.name)
+        });
+        (fits && rest.is_empty() && subscriptions.len() <= SUBSCRIPTIONS_MAX).then_some(Self {
+            session,
+            subscriptions,
+        })
+    }
+
+    /// Gives a local session the subscriptions that it lacks, and returns whether there were any.
+    pub fn add_subscriptions(
+        &self,
+        session: ClientSessionId,
+        exchange: &mut Exchange<'_, '_>,
+    ) -> bool {
+        let mut has_added = false;
+        for (record, _) in &self.subscriptions {
+            if exchange
+                .router
+                .store
+                .client_sessions()
+                .subscription(session, &record.subscription.filter)
+                .is_none()
+            {
+                let record = SubscriptionRecord {
+                    id: SubscriptionId(exchange.router.store.new_id(exchange.turn)),
+                    session,
+                    owed: None,
+                    ..SubscriptionRecord::clone(record)
+                };
+                let left = Some(self.session.left)
+                    .filter(|it| *it > 0)
+                    .unwrap_or(exchange.turn.now.wall);
+                begin_after_move(
+                    exchange.router.store,
+                    exchange.router.pages,
+                    &record,
+                    left,
+                    exchange.turn,
+                );
+                exchange.router.store.commit(
+                    None,
+                    &[Record::Subscription(record)],
+                    true,
+                    exchange.turn,
+                );
+                has_added = true;
+            }
+        }
+        has_added
+    }
+
+    /// Creates the queues that are missing here.
+    pub fn create_queues(&self, exchange: &mut Exchange<'_, '_>) {
+        for (record, queue) in &self.subscriptions {
+            let Some((address, queue)) = queue else {
+                continue;
+            };
+            let (router, types) = (&mut exchange.router, [RoutingType::Multicast]);
+            let address = ensure_address(
+                router.store,
+                None,
+                &address.name,
+                &types,
+                address.auto_created,
+                exchange.turn,
+            );
+            let id = ensure_queue(
+                &QueueRecord {
+                    address,
+                    ..QueueRecord::clone(queue)
+                },
+                exchange,
+            );
+            let excluded = record
+                .subscription
+                .no_local
+                .then(|| exchange.client_id.clone());
+            if let Some(queue) = exchange.queue_mut(id).filter(|_| !record.shared) {
+                queue.exclude_publisher(excluded);
+            }
+        }
+    }
+}
+
+/// The durable queue with the record's name, which is created if it is missing.
+pub(super) fn ensure_queue(record: &QueueRecord, exchange: &mut Exchange<'_, '_>) -> QueueId {
+    let router = &mut exchange.router;
+    if let Some(id) = router.store.queues().named(&record.name).map(Queue::id) {
+        make_queue_durable(router, ConnectionId::default(), id, exchange.turn);
+        return id;
+    }
+    let new = NewQueue {
+        name: Arc::clone(&record.name),
+        address: record.address,
+        routing: RoutingType::Multicast,
+        filter: Arc::clone(&record.filter),
+        user: Arc::clone(&record.user),
+        options: QueueOptions::from_record(&record.options),
+        durable: true,
+        auto_created: false,
+    };
+    let id = create_queue(router.store, None, new, exchange.turn);
+    // The subscription is not new, and has had those messages.
+    router.store.mark_moved();
+    id
+}
