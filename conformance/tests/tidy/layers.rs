@@ -238,11 +238,11 @@ mod tests {
     #[test]
     fn a_relative_path_is_read_from_its_own_module() {
         assert_eq!(
-            absolute("engine/src/journal/record/mod.rs", "super::journal::A"),
+            absolute("engine/src/storage/record/mod.rs", "super::journal::A"),
             "crate::storage::journal::A"
         );
         assert_eq!(
-            absolute("engine/src/journal/gate.rs", "super::super::queue"),
+            absolute("engine/src/storage/gate.rs", "super::super::queue"),
             "crate::queue"
         );
         assert_eq!(

@@ -397,7 +397,7 @@ impl Folder {
 
     fn file_name(&self, number: u64) -> String {
         match is_history(PageId(number)) {
-            true => storage::file::File::Page(PageId(number)).name(),
+            true => journal::file::File::Page(PageId(number)).name(),
             false => format!("{}{number}{}", self.prefix, self.suffix),
         }
     }
