@@ -19,7 +19,6 @@ use crate::journal::record::{
 };
 use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
-use crate::paging::store::page_for;
 use crate::queue::Queue;
 use crate::queue_operation::remove::remove_message;
 use crate::settings::ClusteredSettings;
@@ -27,6 +26,7 @@ use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::{Queues, State};
 use crate::store::Store;
 use crate::store::mirror_spans::note_span;
+use crate::store::paged::page_for;
 use crate::tracer::Tracer;
 use crate::turn::{Turn, Unit};
 
@@ -262,7 +262,7 @@ impl Routed {
         copies.iter().for_each(|copy| copy.records(&mut unit));
         Self::remove_original(store, &copies, queued, Fate::Forwarded, &mut unit, turn);
         // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
-        store.commit(None, &unit, true, turn);
+        store.write(None, &unit, true, turn);
         for copy in copies {
             copy.enqueue(store, pages, None, turn);
         }
@@ -317,7 +317,6 @@ impl Routed {
     pub(crate) fn put_in_page(
         &self,
         store: &mut Store,
-        pages: &mut PageStore,
         from: Option<ConnectionId>,
         paged: &PagedTo,
         position: Position,
@@ -340,7 +339,7 @@ impl Routed {
         }
         note_span(store, place.page, &self.message, turn);
         let visible = store.gate().is_open(position);
-        pages.add_to_page(store, place, visible, turn);
+        store.add_to_page(place, visible, turn);
         if !visible {
             let until = store.hold(position, Held::Paged(place));
             if let Some(from) = from {
@@ -382,7 +381,7 @@ impl Routed {
         }
         let id = self.message.id;
         for paged in &self.paged {
-            self.put_in_page(store, pages, from, paged, position, turn);
+            self.put_in_page(store, from, paged, position, turn);
         }
         let mut volatile = self.volatile;
         if self.scheduled == 0 && self.attempts == 0 && store.gate().is_open(position) {

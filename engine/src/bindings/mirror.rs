@@ -97,7 +97,7 @@ pub(crate) fn announce_binding(
             &mut unit,
             turn,
         );
-        store.commit(None, &unit, false, turn);
+        store.write(None, &unit, false, turn);
     }
 }
 

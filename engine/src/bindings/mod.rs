@@ -75,7 +75,7 @@ pub(crate) fn ensure_address(
     let id = record.id;
     if existing.as_ref() != Some(&record) {
         let unit = [Record::Address(record.clone())];
-        store.commit(from, &unit, true, turn);
+        store.write(from, &unit, true, turn);
         store.note(Fact::AddressPut {
             record,
             before: existing.map(Box::new),
@@ -186,7 +186,7 @@ pub(crate) fn create_queue(
         paused: false,
     };
     if new.durable {
-        store.commit(from, &[Record::Queue(record)], true, turn);
+        store.write(from, &[Record::Queue(record)], true, turn);
     } else {
         store.put_queue(record, false);
     }
@@ -226,7 +226,7 @@ pub(crate) fn delete_queue(
     }
     let mut unit = Unit::from_iter(durable.then_some(Record::QueueRemoved(id)));
     mirror_deletion(store, Subject::Queue(id), &mut unit, turn);
-    store.commit(from, &unit, true, turn);
+    store.write(from, &unit, true, turn);
     if !durable {
         store.remove_queue(id, turn.storage.live());
     }
@@ -309,7 +309,7 @@ pub(crate) fn delete_address(
     let record = address.map(|address| address.record.clone());
     let mut unit = Unit::from_iter([Record::AddressRemoved(id)]);
     mirror_deletion(store, Subject::Address(id), &mut unit, turn);
-    store.commit(from, &unit, false, turn);
+    store.write(from, &unit, false, turn);
     if let Some(record) = record {
         store.note(Fact::AddressDeleted { record, from });
     }

@@ -210,7 +210,7 @@ impl Cluster {
         } else if cancelled.is_some() {
             let left = session.logged.then(|| session.left_record());
             store.set_session_times(id, None, ends_at);
-            store.commit(None, left.as_slice(), false, turn);
+            store.write(None, left.as_slice(), false, turn);
         }
     }
 }

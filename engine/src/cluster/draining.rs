@@ -165,5 +165,5 @@ fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
         name: drained.name().clone(),
         address: drained.address_name().clone(),
     });
-    store.commit_at(Level::FOURTH, None, record, turn);
+    store.write_at(Level::FOURTH, None, record, turn);
 }

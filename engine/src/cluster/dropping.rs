@@ -9,7 +9,6 @@ use hind_model::id::QueueId;
 use super::Cluster;
 use super::notification::BINDING_UPDATED;
 use crate::paging::PageStore;
-use crate::paging::admission::drops;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -24,7 +23,7 @@ impl Cluster {
     ) {
         for id in queues {
             if let Some(address) = store.queue(*id).map(|it| it.address_id())
-                && drops(store, pages, address)
+                && store.drops(address)
                 && self.dropping.entry(address).or_default().insert(*id)
             {
                 self.announce_queue(store, pages, *id, BINDING_UPDATED, turn);
@@ -39,7 +38,7 @@ impl Cluster {
         pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
-        let free = self.dropping.keys().filter(|id| !drops(store, pages, **id));
+        let free = self.dropping.keys().filter(|id| !store.drops(**id));
         for address in Vec::from_iter(free.copied()) {
             for id in self.dropping.remove(&address).unwrap_or_default() {
                 self.announce_queue(store, pages, id, BINDING_UPDATED, turn);

@@ -112,7 +112,7 @@ impl Cluster {
         let Some(handler) = handler.filter(|it| it.is_local) else {
             // Another node may decide otherwise from now on.
             let unit = Vec::from_iter(stored.map(|it| Record::SettingRemoved(it.id)));
-            return store.commit(None, &unit, false, turn);
+            return store.write(None, &unit, false, turn);
         };
         let grouping = &mut self.grouping;
         for entry in stored {
@@ -317,7 +317,7 @@ impl Cluster {
             decided_in = Some(self.grouping.epoch);
             let (key, queue) = (key.clone(), queue.clone());
             let record = store.row_record(Row::Group { key, queue }, turn.now.wall, turn);
-            store.commit(None, &[record], true, turn);
+            store.write(None, &[record], true, turn);
         } else {
             Proposal::new(PROPOSAL, key, &queue).send(store, pages, self, turn);
         }
@@ -413,7 +413,7 @@ impl Cluster {
     ) -> Option<Arc<str>> {
         store.spend(ASSIGNMENT);
         let removal = store.cluster_entries().removal(RowKey::Group(key));
-        store.commit(None, removal.as_slice(), true, turn);
+        store.write(None, removal.as_slice(), true, turn);
         let name = self.grouping.assignments.remove(key)?.queue;
         let local = name
             .strip_suffix(&**store.node_id())

@@ -86,7 +86,7 @@ impl Cluster {
     ) {
         if let Some(address) = message.properties.text(RETAINED_AT) {
             let unit = apply_retained(store, address, message, turn);
-            store.commit(Some(from), &unit, true, turn);
+            store.write(Some(from), &unit, true, turn);
         } else if let Some(node) = message.properties.text(FORGOTTEN) {
             self.to_forget.push(node.into());
         } else if let Some((node_id, body)) = message

@@ -78,7 +78,7 @@ impl Cluster {
         if wanted.as_ref() != stored || again && stored.is_some() {
             store.spend(RECORD);
             let record = wanted.map_or(Record::RemoteBindingRemoved(id), Record::RemoteBinding);
-            store.commit(None, &[record], true, turn);
+            store.write(None, &[record], true, turn);
         }
     }
 

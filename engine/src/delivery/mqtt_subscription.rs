@@ -72,7 +72,7 @@ pub(super) fn store_subscription(
         },
     };
     if before.as_ref() != Some(&record) {
-        store.commit(Some(from), &[Record::Subscription(record)], true, turn);
+        store.write(Some(from), &[Record::Subscription(record)], true, turn);
     }
     Some(StoredSubscription { id, before })
 }
@@ -101,7 +101,7 @@ impl StoredSubscription {
             (None, Some(before)) => Record::Subscription(before),
             (None, None) => Record::SubscriptionRemoved(self.id),
         };
-        store.commit(Some(from), &[again], true, turn);
+        store.write(Some(from), &[again], true, turn);
     }
 }
 
@@ -129,7 +129,7 @@ pub(crate) fn make_queue_durable(
         router.pages.close_page(router.store, open);
     }
     router.own.fan_outs.rematch(id);
-    router.store.commit(Some(from), &[record], true, turn);
+    router.store.write(Some(from), &[record], true, turn);
     router.store.note(Fact::QueueChanged(id));
 }
 

@@ -22,7 +22,7 @@ use crate::queue_operation::remove::remove_messages;
 use crate::routed::Routed;
 use crate::routing::plugin_events::report_expiry;
 use crate::routing::undelivered::{
-    Cause, copy_of, dead_copy_of, is_own_expiry_queue, undelivered_settings,
+    Undeliverable, copy_of, dead_copy_of, is_own_expiry_queue, undelivered_settings,
 };
 use crate::routing::{Router, Target};
 use crate::state::State;
@@ -145,7 +145,7 @@ fn store_attempt(
             }));
         }
     }
-    store.commit(from, &unit, false, turn);
+    store.write(from, &unit, false, turn);
 }
 
 /// Counts an attempt for each message that a client holds unsettled or in an open transaction, as the end of its connection will.
@@ -214,7 +214,7 @@ pub(crate) fn dead_letter(
             attempts,
         }),
         Some(Undelivered::Dropped(dead_letter_address)) => {
-            first_dropped(router.store, queued.queue, Cause::Dead).map(|queue| {
+            first_dropped(router.store, queued.queue, Undeliverable::Dead).map(|queue| {
                 Notice::DroppedAfterAttempts {
                     queue,
                     message: queued.message,
@@ -240,7 +240,7 @@ pub(crate) fn expire_message(
     }
     let moved = move_undelivered(router, None, queue_id, message, None, None, turn);
     if let Some(Undelivered::Dropped(expiry_address)) = moved
-        && let Some(queue) = first_dropped(router.store, queue_id, Cause::Expired)
+        && let Some(queue) = first_dropped(router.store, queue_id, Undeliverable::Expired)
     {
         turn.notices.push(Notice::DroppedExpired {
             queue,
@@ -250,18 +250,18 @@ pub(crate) fn expire_message(
 }
 
 /// Counts a dropped message. Returns the queue's name for the first one of its address, so that it is logged only once.
-fn first_dropped(store: &mut Store, queue: QueueId, cause: Cause) -> Option<Arc<str>> {
+fn first_dropped(store: &mut Store, queue: QueueId, cause: Undeliverable) -> Option<Arc<str>> {
     let address = store.queue(queue)?.address_id();
     let address = store.address_mut(address)?;
     let dropped = match cause {
-        Cause::Dead => &mut address.dropped_dead,
-        Cause::Expired => &mut address.dropped_expired,
+        Undeliverable::Dead => &mut address.dropped_dead,
+        Undeliverable::Expired => &mut address.dropped_expired,
     };
     *dropped += 1;
     let is_first = *dropped == 1;
     match cause {
-        Cause::Dead => store.count_dropped(|it| &mut it.dead),
-        Cause::Expired => store.count_dropped(|it| &mut it.expired),
+        Undeliverable::Dead => store.count_dropped(|it| &mut it.dead),
+        Undeliverable::Expired => store.count_dropped(|it| &mut it.expired),
     }
     let queue = store.queue(queue).filter(|_| is_first)?;
     Some(queue.name().clone())
@@ -279,7 +279,7 @@ fn move_undelivered(
     turn: &mut Turn<'_>,
 ) -> Option<Undelivered> {
     let (cause, wall) = (
-        reason.map_or(Cause::Expired, |_| Cause::Dead),
+        reason.map_or(Undeliverable::Expired, |_| Undeliverable::Dead),
         turn.now.wall,
     );
     let fate = reason.map_or(Fate::Expired, Fate::DeadLettered);
@@ -295,7 +295,7 @@ fn move_undelivered(
     let origins = router.cluster.origins(queue, &original);
     let is_mirrored = router.store.mirrors().is_on() && router.store.is_mirrored(queue);
     // A message that expires on its expiry address returns to its queue alone. It keeps its origin, which the queue's filter may test.
-    let stays = cause == Cause::Expired && is_own_expiry_queue(&settings, queue);
+    let stays = cause == Undeliverable::Expired && is_own_expiry_queue(&settings, queue);
     let target = match cause.address(&settings).filter(|_| stays) {
         Some(name) => Some((
             Target {
@@ -315,7 +315,7 @@ fn move_undelivered(
             },
             false => undelivered_copy(&original, origin.as_deref(), reason, detail, wall),
         };
-        if cause == Cause::Expired
+        if cause == Undeliverable::Expired
             && router
                 .store
                 .expires_at_each_site(MirrorId::of(&original).map_or("", |it| it.origin))
@@ -338,7 +338,7 @@ fn move_undelivered(
         &mut unit,
         turn,
     );
-    router.store.commit(from, &unit, true, turn);
+    router.store.write(from, &unit, true, turn);
     for routed in copies {
         routed.enqueue(router.store, router.pages, from, turn);
     }

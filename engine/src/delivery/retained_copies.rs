@@ -133,7 +133,7 @@ fn copy_to(
         record.owed = after.map(|cursor| cursor.0.clone());
         unit.push(Record::Subscription(record));
     }
-    router.store.commit(None, &unit, false, turn);
+    router.store.write(None, &unit, false, turn);
     for copy in copies {
         copy.enqueue(router.store, router.pages, None, turn);
     }

@@ -20,14 +20,8 @@ impl Engine {
         self.free_history(turn);
         let under_way =
             turn.storage.backlog() + self.large.unwritten_bytes() + self.pages.write_backlog();
-        self.flow.set_disk_space(
-            &mut self.store,
-            &mut self.clients,
-            &self.pages,
-            space,
-            under_way,
-            turn,
-        );
+        self.flow
+            .set_disk_space(&mut self.store, &mut self.clients, space, under_way, turn);
     }
 
     /// Reports the size of the disk and its free space, in bytes. Once `max-disk-usage` or `min-disk-free` is reached,
@@ -37,14 +31,8 @@ impl Engine {
         self.flow
             .note_disk_usage(self.store.settings(), total, free);
         self.free_history(turn);
-        self.flow.set_disk_usage(
-            &mut self.store,
-            &mut self.clients,
-            &self.pages,
-            total,
-            free,
-            turn,
-        );
+        self.flow
+            .set_disk_usage(&mut self.store, &mut self.clients, total, free, turn);
     }
 
     /// Has the oldest history deleted while the disk is near a limit. Until none is left, producers are not blocked.

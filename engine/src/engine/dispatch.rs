@@ -134,7 +134,7 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     for message in dispatched.expired {
         router.store.mark_expired(id, message);
     }
-    router.store.commit(None, &dispatched.records, false, turn);
+    router.store.write(None, &dispatched.records, false, turn);
     deliver_packets(router.store, dispatched.packets, turn);
     if !dispatched.sent.is_empty() {
         let fate = Fate::Acknowledged;

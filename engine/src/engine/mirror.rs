@@ -94,7 +94,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         self.flow
-            .check_disk_budget(&mut self.store, &mut self.clients, &self.pages, turn);
+            .check_disk_budget(&mut self.store, &mut self.clients, turn);
         self.mirrors.admit(
             &mut self.store,
             &mut self.clients,

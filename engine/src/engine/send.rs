@@ -194,7 +194,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         self.flow
-            .check_disk_budget(&mut self.store, &mut self.clients, &self.pages, turn);
+            .check_disk_budget(&mut self.store, &mut self.clients, turn);
         if is_management_request(self.store.settings(), &send) {
             return self.manage(from, session, &send, turn);
         }

@@ -200,14 +200,8 @@ impl Engine {
                     address,
                     waits_on_fail: patient,
                 };
-                self.flow.request_credit(
-                    &mut self.store,
-                    &mut self.clients,
-                    &self.pages,
-                    from,
-                    request,
-                    turn,
-                );
+                self.flow
+                    .request_credit(&mut self.store, &mut self.clients, from, request, turn);
             }
             SessionCommand::Supersede(name) => self.supersede(from, id, name, turn),
             SessionCommand::AddProducer(producer) => {

@@ -437,7 +437,7 @@ pub(super) const TASKS: &[Task] = &[
     },
     // Page writes and page cursors.
     Task {
-        has_work: |engine| !engine.pages.is_idle(engine.store.state()),
+        has_work: |engine| !engine.pages.is_idle(&engine.store),
         turns: Turns::None,
         step: |engine, turn| {
             engine
@@ -460,7 +460,7 @@ pub(super) const TASKS: &[Task] = &[
         step: |engine, turn| {
             engine
                 .flow
-                .unblock(&mut engine.store, &mut engine.clients, &engine.pages, turn)
+                .unblock(&mut engine.store, &mut engine.clients, turn)
         },
     },
     // Producers that were blocked until a replica was in sync.
@@ -468,12 +468,9 @@ pub(super) const TASKS: &[Task] = &[
         has_work: |engine| engine.flow.has_awaited_replica(&engine.store),
         turns: Turns::None,
         step: |engine, turn| {
-            engine.flow.unblock_with_replica(
-                &mut engine.store,
-                &mut engine.clients,
-                &engine.pages,
-                turn,
-            )
+            engine
+                .flow
+                .unblock_with_replica(&mut engine.store, &mut engine.clients, turn)
         },
     },
     // The log lines about `global-max-size`.
@@ -493,12 +490,9 @@ pub(super) const TASKS: &[Task] = &[
         has_work: |_| true,
         turns: Turns::None,
         step: |engine, turn| {
-            engine.flow.check_disk_budget(
-                &mut engine.store,
-                &mut engine.clients,
-                &engine.pages,
-                turn,
-            )
+            engine
+                .flow
+                .check_disk_budget(&mut engine.store, &mut engine.clients, turn)
         },
     },
     // Compaction.

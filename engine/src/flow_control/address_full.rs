@@ -16,7 +16,6 @@ use crate::clients::session::role::Role;
 use crate::incident::Incident;
 use crate::notice::{Fill, Notice};
 use crate::paging::PageStore;
-use crate::paging::admission::admission_of;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -62,7 +61,7 @@ impl FlowControl {
         };
         let admission = match address.shut {
             true => Admission::Block,
-            false => admission_of(store, pages, address),
+            false => store.admission(address),
         };
         match admission {
             Admission::Accept if !address.pages_by_policy() => {}
@@ -82,14 +81,9 @@ impl FlowControl {
     }
 
     /// The refusal that a send to the address would get now, if any. It can be checked before the message has arrived.
-    pub(crate) fn refuses_at_once(
-        &self,
-        store: &Store,
-        pages: &PageStore,
-        id: AddressId,
-    ) -> Option<Refusal> {
+    pub(crate) fn refuses_at_once(&self, store: &Store, id: AddressId) -> Option<Refusal> {
         let address = store.address(id)?;
-        let fails = admission_of(store, pages, address) == Admission::Refuse;
+        let fails = store.admission(address) == Admission::Refuse;
         let disk_fails = self.disk_full.is_some()
             && self.policy_for_send_in_flight(store.state(), id) == DiskFullPolicy::Fail;
         (fails || disk_fails).then(|| full(address))
@@ -174,7 +168,6 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
         let mut candidates = Vec::from_iter(std::iter::from_fn(|| store.next_changed_address()));
@@ -184,7 +177,7 @@ impl FlowControl {
         for id in candidates {
             if self.blocking.contains_key(&id) && !self.watch(store, id) {
                 self.behind_global.remove(&id);
-                self.unblock_address(store, clients, pages, id, turn);
+                self.unblock_address(store, clients, id, turn);
             }
         }
     }
@@ -194,7 +187,6 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
@@ -209,7 +201,7 @@ impl FlowControl {
             turn.notices
                 .push(Notice::AddressUnblocked { address, fill });
         }
-        self.grant_waiting_credit(store, clients, pages, &block, turn);
+        self.grant_waiting_credit(store, clients, &block, turn);
     }
 }
 

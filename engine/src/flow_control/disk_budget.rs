@@ -9,7 +9,6 @@ use crate::clients::Clients;
 use crate::clients::session::transaction::Transaction;
 use crate::journal::{Scarcity, Storage};
 use crate::notice::DiskLimit;
-use crate::paging::PageStore;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -61,7 +60,6 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         space: DiskSpace,
         under_way: u64,
         turn: &mut Turn<'_>,
@@ -76,7 +74,7 @@ impl FlowControl {
             }
             scarcity => scarcity,
         };
-        self.set_scarcity(store, clients, pages, scarcity, turn);
+        self.set_scarcity(store, clients, scarcity, turn);
     }
 
     /// Blocks producers if the writes since the last report have used up the budget.
@@ -84,7 +82,6 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
         let Some(space) = self.disk_budget.space else {
@@ -92,7 +89,7 @@ impl FlowControl {
         };
         let scarcity = space.scarcity_after(self.disk_spent(store.state(), turn.storage));
         if scarcity > self.disk_budget.scarcity {
-            self.set_scarcity(store, clients, pages, scarcity, turn);
+            self.set_scarcity(store, clients, scarcity, turn);
         }
     }
 
@@ -125,11 +122,10 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         scarcity: Scarcity,
         turn: &mut Turn<'_>,
     ) {
         self.disk_budget.scarcity = scarcity;
-        self.apply_disk_limits(store, clients, pages, turn);
+        self.apply_disk_limits(store, clients, turn);
     }
 }

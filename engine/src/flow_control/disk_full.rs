@@ -10,7 +10,6 @@ use super::FlowControl;
 use crate::clients::Clients;
 use crate::journal::Scarcity;
 use crate::notice::{DiskLimit, Notice};
-use crate::paging::PageStore;
 use crate::settings::Settings;
 use crate::state::State;
 use crate::store::Store;
@@ -30,13 +29,12 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         total: u64,
         free: u64,
         turn: &mut Turn<'_>,
     ) {
         self.disk_budget.configured = reached_limit(store.settings(), total, free);
-        self.apply_disk_limits(store, clients, pages, turn);
+        self.apply_disk_limits(store, clients, turn);
     }
 
     /// Whether the disk has reached a configured limit or its reserve.
@@ -54,7 +52,6 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
         let is_scarce = self.disk_budget.scarcity > Scarcity::Ample;
@@ -81,7 +78,7 @@ impl FlowControl {
             (Some(full), None) => {
                 turn.notices.push(Notice::DiskFree(full.limit));
                 turn.events.extend(clients.unblock(&Block::DiskFull));
-                self.grant_waiting_credit(store, clients, pages, &Block::DiskFull, turn);
+                self.grant_waiting_credit(store, clients, &Block::DiskFull, turn);
                 for address in full.blocked_addresses {
                     self.note_unblocked_by_disk(store, address, turn);
                 }

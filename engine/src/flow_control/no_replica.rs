@@ -7,7 +7,6 @@ use hind_model::id::ConnectionId;
 
 use super::FlowControl;
 use crate::clients::Clients;
-use crate::paging::PageStore;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -63,11 +62,10 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         turn: &mut Turn<'_>,
     ) {
         self.awaits_replica = false;
         turn.events.extend(clients.unblock(&Block::NoReplica));
-        self.grant_waiting_credit(store, clients, pages, &Block::NoReplica, turn);
+        self.grant_waiting_credit(store, clients, &Block::NoReplica, turn);
     }
 }

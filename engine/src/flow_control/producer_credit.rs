@@ -14,7 +14,6 @@ use super::FlowControl;
 use super::no_replica::must_block;
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
-use crate::paging::PageStore;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -74,13 +73,12 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         from: ConnectionId,
         request: CreditRequest,
         turn: &mut Turn<'_>,
     ) {
         let ticket = request.ticket;
-        let refusal = match self.blocking_reason(store, clients, pages, from, &request) {
+        let refusal = match self.blocking_reason(store, clients, from, &request) {
             Ok(Some(_)) if self.credit_requests.count(from) >= store.settings().limits.rooms => {
                 Refusal::LimitReached("producers that wait for credit")
             }
@@ -114,12 +112,11 @@ impl FlowControl {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         block: &Block,
         turn: &mut Turn<'_>,
     ) {
         for ((client, _), request) in self.credit_requests.take(block) {
-            self.request_credit(store, clients, pages, client, request, turn);
+            self.request_credit(store, clients, client, request, turn);
         }
     }
 
@@ -148,7 +145,6 @@ impl FlowControl {
         &self,
         store: &Store,
         clients: &Clients,
-        pages: &PageStore,
         from: ConnectionId,
         request: &CreditRequest,
     ) -> Result<Option<Block>, Refusal> {
@@ -184,7 +180,7 @@ impl FlowControl {
         if address.shut || waits && store.is_full(address) {
             return Ok(Some(Block::AddressFull(address.record.name.clone())));
         }
-        match self.refuses_at_once(store, pages, address.record.id) {
+        match self.refuses_at_once(store, address.record.id) {
             Some(refusal) => Err(refusal),
             None => Ok(None),
         }

@@ -50,7 +50,7 @@ pub(crate) fn store_offset(
         name: name.into(),
         offset: cursor.offset(),
     };
-    store.commit(
+    store.write(
         from,
         &[Record::History(HistoryRecord::Offset(stored.clone()))],
         true,
@@ -106,7 +106,7 @@ pub(crate) fn change_owner(
     change(&mut owner);
     if owner != before {
         let record = Record::History(HistoryRecord::Owner(owner));
-        store.commit_at(Level::FOURTH, from, record, turn);
+        store.write_at(Level::FOURTH, from, record, turn);
     }
 }
 
@@ -136,7 +136,7 @@ pub(super) fn expire_offsets(
         match owner.idle_since {
             _ if is_used => change_owner(store, None, offset, |it| it.idle_since = 0, turn),
             0 => change_owner(store, None, offset, |it| it.idle_since = wall, turn),
-            since if since.saturating_add(max_idle) <= wall => store.commit(
+            since if since.saturating_add(max_idle) <= wall => store.write(
                 None,
                 &[Record::History(HistoryRecord::Removed(offset))],
                 false,

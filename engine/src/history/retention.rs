@@ -260,7 +260,7 @@ impl Retention {
             && streams.count_of(id) == 0;
         if is_crowded && is_unused && store.addresses().id(&history.bounds().address).is_none() {
             let removed = Record::History(HistoryRecord::Removed(id));
-            store.commit(None, &[removed], false, turn);
+            store.write(None, &[removed], false, turn);
         }
     }
 }
@@ -331,6 +331,6 @@ pub(crate) fn delete_oldest_page(store: &mut Store, id: HistoryId, turn: &mut Tu
     };
     let before = store.histories().bytes();
     let record = Record::History(HistoryRecord::Bounds(bounds));
-    store.commit(None, &[record], false, turn);
+    store.write(None, &[record], false, turn);
     before - store.histories().bytes()
 }

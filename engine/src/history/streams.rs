@@ -112,14 +112,14 @@ impl Reader {
             if let Some(interrupted) = &mut self.interrupted
                 && let Some(record) = interrupted.adopt(store, QueuedMessage::new(id, copy), offset)
             {
-                store.commit(None, &[record], false, turn);
+                store.write(None, &[record], false, turn);
             }
             store.make_ready(id, copy, turn.now);
         }
         let progress = store.queue_mut(id).and_then(Queue::stream_mut);
         if let Some(stored) = progress.and_then(|it| it.read_up_to(self.cursor.offset())) {
             let record = Record::History(HistoryRecord::Offset(stored));
-            store.commit(None, &[record], false, turn);
+            store.write(None, &[record], false, turn);
         }
     }
 }
@@ -300,7 +300,7 @@ impl Streams {
                     progress.is_loading = false;
                     // Otherwise the messages that its filter has passed over could keep producers blocked.
                     let stored = keeps_unread.then(|| progress.advance(1)).flatten();
-                    store.commit(
+                    store.write(
                         None,
                         stored
                             .map(|it| Record::History(HistoryRecord::Offset(it)))

@@ -64,7 +64,7 @@ impl LargeMessages {
             remove_message(store, queue_id, message, Fate::Damaged, &mut unit, turn);
             store.mark_dirty(queue_id);
         }
-        store.commit(None, &unit, true, turn);
+        store.write(None, &unit, true, turn);
     }
 }
 

@@ -21,7 +21,6 @@ use crate::flow_control::address_full::note_dropped;
 use crate::journal::large_message::{Piece, Writer};
 use crate::journal::request::{LargeRequest, Request};
 use crate::keys::UploadKey;
-use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -64,16 +63,9 @@ impl LargeMessages {
                 }
             }
             UploadCommand::Append(bytes) => {
-                flow.check_disk_budget(router.store, router.clients, router.pages, turn);
+                flow.check_disk_budget(router.store, router.clients, turn);
                 if flow.is_disk_full() {
-                    self.append_on_full_disk(
-                        router.store,
-                        router.clients,
-                        router.pages,
-                        flow,
-                        key,
-                        turn,
-                    );
+                    self.append_on_full_disk(router.store, router.clients, flow, key, turn);
                 }
                 self.append(router.store, router.clients, key, &bytes, turn);
             }
@@ -116,7 +108,7 @@ impl LargeMessages {
                 .unwrap_or_default(),
             false => router.target(key.connection, session, probe, turn)?.address,
         };
-        if let Some(refusal) = flow.refuses_at_once(router.store, router.pages, address) {
+        if let Some(refusal) = flow.refuses_at_once(router.store, address) {
             return Err(refusal);
         }
         let limit = router.store.settings().limits.uploads;
@@ -181,7 +173,6 @@ impl LargeMessages {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &PageStore,
         flow: &FlowControl,
         key: UploadKey,
         turn: &mut Turn<'_>,
@@ -194,7 +185,7 @@ impl LargeMessages {
             DiskFullPolicy::Block => {}
             DiskFullPolicy::Fail => {
                 self.abort_upload(store, clients, key.connection, key.upload, turn);
-                let refusal = flow.refuses_at_once(store, pages, address);
+                let refusal = flow.refuses_at_once(store, address);
                 let refusal = refusal.unwrap_or(Refusal::Unknown("address"));
                 clients.answer(store, key.connection, None, Err(refusal), turn);
             }

@@ -111,7 +111,7 @@ impl Management {
                 let is_removed = |entry: &&ClusterEntry| matches!(&*entry.row, Row::RouterTarget { router, .. } if routers.iter().all(|it| it.name != *router));
                 let removed = entries.of(Table::RouterTargets).after(0).filter(is_removed);
                 let unit = Vec::from_iter(removed.map(|it| Record::SettingRemoved(it.id)));
-                store.commit(None, &unit, false, turn);
+                store.write(None, &unit, false, turn);
                 self.connection_routers = routers;
             }
             RouterReport::Started(name) => {
@@ -143,7 +143,7 @@ impl Management {
                         entries.removal(RowKey::RouterTarget { router, key })
                     }
                 };
-                store.commit(None, record.as_slice(), true, turn);
+                store.write(None, record.as_slice(), true, turn);
             }
         }
     }

@@ -304,7 +304,7 @@ impl Management {
                 packet,
                 &mut unit,
             );
-            managed.router.store.commit(Some(from), &unit, true, turn);
+            managed.router.store.write(Some(from), &unit, true, turn);
         }
         let reply = Reply::to(&send.message, &managed.router.store.settings().wildcard);
         let request = Request::read(&send.message).unwrap_or_else(|| Err(NO_REQUEST.to_owned()));

@@ -17,14 +17,13 @@ use crate::flow_control::FlowControl;
 use crate::journal::record::Record;
 use crate::keys::QueuedMessage;
 use crate::paging::PageStore;
-use crate::paging::admission::drops;
 use crate::queue::{Entry, Place, Queue};
 use crate::queue_operation::remove::remove_message;
 use crate::routed::{Routed, duplicate_id, route_onto};
 use crate::routing::cluster::remote_address::reaches_remote_queues;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
-use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
+use crate::routing::undelivered::{Undeliverable, copy_of, undelivered_settings};
 use crate::routing::{Router, Target};
 use crate::state::State;
 use crate::store::Store;
@@ -176,7 +175,7 @@ impl Subject {
         }
         let fate = Fate::Reprioritised;
         remove_message(store, queue, self.message, fate, &mut unit, turn);
-        store.commit(Some(self.from), &unit, true, turn);
+        store.write(Some(self.from), &unit, true, turn);
         routed.enqueue(store, pages, Some(self.from), turn);
         if let Some(queue) = store.queue_mut(queue) {
             // Artemis counts it as added again, unless it was paged.
@@ -195,7 +194,7 @@ impl Subject {
         self,
         router: &mut Router<'_>,
         flow: &FlowControl,
-        cause: Cause,
+        cause: Undeliverable,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let Some((queue, entry)) = entry_of(router.store.state(), self) else {
@@ -208,8 +207,8 @@ impl Subject {
             return Ok(false);
         };
         let has_queue = !router.store.reach(target.address).is_empty();
-        let pages = &*router.pages;
-        match flow.refuses_at_once(router.store, pages, target.address) {
+
+        match flow.refuses_at_once(router.store, target.address) {
             Some(refusal) if has_queue => Err(refusal),
             _ => Ok(has_queue
                 || !router.own.diverts.of(&name).is_empty()
@@ -271,7 +270,7 @@ impl Subject {
                 turn,
             );
         }
-        store.commit(Some(self.from), &unit, true, turn);
+        store.write(Some(self.from), &unit, true, turn);
         routed.enqueue(store, pages, Some(self.from), turn);
         true
     }
@@ -296,7 +295,7 @@ pub(super) fn deliver_now(
     if logs {
         let at = 0;
         let record = Record::Scheduled { queue, message, at };
-        store.commit(None, &[record], true, turn);
+        store.write(None, &[record], true, turn);
     } else {
         of.set_delivery_time(message, 0);
     }
@@ -385,12 +384,11 @@ fn route_if_admitted(
     arrival: Arrival,
     turn: &mut Turn<'_>,
 ) -> Result<Option<Routed>, Refusal> {
-    let (pages, address) = (&*router.pages, arrival.target.address);
-    if let Some(refusal) = flow.refuses_at_once(router.store, pages, address) {
+    let address = arrival.target.address;
+    if let Some(refusal) = flow.refuses_at_once(router.store, address) {
         return Err(refusal);
     }
-    let plan =
-        (!drops(router.store, pages, address)).then(|| router.plan(copy.into(), arrival, turn));
+    let plan = (!router.store.drops(address)).then(|| router.plan(copy.into(), arrival, turn));
     Ok(plan
         .filter(|it| it.first.has_destination() && !it.first.misses_address())
         .map(|it| router.place(it, turn)))

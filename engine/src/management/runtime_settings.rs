@@ -104,7 +104,7 @@ pub(super) fn store_with_additions(
         }
         None => row_removal(router.store, setting, RowKey::PreservedCount),
     });
-    router.store.commit(Some(from), &unit, true, turn);
+    router.store.write(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, setting.kind, turn);
     Ok(())
 }
@@ -128,7 +128,7 @@ pub(super) fn remove_setting(
     let mut unit = vec![Record::SettingRemoved(record.id)];
     unit.extend(row_removal(router.store, setting, RowKey::Stamps));
     unit.extend(row_removal(router.store, setting, RowKey::PreservedCount));
-    router.store.commit(Some(from), &unit, true, turn);
+    router.store.write(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, setting.kind, turn);
     true
 }
@@ -155,7 +155,7 @@ pub(super) fn store_row(
 ) -> Result<(), Refusal> {
     let known = store.cluster_entries().entry(row.key()).map(|it| it.id);
     let entry = ClusterEntry::new(known.map_or_else(|| new_id(store, turn), Ok)?, 0, row);
-    store.commit(Some(from), &[Record::ClusterEntry(entry)], true, turn);
+    store.write(Some(from), &[Record::ClusterEntry(entry)], true, turn);
     Ok(())
 }
 
@@ -167,7 +167,7 @@ pub(super) fn remove_row(
     turn: &mut Turn<'_>,
 ) -> bool {
     let removal = store.cluster_entries().removal(key);
-    store.commit(Some(from), removal.as_slice(), true, turn);
+    store.write(Some(from), removal.as_slice(), true, turn);
     removal.is_some()
 }
 

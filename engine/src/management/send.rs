@@ -15,8 +15,6 @@ use crate::clients::session::{Client, Session};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::keys::SessionKey;
-use crate::paging::PageStore;
-use crate::paging::admission::admission_of;
 use crate::routing::address_stamps::stamp_sent;
 use crate::routing::send::Sender;
 use crate::store::Store;
@@ -96,7 +94,7 @@ impl Call<'_, '_> {
         );
         let target = router.target(from, session, &send, self.turn)?;
         if router.clients.caller(from).is_some()
-            && would_block(router.store, router.pages, self.flow, target.address)
+            && would_block(router.store, self.flow, target.address)
         {
             return Err(Refusal::AddressFull(address.into()).into());
         }
@@ -113,9 +111,9 @@ impl Call<'_, '_> {
 }
 
 /// Whether a producer would be blocked. A query has no connection to block, so its message is refused instead.
-fn would_block(store: &Store, pages: &PageStore, flow: &FlowControl, address: AddressId) -> bool {
+fn would_block(store: &Store, flow: &FlowControl, address: AddressId) -> bool {
     let address = store.address(address);
-    let is_full = |it| matches!(admission_of(store, pages, it), Admission::Block);
+    let is_full = |it| matches!(store.admission(it), Admission::Block);
     flow.is_disk_full() || address.is_some_and(|it| it.shut || is_full(it))
 }
 

@@ -97,7 +97,7 @@ impl MergeTarget {
         } in ended
         {
             let unit = [Record::PreparedEnded(id)];
-            router.store.commit(None, &unit, true, turn);
+            router.store.write(None, &unit, true, turn);
             for (queue, message) in acknowledged {
                 if self.branches.gone.contains(&(queue, message)) {
                     let fate = Fate::Merged;
@@ -171,7 +171,7 @@ impl MergeTarget {
         (*its_id, *its_acknowledged) = (id, acknowledged.clone());
         unit.push(record);
         unit.push(self.progress());
-        store.commit(None, &unit, true, turn);
+        store.write(None, &unit, true, turn);
         for (queue, message) in acknowledged {
             if let Some(queue) = store.queue_mut(queue) {
                 queue.reserve(message);

@@ -34,7 +34,7 @@ impl MergeTarget {
                     left => left,
                 };
                 let record = ClientSessionRecord { id, left, ..record };
-                store.commit(None, &[Record::ClientSession(record)], true, turn);
+                store.write(None, &[Record::ClientSession(record)], true, turn);
                 set_session_timers(store, id);
                 // Otherwise it ends as soon as its will is published, and needs no subscriptions.
                 outlives_connection.then_some(id)
@@ -90,7 +90,7 @@ impl MergeTarget {
             ..record
         };
         let unit = [Record::Subscription(record)];
-        store.commit(None, &unit, true, turn);
+        store.write(None, &unit, true, turn);
         if is_no_local {
             exclude_publishers(store);
         }

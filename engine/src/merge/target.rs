@@ -242,7 +242,7 @@ impl MergeTarget {
         routed.iter().for_each(|it| it.records(&mut unit));
         unit.push(self.progress());
         release_body(router.store, body);
-        router.store.commit(None, &unit, true, turn);
+        router.store.write(None, &unit, true, turn);
         self.counts.duplicates += u64::from(is_duplicate);
         if let Some(routed) = routed {
             self.counts.messages += u64::from(is_stream);
@@ -286,7 +286,7 @@ impl MergeTarget {
         }
         unit.push(self.progress());
         release_body(router.store, body);
-        router.store.commit(None, &unit, true, turn);
+        router.store.write(None, &unit, true, turn);
         self.counts.duplicates += u64::from(is_duplicate);
         self.counts.messages += u64::from(!copies.is_empty());
         for copy in copies {
@@ -417,7 +417,7 @@ fn remove_consumed(
         &mut unit,
         turn,
     );
-    store.commit(None, &unit, true, turn);
+    store.write(None, &unit, true, turn);
     1
 }
 
@@ -523,7 +523,7 @@ fn remove_consumed_pages(
             removed += 1;
         }
     }
-    store.commit(None, &unit, true, turn);
+    store.write(None, &unit, true, turn);
     removed
 }
 
@@ -551,7 +551,7 @@ fn merge_retained(
     message.id = MessageId(store.new_id(turn));
     let mut unit = Unit::new();
     retain(store, cluster, Arc::new(message), &mut unit);
-    store.commit(None, &unit, true, turn);
+    store.write(None, &unit, true, turn);
 }
 
 fn merge_duplicate_id(store: &mut Store, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
@@ -564,7 +564,7 @@ fn merge_duplicate_id(store: &mut Store, record: DuplicateIdRecord, turn: &mut T
     if !is_known && has_cache {
         let sequence = store.new_id(turn);
         let record = DuplicateIdRecord { sequence, ..record };
-        store.commit(None, &[Record::DuplicateId(record)], true, turn);
+        store.write(None, &[Record::DuplicateId(record)], true, turn);
     }
 }
 

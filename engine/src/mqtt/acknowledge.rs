@@ -113,7 +113,7 @@ fn end_packet(
     }
     if !unit.is_empty() {
         let sync = confirmed && store.settings().sync_non_transactional;
-        store.commit(Some(from), &unit, sync, turn);
+        store.write(Some(from), &unit, sync, turn);
     }
     if is_there {
         store.mark_dirty(flight.queue);
@@ -137,7 +137,7 @@ pub(super) fn complete_packet(
     if session.kept {
         let session = id;
         let record = Record::PacketCompleted { session, packet };
-        store.commit(Some(from), &[record], false, turn);
+        store.write(Some(from), &[record], false, turn);
     } else {
         session.packets.completed(packet);
     }
@@ -161,7 +161,7 @@ pub(super) fn release_packet(
         let session = id;
         let record = Record::PacketReleased { session, packet };
         let sync = store.settings().sync_non_transactional;
-        store.commit(Some(from), &[record], sync, turn);
+        store.write(Some(from), &[record], sync, turn);
     } else {
         session.packets.released(packet);
     }

@@ -224,7 +224,7 @@ impl MqttSessions {
         release_in_flight(router.store, id, turn);
         router.store.set_session_times(id, will_at, ends_at);
         if let Some(left) = left {
-            router.store.commit(Some(from), &[left], false, turn);
+            router.store.write(Some(from), &[left], false, turn);
         }
         run_session_timers(router, flow, id, turn);
         self.retry_waiting_connects(router, flow, from, turn);
@@ -365,7 +365,7 @@ fn connect_session(
     if session.logged || session.will.is_some() {
         // CONNACK waits for this record [MQTT-3.1.2-8].
         let record = Record::ClientSession(session.record());
-        store.commit(Some(from), &[record], true, turn);
+        store.write(Some(from), &[record], true, turn);
     }
     if let Some(client) = clients.get_mut(from) {
         client.client_session = Some(id);
@@ -494,7 +494,7 @@ fn end_client_session(
     }
     if logged {
         let removed = Record::ClientSessionRemoved(id);
-        router.store.commit(None, &[removed], true, turn);
+        router.store.write(None, &[removed], true, turn);
     } else {
         router.store.remove_client_session(id);
     }
@@ -534,7 +534,7 @@ fn settle_in_flight(store: &mut Store, flight: Flight, turn: &mut Turn<'_>) {
             }
             _ => remove_message(store, flight.queue, flight.message, fate, &mut unit, turn),
         }
-        store.commit(None, &unit, false, turn);
+        store.write(None, &unit, false, turn);
     } else if !is_away {
         queue.hold(flight.message);
         store.make_ready(flight.queue, flight.message, turn.now);
@@ -559,7 +559,7 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
         let left = was_connected.then(|| session.left_record());
         set_session_timers(store, id);
         if let Some(left) = left {
-            store.commit(None, &[left], false, turn);
+            store.write(None, &[left], false, turn);
         }
         restore_in_flight(store, id);
     }

@@ -44,7 +44,7 @@ pub(crate) fn mark_expired(store: &mut Store, id: ClientSessionId, turn: &mut Tu
     session.left = LONG_AGO;
     session.expiry = SessionExpiry::AT_ONCE;
     let left = session.logged.then(|| session.left_record());
-    store.commit(None, left.as_slice(), false, turn);
+    store.write(None, left.as_slice(), false, turn);
     set_session_timers(store, id);
 }
 

@@ -56,5 +56,5 @@ pub(crate) fn drop_subscription(
     }
     let mut unit = Unit::from_iter(offset_removal(router.store.state(), record));
     unit.push(Record::SubscriptionRemoved(record.id));
-    router.store.commit(from, &unit, true, turn);
+    router.store.write(from, &unit, true, turn);
 }

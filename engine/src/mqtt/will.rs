@@ -58,7 +58,7 @@ pub(crate) fn sign_again(
     {
         Arc::make_mut(will).identity.roles = roles;
         let record = Record::ClientSession(session.record());
-        store.commit(Some(from), &[record], true, turn);
+        store.write(Some(from), &[record], true, turn);
     }
 }
 
@@ -97,6 +97,6 @@ fn execute_will(
     });
     router.cluster.mqtt.will_made_at = None;
     if sent.is_err() {
-        router.store.commit(None, &left, true, turn);
+        router.store.write(None, &left, true, turn);
     }
 }

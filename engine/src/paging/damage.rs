@@ -89,7 +89,7 @@ pub(super) fn report_lost(
             turn,
         );
     }
-    store.commit(None, &unit, false, turn);
+    store.write(None, &unit, false, turn);
 }
 
 fn log_damage(

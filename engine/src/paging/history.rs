@@ -184,7 +184,7 @@ impl PageStore {
         };
         let id = bounds.id;
         let record = Record::History(HistoryRecord::Bounds(bounds));
-        store.commit(None, &[record], false, turn);
+        store.write(None, &[record], false, turn);
         Some(id)
     }
 

@@ -36,7 +36,7 @@ pub(super) fn position_of(state: &State, place: PagePlace) -> Place {
 
 /// Drops a depaged message from memory. It stays in its page.
 pub(super) fn evict(store: &mut Store, id: QueueId, message: MessageId) -> Option<Entry> {
-    let entry = store.take_off(id, message)?;
+    let entry = store.evict(id, message)?;
     if let Some(place) = entry.paged.filter(|_| entry.message.expiration != 0) {
         check_expiry_at(store, id, place, entry.message.expiration);
     }
@@ -205,11 +205,9 @@ impl Pass {
             reveal_up_to(store, id, Some(message));
         }
         let origin = origin_of(store.state(), place);
-        store.put_on(id, &record.message, mark.count, mark.scheduled);
-        store.mark_paged(id, message, place, finder);
+        store.depage(id, place, &record.message, mark, finder);
         if let Some(queue) = store.queue_mut(id) {
             queue.set_origin(message, origin);
-            queue.uncount_added();
         }
         if reserve_again(store, id, message, turn) {
             return;

@@ -2,7 +2,6 @@
 //! Paging: [`PageStore`] writes the messages of full addresses to page files, and [`Depager`] reads them back (manual, chapter
 //! Paging).
 
-pub(crate) mod admission;
 pub(crate) mod chunk;
 pub(crate) mod damage;
 pub(crate) mod depage;
@@ -10,7 +9,7 @@ pub(crate) mod depage_limit;
 pub(crate) mod history;
 pub(crate) mod intake;
 pub(crate) mod non_destructive;
-mod page_limit;
+
 pub(crate) mod paged_message;
 mod read;
 pub(crate) mod search;
@@ -19,7 +18,7 @@ pub(crate) mod store;
 
 use std::sync::Arc;
 
-use hind_model::id::{AddressId, PageId, QueueId};
+use hind_model::id::{PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use crate::journal::page::Appender;
@@ -42,8 +41,7 @@ pub(crate) struct PageStore {
     sealing: OrderedMap<PageId, u64>,
     /// Pages that have received a message in this turn.
     touched: OrderedSet<PageId>,
-    /// Addresses that have reached `page-limit-bytes` or `page-limit-messages`.
-    full: OrderedSet<AddressId>,
+
     /// Addresses whose producers are blocked until the disk catches up.
     blocked: OrderedSet<Arc<str>>,
     /// Files of an earlier run whose pages are to be written again.

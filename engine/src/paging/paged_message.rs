@@ -22,11 +22,7 @@ pub(crate) fn load_paged(
     let Some(mark) = mark_of_absent(store.state(), id, place, message.id) else {
         return false;
     };
-    store.put_on(id, message, mark.count, mark.scheduled);
-    store.mark_paged(id, message.id, place, None);
-    if let Some(queue) = store.queue_mut(id) {
-        queue.uncount_added();
-    }
+    store.depage(id, place, message, mark, None);
     true
 }
 
@@ -60,7 +56,7 @@ pub(crate) fn deliver_from_page(
             message,
             mark,
         };
-        store.commit(None, &[record], true, turn);
+        store.write(None, &[record], true, turn);
         leave_until(
             store,
             queue,

@@ -7,14 +7,12 @@
 use std::sync::Arc;
 
 use hind_model::event::Block;
-use hind_model::id::{AddressId, ConnectionId, PageId, QueueId};
+use hind_model::id::{AddressId, ConnectionId, PageId};
 use hind_model::ordered::OrderedSet;
-use smallvec::SmallVec;
 
 use super::PageStore;
 use crate::address::histories::HistoryLink;
 use crate::address::pages::{Page, Stage};
-use crate::address::paging::Paging;
 use crate::clients::Clients;
 use crate::journal::page::{Appender, PageHeader};
 use crate::journal::record::PagePlace;
@@ -23,6 +21,7 @@ use crate::notice::Notice;
 use crate::queue_operation::ring::trim_ring_pages;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::paged::schedule_depage;
 use crate::turn::Turn;
 
 /// Bytes of a page that are collected in memory before they are written.
@@ -70,7 +69,7 @@ impl PageStore {
         self.resume_histories(store);
         let of = store.pages().iter().map(|(_, page)| page.address);
         for address in of.collect::<OrderedSet<_>>() {
-            self.check_page_limit(store.state(), address, turn);
+            store.check_page_limit(address, turn);
         }
     }
 
@@ -93,30 +92,6 @@ impl PageStore {
         }
     }
 
-    /// Accounts for a message whose record was appended. Unless `visible`, queues cannot read it before
-    /// [`make_visible`].
-    pub(crate) fn add_to_page(
-        &mut self,
-        store: &mut Store,
-        place: PagePlace,
-        visible: bool,
-        turn: &mut Turn<'_>,
-    ) {
-        store.page_filled(place, turn.storage.live());
-        self.unwritten.insert(place.page);
-        self.touched.insert(place.page);
-        let Some(page) = store.page_mut(place.page) else {
-            return;
-        };
-        let address = page.address;
-        if visible {
-            schedule_depage(store, place.page);
-        } else {
-            page.held.insert(place.index);
-        }
-        self.check_page_limit(store.state(), address, turn);
-    }
-
     /// Writes, seals and deletes the pages that are due for it. Runs at the end of a turn.
     pub(crate) fn finish_pages(
         &mut self,
@@ -124,6 +99,10 @@ impl PageStore {
         clients: &mut Clients,
         turn: &mut Turn<'_>,
     ) {
+        for id in store.take_grown_pages() {
+            self.unwritten.insert(id);
+            self.touched.insert(id);
+        }
         self.close_next_small(store);
         for id in std::mem::take(&mut self.touched) {
             // A page that was written in the meantime may be sealed by now, and must never be written again.
@@ -142,18 +121,17 @@ impl PageStore {
         if !self.blocked.is_empty() {
             self.unblock_producers(store, clients, turn);
         }
-        if !self.full.is_empty() {
-            self.release_page_limits(store.state(), turn);
-        }
+        store.release_page_limits(turn);
     }
 
     /// Whether [`PageStore::finish_pages`] has nothing to do.
-    pub(crate) fn is_idle(&self, state: &State) -> bool {
+    pub(crate) fn is_idle(&self, store: &Store) -> bool {
+        let state = store.state();
         let has_pages =
             self.open > 0 || state.pages().unwritten_bytes() > 0 || state.pages().has_done();
         let has_changes =
             !self.touched.is_empty() || !self.closed.is_empty() || self.has_small_to_close(state);
-        !has_pages && !has_changes && self.blocked.is_empty() && self.full.is_empty()
+        !has_pages && !has_changes && self.blocked.is_empty() && !store.has_page_work()
     }
 
     /// Whether so many page writes are under way that producers must wait.
@@ -365,49 +343,9 @@ impl PageStore {
         let history = page.and_then(|it| it.history.as_ref());
         self.appends.to_review.extend(history.map(|it| it.history));
         if let Some(record) = store.state().sealed_page_record(id) {
-            store.commit(None, &[record], false, turn);
+            store.write(None, &[record], false, turn);
         }
     }
-}
-
-/// Reserves a place in a page for the address's next message, if the address is paging or has to start.
-/// A message that `is_moved` from another node is paged by a full address of any policy.
-pub(crate) fn page_for(
-    store: &mut Store,
-    id: AddressId,
-    is_moved: bool,
-    turn: &mut Turn<'_>,
-) -> Option<PagePlace> {
-    let address = store.address(id)?;
-    if !address.paging.active {
-        let begins = match address.pages_by_policy() {
-            true => store.begins_to_page(address),
-            false => is_moved && store.is_full(address),
-        };
-        if !begins {
-            return None;
-        }
-        let notice = Notice::PagingStarted {
-            address: address.record.name.clone(),
-            fill: store.fill(id),
-        };
-        turn.notices.push(notice);
-    }
-    let open = address.paging.open;
-    let open = open.filter(|open| {
-        let page = store.page(*open);
-        page.is_some_and(|page| page.stage == Stage::Open)
-    });
-    let page = match open {
-        Some(page) => page,
-        None => PageId(store.new_id(turn)),
-    };
-    let address = store.address_mut(id)?;
-    address.paging = Paging {
-        active: true,
-        open: Some(page),
-    };
-    Some(store.reserve_in_page(page, id))
 }
 
 /// The name of the address whose queues or history a page belongs to.
@@ -429,15 +367,6 @@ pub(crate) fn make_visible(store: &mut Store, place: PagePlace) {
             }
             None => schedule_depage(store, place.page),
         }
-    }
-}
-
-/// Schedules depaging for the queues that have messages in a page.
-fn schedule_depage(store: &mut Store, id: PageId) {
-    let shares = store.page(id).into_iter();
-    let queues = shares.flat_map(|page| page.shares().map(|(queue, _)| *queue));
-    for queue in SmallVec::<[QueueId; 4]>::from_iter(queues) {
-        store.mark_to_depage(queue);
     }
 }
 

@@ -61,7 +61,7 @@ pub(crate) fn deliver_packets(store: &mut Store, given: Vec<Guarded>, turn: &mut
     let sync = store.settings().sync_non_transactional;
     for guarded in given {
         let records = guarded.record.as_slice();
-        store.commit(None, records, sync, turn);
+        store.write(None, records, sync, turn);
         let event = Event::Deliver(guarded.delivery);
         let Some(session) = store.client_sessions().get(guarded.session) else {
             continue;

@@ -32,7 +32,7 @@ fn record_pause_of_queue(store: &mut Store, id: QueueId, paused: bool, turn: &mu
     if let Some(queue) = changes {
         let mut record = queue.record().clone();
         record.paused = paused;
-        store.commit(None, &[Record::Queue(record)], true, turn);
+        store.write(None, &[Record::Queue(record)], true, turn);
     }
 }
 
@@ -65,6 +65,6 @@ fn record_pause_of_address(store: &mut Store, id: AddressId, paused: bool, turn:
     if let Some(address) = address.filter(|address| address.record.paused != paused) {
         let mut record = address.record.clone();
         record.paused = paused;
-        store.commit(None, &[Record::Address(record)], true, turn);
+        store.write(None, &[Record::Address(record)], true, turn);
     }
 }

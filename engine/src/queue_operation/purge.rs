@@ -124,7 +124,7 @@ pub(super) fn purge_pages(
         let of = store.queue(id);
         if of.is_some_and(|queue| queue.logs_page(page)) {
             let record = Record::PagePurged { queue: id, page };
-            store.commit(None, &[record], false, turn);
+            store.write(None, &[record], false, turn);
         }
         store.purge_page(id, page, turn.storage.live());
     }
@@ -146,5 +146,5 @@ fn purge_part_of_page(
         // If the message is also in memory, the purge of the queue removes that entry.
         erase_paged(store, id, place, MessageId(0), &mut unit, turn);
     }
-    store.commit(None, &unit, false, turn);
+    store.write(None, &unit, false, turn);
 }

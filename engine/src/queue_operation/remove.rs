@@ -28,7 +28,7 @@ pub(crate) fn remove_messages(
         remove_message(store, queue_id, *message, fate, &mut unit, turn);
     }
     let sync = confirmed && store.settings().sync_non_transactional;
-    store.commit(from, &unit, sync, turn);
+    store.write(from, &unit, sync, turn);
 }
 
 /// Tells the tracer, the logging plugin, and the mirrors or a stream's offset, of a message that is about to leave its queue.

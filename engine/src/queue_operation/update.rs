@@ -59,7 +59,7 @@ pub(crate) fn update_queue(
         return Ok(());
     }
     match durable {
-        true => store.commit(None, &[Record::Queue(record)], true, turn),
+        true => store.write(None, &[Record::Queue(record)], true, turn),
         false => store.put_queue(record, false),
     }
     store.mirrors_mut().announce(Subject::Queue(id), true);

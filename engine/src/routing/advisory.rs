@@ -396,7 +396,7 @@ fn publish_to(
     let routed = route_onto(store, advisory, &chosen, 0, turn);
     let mut unit = Unit::new();
     routed.records(&mut unit);
-    store.commit(None, &unit, false, turn);
+    store.write(None, &unit, false, turn);
     routed.enqueue(store, pages, None, turn);
 }
 

@@ -183,7 +183,7 @@ fn temporary_address(
         paused: false,
         temporary: true,
     };
-    store.commit(Some(from), &[Record::Address(record)], true, turn);
+    store.write(Some(from), &[Record::Address(record)], true, turn);
     Ok(id)
 }
 

@@ -163,7 +163,7 @@ impl Router<'_> {
                 if is_gone(address) && address.queues.is_empty() {
                     let record = address.record.clone();
                     let removed = [Record::AddressRemoved(id)];
-                    self.store.commit(None, &removed, false, turn);
+                    self.store.write(None, &removed, false, turn);
                     let (address, from) = (record.name.clone(), None);
                     self.store.note(Fact::AddressDeleted { record, from });
                     turn.notices.push(Notice::AddressUndeployed { address });
@@ -316,7 +316,7 @@ fn redeploy(
     }
     if record != *existing.record() {
         match existing.is_durable() {
-            true => store.commit(None, &[Record::Queue(record)], true, turn),
+            true => store.write(None, &[Record::Queue(record)], true, turn),
             false => store.put_queue(record, false),
         }
         store.mark_dirty(id);

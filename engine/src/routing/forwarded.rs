@@ -26,7 +26,7 @@ use super::origin::Origin;
 use super::plan::choose::takes;
 use super::send::Sender;
 use super::target::check_sender;
-use super::undelivered::{Cause, dead_copy_of};
+use super::undelivered::{Undeliverable, dead_copy_of};
 use super::{Router, Target, bridge_id, link_id};
 use crate::address::full_policy::Verdict;
 use crate::bindings::ensure_address;
@@ -38,7 +38,6 @@ use crate::incident::Incident;
 use crate::journal::record::Record;
 use crate::keys::SessionKey;
 use crate::notice::Notice;
-use crate::paging::admission::drops;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::store::Store;
@@ -108,12 +107,12 @@ pub(crate) fn receive(
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
         Resolved::Federated => {
-            router.store.commit(Some(from), &unit, true, turn);
+            router.store.write(Some(from), &unit, true, turn);
             return Ok(());
         }
         Resolved::Unwanted => {
             count_unrouted(router.store, &send.message, turn.now.wall);
-            router.store.commit(Some(from), &unit, true, turn);
+            router.store.write(Some(from), &unit, true, turn);
             return Ok(());
         }
         Resolved::Nowhere => {
@@ -121,7 +120,7 @@ pub(crate) fn receive(
             return Ok(());
         }
     };
-    if drops(router.store, router.pages, address) {
+    if router.store.drops(address) {
         let named = ids_in(&send.message, ROUTE_TO).unwrap_or_default();
         (router.cluster).announce_dropping(router.store, router.pages, &named, turn);
     }
@@ -140,7 +139,7 @@ pub(crate) fn receive(
         address,
         turn,
     )? {
-        Verdict::Drop => router.store.commit(Some(from), &unit, true, turn),
+        Verdict::Drop => router.store.write(Some(from), &unit, true, turn),
         Verdict::Accept => router.accept(sender, send, Target::address(address), unit, turn)?,
     }
     Ok(())
@@ -182,7 +181,7 @@ fn receive_from_site(
             Record::DuplicateId(_) => router.store.apply(record, turn.storage.live()),
             _ => router
                 .store
-                .commit(None, std::slice::from_ref(record), false, turn),
+                .write(None, std::slice::from_ref(record), false, turn),
         }
     }
     Ok(())
@@ -466,7 +465,7 @@ fn dead_letter(
         ..Message::clone(&send.message)
     };
     let settings = router.store.settings_for(name);
-    let target = router.undelivered_target(&settings, &message, name, Cause::Dead, turn);
+    let target = router.undelivered_target(&settings, &message, name, Undeliverable::Dead, turn);
     let plan = target.map(|(target, address)| {
         let copy = dead_copy_of(&message, None, DeadReason::Unroutable, turn.now.wall);
         router.plan_undelivered(copy, target, address, turn)
@@ -479,11 +478,11 @@ fn dead_letter(
             let address = last.insert(name.into()).clone();
             turn.notices.push(Notice::Unrouted { address });
         }
-        return router.store.commit(Some(from), &unit, true, turn);
+        return router.store.write(Some(from), &unit, true, turn);
     };
     let routed = router.place(plan, turn);
     routed.records(&mut unit);
-    router.store.commit(Some(from), &unit, true, turn);
+    router.store.write(Some(from), &unit, true, turn);
     routed.enqueue(router.store, router.pages, Some(from), turn);
 }
 

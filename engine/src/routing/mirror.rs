@@ -329,7 +329,7 @@ fn release_event(
             }),
             false => drop(store.take_off(queue, event.id)),
         }
-        store.commit(None, &unit, false, turn);
+        store.write(None, &unit, false, turn);
         routed.enqueue(store, pages, None, turn);
         if let Some(queue) = store.queue_mut(queue) {
             // It has only moved into a page.

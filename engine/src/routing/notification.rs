@@ -259,7 +259,7 @@ impl Router<'_> {
         );
         let mut unit = Unit::new();
         routed.records(&mut unit);
-        self.store.commit(None, &unit, false, turn);
+        self.store.write(None, &unit, false, turn);
         routed.enqueue(self.store, self.pages, None, turn);
     }
 }

@@ -10,7 +10,7 @@ use hind_model::settings::PluginOption::{
 };
 
 use super::Router;
-use super::undelivered::{Cause, undelivered_settings};
+use super::undelivered::{Undeliverable, undelivered_settings};
 use crate::cluster::notification::TYPE;
 use crate::journal::record::AddressRecord;
 use crate::keys::ConsumerKey;
@@ -109,11 +109,12 @@ pub(crate) fn report_expiry(
     let Some((queue, entry)) = queue.and_then(|queue| Some((queue, queue.entry(id)?))) else {
         return;
     };
-    let settings = undelivered_settings(router.store, queue, &entry.message, Cause::Expired);
+    let settings =
+        undelivered_settings(router.store, queue, &entry.message, Undeliverable::Expired);
     log_expired(
         router.store,
         &entry.message,
-        Cause::Expired.address(&settings),
+        Undeliverable::Expired.address(&settings),
         turn,
     );
     if let Some((address, properties)) =

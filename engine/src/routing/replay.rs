@@ -19,8 +19,6 @@ use crate::address::registry::Address;
 use crate::audit_log::messages::audit_sent;
 use crate::failure::Failure;
 use crate::keys::SessionKey;
-use crate::paging::PageStore;
-use crate::paging::admission::admission_of;
 use crate::routed::address_of;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
@@ -45,8 +43,8 @@ pub(crate) enum Replayed {
 }
 
 /// Whether an address would block a producer, or refuse or drop its message.
-pub(crate) fn is_full(store: &Store, pages: &PageStore, address: &Address) -> bool {
-    address.shut || admission_of(store, pages, address) != Admission::Accept
+pub(crate) fn is_full(store: &Store, address: &Address) -> bool {
+    address.shut || store.admission(address) != Admission::Accept
 }
 
 impl ReplayRoute {
@@ -124,7 +122,7 @@ impl ReplayRoute {
         let (mut unit, is_queued) = (Unit::new(), plan.first.has_destination());
         let routed = router.place(plan, turn);
         routed.records(&mut unit);
-        router.store.commit(None, &unit, true, turn);
+        router.store.write(None, &unit, true, turn);
         if router.store.settings().audit.message {
             audit_sent(
                 router.store,
@@ -181,7 +179,7 @@ fn full_address(
         router
             .store
             .address(*id)
-            .is_some_and(|it| is_full(router.store, router.pages, it))
+            .is_some_and(|it| is_full(router.store, it))
     })
 }
 

@@ -8,7 +8,7 @@ use hind_model::id::MessageId;
 use hind_model::message::Message;
 
 use super::Router;
-use super::undelivered::{Cause, copy_of};
+use super::undelivered::{Undeliverable, copy_of};
 use crate::cluster::Cluster;
 use crate::cluster::retained::{date_will, remember_expiry, supersede};
 use crate::journal::record::{MessageRecord, Record};
@@ -63,7 +63,7 @@ pub(crate) fn expire_retained(router: &mut Router<'_>, turn: &mut Turn<'_>) -> b
         if !router.cluster.members.is_empty() {
             remember_expiry(router.store, *id, &mut unit, turn);
         }
-        router.store.commit(None, &unit, copy.is_some(), turn);
+        router.store.write(None, &unit, copy.is_some(), turn);
         if let Some(copy) = copy {
             copy.enqueue(router.store, router.pages, None, turn);
         }
@@ -82,7 +82,7 @@ fn expired_copy(router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) -> 
     let address = split_fqqn(&message.address).0;
     let settings = router.store.settings_for(address);
     let (target, name) =
-        router.undelivered_target(&settings, &message, address, Cause::Expired, turn)?;
+        router.undelivered_target(&settings, &message, address, Undeliverable::Expired, turn)?;
     // Artemis keeps the message on this queue.
     let queue = format!("$sys.mqtt.retain.{address}");
     let copy = copy_of(&message, Some(&queue), Some(turn.now.wall));

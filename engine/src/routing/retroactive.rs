@@ -214,7 +214,7 @@ pub(crate) fn copy_retroactive(router: &mut Router<'_>, turn: &mut Turn<'_>) {
         );
         let mut unit = Unit::new();
         routed.records(&mut unit);
-        router.store.commit(None, &unit, false, turn);
+        router.store.write(None, &unit, false, turn);
         routed.enqueue(router.store, router.pages, None, turn);
     }
     if !kept.messages.is_empty() {
@@ -235,7 +235,7 @@ pub(super) fn undeploy_retroactive(router: &mut Router<'_>, address: &str, turn:
     }
     if let Some(id) = router.store.addresses().id(&names.address) {
         let removed = Record::AddressRemoved(id);
-        router.store.commit(None, &[removed], false, turn);
+        router.store.write(None, &[removed], false, turn);
     }
 }
 

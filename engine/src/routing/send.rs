@@ -114,7 +114,7 @@ impl Router<'_> {
                     .count_incident(target.address, Incident::Duplicate, turn.now.wall);
                 self.store.wait_for_everything(from, turn);
             }
-            self.store.commit(Some(from), &unit, true, turn);
+            self.store.write(Some(from), &unit, true, turn);
             return Ok(());
         }
         self.accept(sender, send, target, unit, turn)
@@ -229,7 +229,7 @@ impl Router<'_> {
             );
         }
         let sync = self.store.settings().sync_non_transactional;
-        self.store.commit(Some(from), &unit, sync, turn);
+        self.store.write(Some(from), &unit, sync, turn);
         if self.store.settings().audit.message {
             audit_sent(self.store, self.clients, from, &routed.message, turn);
         }

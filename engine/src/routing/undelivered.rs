@@ -24,7 +24,7 @@ const CLASSIC_WAITING_PREFIX: &str = "classic.scheduled.";
 
 /// Why a message is copied to another address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Cause {
+pub(crate) enum Undeliverable {
     Dead,
     Expired,
 }
@@ -37,7 +37,7 @@ pub(super) struct UndeliveredSettings<'a> {
     pub suffix: &'a str,
 }
 
-impl Cause {
+impl Undeliverable {
     /// The dead-letter or expiry address that the settings name.
     pub(crate) fn address(self, settings: &AddressSettings) -> Option<&str> {
         self.of(settings).address.filter(|name| !name.is_empty())
@@ -88,7 +88,7 @@ impl Router<'_> {
         settings: &AddressSettings,
         message: &Message,
         from_address: &str,
-        cause: Cause,
+        cause: Undeliverable,
         turn: &mut Turn<'_>,
     ) -> Option<(Target, Arc<str>)> {
         let target = self.decide(turn, |view| {
@@ -100,7 +100,7 @@ impl Router<'_> {
 
 /// Whether the expiry address of these settings leads back to the queue.
 pub(crate) fn is_own_expiry_queue(settings: &AddressSettings, queue: &Queue) -> bool {
-    Cause::Expired
+    Undeliverable::Expired
         .address(settings)
         .map(split_fqqn)
         .is_some_and(|(address, name)| {
@@ -120,11 +120,11 @@ pub(crate) fn undelivered_settings(
     store: &Store,
     queue: &Queue,
     message: &Message,
-    cause: Cause,
+    cause: Undeliverable,
 ) -> Arc<AddressSettings> {
     let sent_to = split_fqqn(&message.address).0;
     let is_in_transit = is_store_and_forward(store.settings(), queue.name());
-    if (cause == Cause::Expired || is_in_transit) && *sent_to != **queue.address_name() {
+    if (cause == Undeliverable::Expired || is_in_transit) && *sent_to != **queue.address_name() {
         let settings = store.settings_for(sent_to);
         if cause.address(&settings).is_some() {
             return settings;

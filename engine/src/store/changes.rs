@@ -22,7 +22,6 @@ use crate::journal::record::{
     HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, Route, SubscriptionRecord,
 };
 use crate::journal::{Liveness, Position};
-use crate::keys::ConsumerKey;
 use crate::mqtt_state::sessions::ClientSession;
 use crate::queue::dispatch::{Dispatched, RoundLimits};
 use crate::queue::{Entry, Queue};
@@ -81,17 +80,6 @@ impl Store {
         live: &mut Liveness,
     ) {
         self.state.acknowledge_paged(queue, place, message, live);
-    }
-
-    /// See [`State::mark_paged`](super::state::State::mark_paged).
-    pub(crate) fn mark_paged(
-        &mut self,
-        queue: QueueId,
-        message: MessageId,
-        place: PagePlace,
-        ahead: Option<ConsumerKey>,
-    ) {
-        self.state.mark_paged(queue, message, place, ahead);
     }
 
     /// See [`State::begin_arrival`](super::state::State::begin_arrival).
@@ -260,11 +248,6 @@ impl Store {
             .put(place, address, message, routes, logged);
     }
 
-    /// See [`Pages::reserve`](crate::address::pages::Pages::reserve).
-    pub(crate) fn reserve_in_page(&mut self, id: PageId, address: AddressId) -> PagePlace {
-        self.state.pages.reserve(id, address)
-    }
-
     /// See [`Pages::take_done`](crate::address::pages::Pages::take_done).
     pub(crate) fn take_done_pages(&mut self) -> Vec<(PageId, Page)> {
         self.state.pages.take_done()
@@ -273,11 +256,6 @@ impl Store {
     /// See [`Pages::take_unwritten`](crate::address::pages::Pages::take_unwritten).
     pub(crate) fn take_unwritten(&mut self, id: PageId) -> VecDeque<Unwritten> {
         self.state.pages.take_unwritten(id)
-    }
-
-    /// See [`Pages::filled`](crate::address::pages::Pages::filled).
-    pub(crate) fn page_filled(&mut self, place: PagePlace, live: &mut Liveness) {
-        self.state.pages.filled(place, live);
     }
 
     /// Notes which queue is read at a stored offset.

@@ -4,7 +4,7 @@
 use hind_model::id::AddressId;
 
 use super::Store;
-use crate::address::full_policy::reached;
+use crate::address::full_policy::{Admission, reached};
 use crate::address::ledger::Ledger;
 use crate::address::registry::Address;
 use crate::notice::Fill;
@@ -15,6 +15,20 @@ const SHARED: u64 = 12;
 const SHARED_TO_STOP: u64 = 11;
 
 impl Store {
+    /// What the address's policy does with one more message, at its own limits, its page limit and the broker's.
+    #[inline]
+    pub(crate) fn admission(&self, address: &Address) -> Admission {
+        address.admission(self.page_limit_policy(address.record.id), || {
+            self.is_globally_full()
+        })
+    }
+
+    /// Whether the address is full and drops messages.
+    pub(crate) fn drops(&self, id: AddressId) -> bool {
+        self.address(id)
+            .is_some_and(|it| self.admission(it) == Admission::Drop)
+    }
+
     /// Whether the address or the broker has reached its memory limit.
     pub(crate) fn is_full(&self, address: &Address) -> bool {
         address.is_full() || self.is_globally_full()

@@ -35,7 +35,7 @@ impl Store {
             .sources
             .drain(..record.sources.len().saturating_sub(SOURCES_MAX));
         if self.mirrors_record() != Some(&record) {
-            self.commit(None, &[Record::Mirrors(Box::new(record))], true, turn);
+            self.write(None, &[Record::Mirrors(Box::new(record))], true, turn);
             self.refresh_standby();
         }
     }

@@ -63,7 +63,7 @@ fn widen_span(store: &mut Store, page: PageId, message: MirrorId<'_>, turn: &mut
     span.last = span.last.max(message.id.saturating_add(AHEAD));
     let row = Row::MirrorSpan(page, span.clone());
     let record = store.row_record(row, turn.now.wall, turn);
-    store.commit(None, &[record], false, turn);
+    store.write(None, &[record], false, turn);
 }
 
 /// Removes the spans of deleted pages.
@@ -77,7 +77,7 @@ fn prune_spans(store: &mut Store, turn: &mut Turn<'_>) {
         }
         !is_gone
     });
-    store.commit(None, &removals, false, turn);
+    store.write(None, &removals, false, turn);
 }
 
 /// After recovery: reads the spans, and adds any that a crash has cut off behind its message.

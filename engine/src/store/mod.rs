@@ -15,6 +15,8 @@ pub(crate) mod mirror_transit;
 pub(crate) mod mirrors;
 pub(crate) mod own_address;
 mod ownership;
+mod page_limit;
+pub(crate) mod paged;
 mod pending;
 mod schedule;
 pub mod state;
@@ -23,7 +25,7 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::settings::AddressSettings;
-use hind_model::id::{AddressId, ConnectionId, DeliveryId, MessageId, QueueId, SettingId};
+use hind_model::id::{AddressId, ConnectionId, DeliveryId, MessageId, PageId, QueueId, SettingId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::random::Random;
 use hind_model::security::permissions::Permission;
@@ -43,7 +45,7 @@ use mirrors::MirrorWatch;
 use pending::Pending;
 use state::State;
 
-/// Owns the [`State`], whose durable part changes only by [`Store::commit`]. Other modules read the state, and borrow one queue,
+/// Owns the [`State`], whose durable part changes only by [`Store::write`]. Other modules read the state, and borrow one queue,
 /// address, page or session at a time to change what is volatile.
 ///
 /// It knows a connection only by its id, and by what that must wait for.
@@ -65,6 +67,10 @@ pub(crate) struct Store {
     mirrors: MirrorWatch,
     facts: Facts,
     pending: Pending,
+    /// The pages that have received a message in this turn.
+    grown_pages: OrderedSet<PageId>,
+    /// The addresses that have reached `page-limit-bytes` or `page-limit-messages`.
+    at_page_limit: OrderedSet<AddressId>,
     /// Bytes in the unfinished chunks of uploads. They count against `global-max-size`.
     upload_buffers: u64,
     dropped: Dropped,
@@ -103,6 +109,8 @@ impl Store {
             mirrors: MirrorWatch::default(),
             facts: Facts::default(),
             pending: Pending::default(),
+            grown_pages: OrderedSet::new(),
+            at_page_limit: OrderedSet::new(),
             upload_buffers: 0,
             dropped: Dropped::default(),
             staging: OrderedMap::new(),
@@ -115,7 +123,7 @@ impl Store {
     }
 
     /// Commits a record that needs a format level. While the peer may lack that level, the record is applied only in memory.
-    pub(crate) fn commit_at(
+    pub(crate) fn write_at(
         &mut self,
         level: Level,
         from: Option<ConnectionId>,
@@ -123,14 +131,14 @@ impl Store {
         turn: &mut Turn<'_>,
     ) {
         match turn.storage.allows(level) {
-            true => self.commit(from, &[record], true, turn),
+            true => self.write(from, &[record], true, turn),
             false => self.apply(&record, turn.storage.live()),
         }
     }
 
     /// Appends records as one unit and applies them. With `sync`, they are durable only after a disk sync. The next replies to
     /// `from` wait for them.
-    pub(crate) fn commit(
+    pub(crate) fn write(
         &mut self,
         from: Option<ConnectionId>,
         unit: &[Record],

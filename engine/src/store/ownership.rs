@@ -36,7 +36,7 @@ impl Store {
             self.note_session_change(ClientSessionId(of));
         }
         if turn.storage.allows(Level::FIFTH) {
-            self.commit(
+            self.write(
                 None,
                 &[Record::Owner(OwnerRecord { of, user })],
                 false,
@@ -53,7 +53,7 @@ impl Store {
             && !self.is_exhausted()
             && let Some((of, user)) = self.state.owners.unstored.pop_first()
         {
-            self.commit(None, &[Record::Owner(OwnerRecord { of, user })], true, turn);
+            self.write(None, &[Record::Owner(OwnerRecord { of, user })], true, turn);
         }
     }
 }

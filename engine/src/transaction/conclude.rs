@@ -208,7 +208,7 @@ pub(super) fn forget_branch(
     let over = branch.filter(|(record, _)| record.heuristic.is_some());
     let id = over.ok_or(XaError::Unknown)?.0.id;
     let sync = store.settings().sync_transactional;
-    store.commit(Some(from), &[Record::PreparedEnded(id)], sync, turn);
+    store.write(Some(from), &[Record::PreparedEnded(id)], sync, turn);
     Ok(())
 }
 
@@ -228,7 +228,7 @@ pub(super) fn end_prepared(
         apply_operations(router, from, operations, targets, unit, turn);
     } else {
         let sync = router.store.settings().sync_transactional;
-        router.store.commit(from, &unit, sync, turn);
+        router.store.write(from, &unit, sync, turn);
         undo_operations(router, from, operations, turn);
     }
 }

@@ -151,7 +151,7 @@ pub(super) fn apply_operations(
         }
     }
     let sync = router.store.settings().sync_transactional;
-    router.store.commit(from, &unit, sync, turn);
+    router.store.write(from, &unit, sync, turn);
     for one in routed {
         one.enqueue(router.store, router.pages, from, turn);
     }

@@ -98,7 +98,7 @@ fn store_reserved(
     let routed = Routed::in_memory(copy, queue, logs);
     let mut unit = Unit::new();
     routed.records(&mut unit);
-    store.commit(Some(from), &unit, true, turn);
+    store.write(Some(from), &unit, true, turn);
     if !logs {
         store.put_on(queue, &routed.message, 0, 0);
     }

@@ -50,7 +50,7 @@ impl LargeCommits {
             parts.push(id);
         }
         let sync = store.settings().sync_transactional;
-        store.commit(requester.and_then(Requester::owner), &unit, sync, turn);
+        store.write(requester.and_then(Requester::owner), &unit, sync, turn);
         self.begin_ending(store, clients, name.commit, requester, parts, commits);
     }
 }
@@ -80,7 +80,7 @@ pub(super) fn write_link(
         BranchName::Client(xid).record(branch, turn.now.wall, Vec::new()),
     ];
     let sync = store.settings().sync_transactional;
-    store.commit(Some(from), &unit, sync, turn);
+    store.write(Some(from), &unit, sync, turn);
 }
 
 /// Rewrites each branch that is stored in parts as an ordinary one. A backup of level 1 would commit it without its parts.
@@ -110,6 +110,6 @@ fn join(store: &mut Store, mut record: PreparedRecord, link: PreparedId, turn: &
         unit.push(Record::PreparedSend(send));
     }
     unit.push(Record::Prepared(PreparedRecord { id, ..record }));
-    store.commit(None, &unit, true, turn);
+    store.write(None, &unit, true, turn);
     store.keep_volatile_operations(id, volatile);
 }

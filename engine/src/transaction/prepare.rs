@@ -169,7 +169,7 @@ pub(super) fn write_prepared(
     unit.extend(unpaged.into_values().map(Record::Message));
     unit.push(name.record(id, turn.now.wall, acknowledged));
     let sync = store.settings().sync_transactional;
-    store.commit(Some(from), &unit, sync, turn);
+    store.write(Some(from), &unit, sync, turn);
     store.keep_volatile_operations(id, volatile);
     for (queue, message, origin) in moved {
         reserve_unpaged(store, queue, message, origin);

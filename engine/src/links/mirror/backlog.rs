@@ -96,7 +96,7 @@ impl Backlog {
             let mut unit = Unit::new();
             events.iter().for_each(|it| it.records(&mut unit));
             unit.push(progress_record(router.store, index, turn));
-            router.store.commit(None, &unit, true, turn);
+            router.store.write(None, &unit, true, turn);
             events
                 .into_iter()
                 .for_each(|it| it.enqueue(router.store, router.pages, None, turn));

@@ -133,7 +133,7 @@ impl Applied<'_> {
                             );
                         }
                     }
-                    store.commit(None, &unit, false, turn);
+                    store.write(None, &unit, false, turn);
                 }
                 Portion::Messages(found) if found.iter().any(|it| is_newer(&it.0)) => {
                     *deletion = Deletion {

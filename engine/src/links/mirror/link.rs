@@ -99,7 +99,7 @@ impl Mirrors {
         // The entry raises the store to the level of its marks.
         if store.cluster_entries().row(RowKey::MirrorTarget).is_none() {
             let record = store.row_record(Row::MirrorTarget, turn.now.wall, turn);
-            store.commit(Some(caller.connection), &[record], true, turn);
+            store.write(Some(caller.connection), &[record], true, turn);
         }
         self.links.insert(
             caller.connection,
@@ -258,7 +258,7 @@ impl Mirrors {
                 Action::Session => mqtt::apply_session(&mut to.router, message, turn)?,
                 action => to.change_address(from, action, text, turn)?,
             }
-            to.router.store.commit(Some(from), &unit, true, turn);
+            to.router.store.write(Some(from), &unit, true, turn);
         }
         to.router.store.wait_for_everything(from, turn);
         Ok(true)

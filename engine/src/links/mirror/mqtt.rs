@@ -176,7 +176,7 @@ pub(super) fn announce(
     if let Some(event) = event {
         let mut unit = Unit::new();
         stage_event(store, index, event, &mut unit, turn);
-        store.commit(None, &unit, false, turn);
+        store.write(None, &unit, false, turn);
     }
 }
 
@@ -276,7 +276,7 @@ pub(super) fn apply_retained(
             .finish();
         retain(store, router.cluster, Arc::new(message), &mut unit);
     }
-    store.commit(Some(from), &unit, true, turn);
+    store.write(Some(from), &unit, true, turn);
     Ok(())
 }
 
@@ -390,13 +390,13 @@ pub(super) fn apply_session(
         {
             true => router
                 .store
-                .commit(None, &[Record::SubscriptionRemoved(ended.id)], true, turn),
+                .write(None, &[Record::SubscriptionRemoved(ended.id)], true, turn),
             false => drop_subscription(router, None, &ended, turn),
         }
     }
     let store = &mut *router.store;
     let Some((left, expiry)) = state.lifetime else {
-        store.commit(
+        store.write(
             None,
             before.map(Record::ClientSessionRemoved).as_slice(),
             true,
@@ -433,7 +433,7 @@ pub(super) fn apply_session(
         store.spend(1);
     }
     store.set_owner(session.0, owners_in(event)[0].map(Arc::from), turn);
-    store.commit(None, &unit, true, turn);
+    store.write(None, &unit, true, turn);
     store
         .client_session_mut(session)
         .into_iter()

@@ -60,7 +60,7 @@ impl Purge {
                 }
             }
         }
-        store.commit(None, &unit, false, turn);
+        store.write(None, &unit, false, turn);
     }
 
     pub fn advance(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {

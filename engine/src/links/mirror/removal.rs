@@ -164,7 +164,7 @@ impl Removals {
         self.note_held(&pending);
         let row = Row::MirrorAcknowledgement(pending);
         unit.push(store.row_record(row, turn.now.wall, turn));
-        store.commit(None, &unit, true, turn);
+        store.write(None, &unit, true, turn);
     }
 
     /// Removes a message from memory or from its page, if it is still there, and commits `unit`.
@@ -186,7 +186,7 @@ impl Removals {
             }
             _ => remove_at(router.store, at, identity, fate, &mut unit, turn),
         }
-        router.store.commit(None, &unit, true, turn);
+        router.store.write(None, &unit, true, turn);
     }
 
     /// Removes the messages that their consumers have returned, and forgets those that they have acknowledged.
@@ -244,7 +244,7 @@ pub(super) fn forget_early(
     let all = store.cluster_entries().of(Table::MirrorAcknowledgements);
     let needless = all.after(0).take(store.portion()).filter(|entry| matches!(&*entry.row, Row::MirrorAcknowledgement(it) if it.message.0 == 0 && *it.via == *source && is_behind(&it.identity.0)));
     let unit = Unit::from_iter(needless.map(|it| Record::SettingRemoved(it.id)));
-    store.commit(None, &unit, false, turn);
+    store.write(None, &unit, false, turn);
 }
 
 /// Marks in `chosen` the queues on which the message was acknowledged before it arrived, and returns them. One that has

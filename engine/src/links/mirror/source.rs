@@ -105,7 +105,7 @@ impl Jobs {
         // First, so that the store has its format level before it has an event.
         if stored.is_none() {
             let record = progress_record(store, index, turn);
-            store.commit(None, &[record], true, turn);
+            store.write(None, &[record], true, turn);
         }
         let queue = Self::ensure_queue(store, &queue, settings.durable, turn);
         store.mirrors_mut().sources[index].queue = queue;
@@ -203,7 +203,7 @@ impl Jobs {
                 None if self.is_resumed || store.mirrors().sources[index].backlog.is_some() => {}
                 None => {
                     let record = progress_record(store, index, turn);
-                    store.commit(None, &[record], true, turn);
+                    store.write(None, &[record], true, turn);
                 }
             }
         }
@@ -269,7 +269,7 @@ pub(super) fn forget_others(store: &mut Store, wanted: impl Fn(&str) -> bool, tu
             log(name, MirrorNotice::Removed { events }, turn);
         }
     }
-    store.commit(None, &unit, true, turn);
+    store.write(None, &unit, true, turn);
 }
 
 /// The record of how far a mirror's backlog has been sent.

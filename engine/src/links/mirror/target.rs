@@ -128,7 +128,7 @@ impl Applied<'_> {
         let Some(address) = address.filter(|_| !is_needless) else {
             self.router
                 .store
-                .commit(Some(from), &unit, message.durable, turn);
+                .write(Some(from), &unit, message.durable, turn);
             self.router.store.wait_for_everything(from, turn);
             return Ok(has_created);
         };
@@ -230,7 +230,7 @@ impl Applied<'_> {
         routed.records(&mut unit);
         self.router
             .store
-            .commit(Some(from), &unit, routed.message.durable, turn);
+            .write(Some(from), &unit, routed.message.durable, turn);
         let paging = routed.paged.first().map(|it| it.address);
         routed.enqueue(self.router.store, self.router.pages, Some(from), turn);
         paging.into_iter().for_each(|it| {

@@ -30,11 +30,11 @@ pub(super) fn put(
     turn: &mut Turn<'_>,
 ) {
     let record = store.row_record(Row::ScaleDown { node, target }, turn.now.wall, turn);
-    store.commit(link, &[record], true, turn);
+    store.write(link, &[record], true, turn);
 }
 
 /// Records that the hand-over of a node's messages is over.
 pub(super) fn remove(store: &mut Store, node: &str, turn: &mut Turn<'_>) {
     let removal = store.cluster_entries().removal(RowKey::ScaleDown(node));
-    store.commit(None, removal.as_slice(), true, turn);
+    store.write(None, removal.as_slice(), true, turn);
 }

@@ -35,7 +35,7 @@ pub(super) const OPERATIONS: &[Handler<AddressId>] = &[
             let cleared = Record::DuplicateIdsCleared(name);
             call.router
                 .store
-                .commit(Some(call.from), &[cleared], true, call.turn);
+                .write(Some(call.from), &[cleared], true, call.turn);
         }
         Ok(any.into())
     }),

@@ -72,7 +72,7 @@ impl Call<'_, '_> {
         record.multicast = routing.contains(&RoutingType::Multicast);
         if record != address.record {
             let (from, record) = (Some(self.from), [Record::Address(record)]);
-            self.router.store.commit(from, &record, true, self.turn);
+            self.router.store.write(from, &record, true, self.turn);
         }
         self.describe_address(&name)
     }

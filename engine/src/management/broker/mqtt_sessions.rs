@@ -48,7 +48,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         }
         store.set_owner(id.0, Some(user), call.turn);
         // The reply waits for the sync of this record, and so for that of the owner.
-        store.commit(Some(call.from), &[record], true, call.turn);
+        store.write(Some(call.from), &[record], true, call.turn);
         Ok(true.into())
     }),
 ];

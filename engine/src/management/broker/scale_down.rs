@@ -75,7 +75,7 @@ fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) ->
             true => call
                 .router
                 .store
-                .commit(Some(call.from), &[record], true, call.turn),
+                .write(Some(call.from), &[record], true, call.turn),
             false => call.router.store.apply(&record, call.turn.storage.live()),
         }
     }

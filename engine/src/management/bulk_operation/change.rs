@@ -16,7 +16,7 @@ use crate::management::relocate::{Subject, deliver_now, is_duplicate_on};
 use crate::notice::Notice;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
-use crate::routing::undelivered::Cause;
+use crate::routing::undelivered::Undeliverable;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -146,12 +146,14 @@ impl Subject {
             Action::Remove if is_by_id => self.remove(router.store, Fate::Deleted, turn),
             Action::Remove => self.remove(router.store, Fate::Removed, turn),
             Action::Expire => {
-                self.has_undelivered_target(router, flow, Cause::Expired, turn)?;
+                self.has_undelivered_target(router, flow, Undeliverable::Expired, turn)?;
                 expire_message(router, queue, message, turn);
             }
             Action::DeadLetter => {
                 // Without a dead-letter queue Artemis discards a message that is named by its id, and keeps those of a filter.
-                if !self.has_undelivered_target(router, flow, Cause::Dead, turn)? && !is_by_id {
+                if !self.has_undelivered_target(router, flow, Undeliverable::Dead, turn)?
+                    && !is_by_id
+                {
                     return Ok(false);
                 }
                 dead_letter(

@@ -11,7 +11,7 @@ use crate::cluster::outbound::is_announced;
 use crate::fate::{Counter, DeadReason, Fate};
 use crate::incident::{Incident, RECENT, REDELIVERIES, Recent};
 use crate::routing::auto_delete::Deletion;
-use crate::routing::undelivered::Cause;
+use crate::routing::undelivered::Undeliverable;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     let recent = |incident| of.queue.incidents().recent(incident, of.wall);
@@ -21,7 +21,7 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
         let text = format!(
             "{} before a consumer took them. {}",
             of.tell(it, "expired"),
-            destination(of, Cause::Expired)
+            destination(of, Undeliverable::Expired)
         );
         let remedy =
             "Consume sooner, or raise the producer's time to live or the address's expiry-delay.";
@@ -157,7 +157,10 @@ fn dead_lettered(of: Subject<'_>, report: &mut Report) {
         let Some(it) = of.queue.incidents().recent(incident, of.wall) else {
             continue;
         };
-        let (what, to) = (of.tell(it, "dead-lettered"), destination(of, Cause::Dead));
+        let (what, to) = (
+            of.tell(it, "dead-lettered"),
+            destination(of, Undeliverable::Dead),
+        );
         let remedy = "Find out in its log why the consumer fails. The console's page of dead letters can retry them.";
         let is_fault = reason != DeadReason::Operator;
         report.add_if(
@@ -170,10 +173,10 @@ fn dead_lettered(of: Subject<'_>, report: &mut Report) {
 }
 
 /// Where the dead or expired messages of the queue go.
-fn destination(of: Subject<'_>, cause: Cause) -> String {
+fn destination(of: Subject<'_>, cause: Undeliverable) -> String {
     let (setting, dropped) = match cause {
-        Cause::Dead => ("dead-letter-address", of.address.dropped_dead),
-        Cause::Expired => ("expiry-address", of.address.dropped_expired),
+        Undeliverable::Dead => ("dead-letter-address", of.address.dropped_dead),
+        Undeliverable::Expired => ("expiry-address", of.address.dropped_expired),
     };
     match (cause.address(&of.address.settings), dropped) {
         (None, _) => format!("They are discarded, because the address has no {setting}."),
@@ -286,7 +289,7 @@ fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, rep
     if !report.has("similar-name") {
         similar::check_consumers(of, name, name, report);
     }
-    let fate = match Cause::Dead
+    let fate = match Undeliverable::Dead
         .address(settings)
         .filter(|_| settings.send_to_dla_on_no_route)
     {

@@ -14,7 +14,6 @@ use crate::clients::replies::Reason;
 use crate::incident::RECENT;
 use crate::management::facts::Backup;
 use crate::notice::DiskLimit;
-use crate::paging::admission::admission_of;
 use crate::queue::Queue;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
@@ -132,7 +131,7 @@ fn address_closed(of: Scene<'_>, address: &Address, report: &mut Report) {
 }
 
 fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
-    let effect = match admission_of(of.store, of.router.pages, address) {
+    let effect = match of.store.admission(address) {
         Admission::Accept => return,
         Admission::Block => "Its producers are blocked",
         Admission::Drop => "New messages are dropped",

@@ -216,7 +216,7 @@ impl Call<'_, '_> {
         let removed = Record::History(HistoryRecord::Removed(id));
         self.router
             .store
-            .commit(Some(self.from), &[removed], true, self.turn);
+            .write(Some(self.from), &[removed], true, self.turn);
         Ok(true.into())
     }
 

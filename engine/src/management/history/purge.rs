@@ -39,7 +39,7 @@ impl Purge {
         let messages = now.as_ref().map_or(before.next, |it| it.first) - before.first;
         // The deletions of retention are not synced.
         let synced = now.map(|it| Record::History(HistoryRecord::Bounds(it)));
-        store.commit(None, synced.as_slice(), true, turn);
+        store.write(None, synced.as_slice(), true, turn);
         let address = Arc::clone(&before.address);
         let event = HistoryEvent::Purged { address, messages };
         turn.notices.push(Notice::History(event.into()));

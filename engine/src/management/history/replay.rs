@@ -168,7 +168,7 @@ impl Replay {
     fn lasting_obstacle(&self, router: &Router<'_>, flow: &FlowControl) -> Option<Obstacle> {
         let pages = &*router.pages;
         let is_still_full =
-            |id| (router.store.address(id)).is_some_and(|it| is_full(router.store, pages, it));
+            |id| (router.store.address(id)).is_some_and(|it| is_full(router.store, it));
         match self.obstacle {
             _ if self.is_dry_run => None,
             _ if flow.is_disk_full() => Some(Obstacle::FullDisk),

@@ -202,7 +202,7 @@ impl<'a, 't> Exchange<'a, 't> {
         if let Some(routed) = self.route(&envelope.to, envelope.to_message()) {
             let mut unit = Unit::new();
             routed.records(&mut unit);
-            self.router.store.commit(None, &unit, true, self.turn);
+            self.router.store.write(None, &unit, true, self.turn);
             routed.enqueue(self.router.store, self.router.pages, None, self.turn);
         }
     }

@@ -225,7 +225,7 @@ impl Roaming {
         }
         router
             .store
-            .commit(Some(from), &unit.unwrap_or_default(), true, turn);
+            .write(Some(from), &unit.unwrap_or_default(), true, turn);
     }
 
     /// Takes the steps that are due, until one needs an action or the work budget ends.

@@ -130,7 +130,7 @@ impl<'a> Offer<'a> {
                     left,
                     exchange.turn,
                 );
-                exchange.router.store.commit(
+                exchange.router.store.write(
                     None,
                     &[Record::Subscription(record)],
                     true,

@@ -34,7 +34,7 @@ impl Move {
         exchange
             .router
             .store
-            .commit(None, &unit, true, exchange.turn);
+            .write(None, &unit, true, exchange.turn);
     }
 
     pub(super) fn remove(&self, exchange: &mut Exchange<'_, '_>) {
@@ -43,6 +43,6 @@ impl Move {
         exchange
             .router
             .store
-            .commit(None, removal.as_slice(), true, exchange.turn);
+            .write(None, removal.as_slice(), true, exchange.turn);
     }
 }

@@ -333,7 +333,7 @@ impl Queued {
                 .or_else(remote)
                 .and_then(|id| Routed::to_binding(router, &message, id, turn));
             routed.iter().for_each(|it| it.records(&mut unit));
-            router.store.commit(Some(from), &unit, true, turn);
+            router.store.write(Some(from), &unit, true, turn);
             return routed
                 .into_iter()
                 .for_each(|it| it.enqueue(router.store, router.pages, Some(from), turn));
@@ -354,7 +354,7 @@ impl Queued {
             packet,
             flight,
         });
-        router.store.commit(Some(from), &unit, true, turn);
+        router.store.write(Some(from), &unit, true, turn);
         router
             .store
             .set_away((queue, flight.message), (session, packet));

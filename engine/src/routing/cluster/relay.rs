@@ -68,6 +68,6 @@ pub(crate) fn relay(
             .wait_for_pages(router.store, router.clients, from, paged.address, turn);
     }
     routed.records(&mut unit);
-    router.store.commit(Some(from), &unit, true, turn);
+    router.store.write(Some(from), &unit, true, turn);
     routed.enqueue(router.store, router.pages, Some(from), turn);
 }

@@ -111,7 +111,7 @@ impl Cluster {
             paused: false,
             temporary: remote.is_temporary,
         };
-        store.commit(None, &[Record::Address(record)], false, turn);
+        store.write(None, &[Record::Address(record)], false, turn);
         if let Some(address) = store.address_mut(id) {
             address.unused_since = Some(turn.now.wall);
         }

@@ -16,7 +16,7 @@ use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
-use crate::routing::undelivered::{Cause, dead_copy_of};
+use crate::routing::undelivered::{Undeliverable, dead_copy_of};
 use crate::turn::Turn;
 
 /// Finds other queues for such messages.
@@ -111,7 +111,7 @@ impl Rerouting {
         let sent_to = split_fqqn(&message.address).0;
         let settings = router.store.settings_for(sent_to);
         let (target, address) =
-            router.undelivered_target(&settings, message, sent_to, Cause::Dead, turn)?;
+            router.undelivered_target(&settings, message, sent_to, Undeliverable::Dead, turn)?;
         let copy = Message {
             address,
             ..dead_copy_of(message, queue, DeadReason::Unroutable, turn.now.wall)

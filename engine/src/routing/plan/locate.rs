@@ -15,7 +15,7 @@ use super::view::{Creation, Creator, View};
 use crate::bindings::check_new_binding;
 use crate::routing::Target;
 use crate::routing::cluster::remote_address::{reaches_remote_anycast, remote_temporary};
-use crate::routing::undelivered::{Cause, origin_filter};
+use crate::routing::undelivered::{Undeliverable, origin_filter};
 
 impl View<'_> {
     /// Where a client sends to. Artemis routes an MQTT topic without an address to the wildcard subscriptions that match it.
@@ -224,7 +224,7 @@ impl View<'_> {
         settings: &AddressSettings,
         message: &Message,
         from_address: &str,
-        cause: Cause,
+        cause: Undeliverable,
     ) -> Option<Target> {
         let (name, undelivered) = (cause.address(settings)?, cause.of(settings));
         let (address, queue) = split_fqqn(name);

@@ -26,7 +26,7 @@ use super::cluster::forward::{Forwards, scheduled_time};
 use super::fan_out::Matches;
 use super::named::{Named, take_named};
 use super::origin::{Origin, Recorded, WhenFull};
-use super::undelivered::{Cause, dead_copy_of};
+use super::undelivered::{Undeliverable, dead_copy_of};
 use crate::address::divert::Divert;
 use crate::cluster::registry::RoutingKey;
 use crate::fate::DeadReason;
@@ -326,12 +326,12 @@ impl<'a> Planner<'a> {
             Arc::clone(&address.settings),
             Arc::clone(&address.record.name),
         );
-        let to = Cause::Dead
+        let to = Undeliverable::Dead
             .address(&settings)
             .filter(|it| **it != *name && !self.view.drops(id))?;
         let target = self
             .view
-            .undelivered_target(&settings, message, &name, Cause::Dead);
+            .undelivered_target(&settings, message, &name, Undeliverable::Dead);
         let hop = target.ok_or(NotCopied::Missing(None)).map(|target| {
             let mut copy = dead_copy_of(message, None, DeadReason::Unroutable, self.now.wall);
             let origin = std::mem::replace(&mut copy.address, to.into());
@@ -407,7 +407,8 @@ pub(super) fn limit_expiration(message: &mut Message, settings: &AddressSettings
     } else if expiration == 0 {
         let bounds = settings.max_expiry_delay.or(settings.min_expiry_delay);
         // On its own expiry address a message would expire again and again.
-        let may_expire = |_: &Duration| Cause::Expired.address(settings) != Some(&*message.address);
+        let may_expire =
+            |_: &Duration| Undeliverable::Expired.address(settings) != Some(&*message.address);
         expiration = settings
             .expiry_delay
             .or(bounds)

@@ -17,7 +17,6 @@ use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::journal::record::{AddressRecord, QueueRecord};
 use crate::paging::PageStore;
-use crate::paging::admission::admission_of;
 use crate::queue::{Queue, scoped_name};
 use crate::routing::cluster::remote_address::reaches_remote_queues;
 use crate::store::Store;
@@ -245,9 +244,8 @@ impl<'a> View<'a> {
     /// What the policy of an address does with one more message.
     #[inline]
     pub fn admission(&self, id: AddressId) -> Admission {
-        self.address(id).map_or(Admission::Accept, |it| {
-            admission_of(self.store, self.pages, it)
-        })
+        self.address(id)
+            .map_or(Admission::Accept, |it| self.store.admission(it))
     }
 
     /// Whether an address is full and drops messages.

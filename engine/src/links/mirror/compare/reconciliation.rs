@@ -117,7 +117,7 @@ impl Reconciliation {
                 self.removed += 1;
             }
         }
-        to.store.commit(None, &unit, false, turn);
+        to.store.write(None, &unit, false, turn);
         false
     }
 }

@@ -321,7 +321,7 @@ pub(super) fn send_again(
     if let Some(routed) = Routed::moved(store, event, source.queue, 0, turn) {
         let mut unit = Unit::new();
         routed.records(&mut unit);
-        store.commit(None, &unit, false, turn);
+        store.write(None, &unit, false, turn);
         routed.enqueue(store, to.pages, None, turn);
     }
     store.spend(4);

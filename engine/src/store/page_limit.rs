@@ -5,29 +5,29 @@
 use hind_model::address::settings::PageFullPolicy;
 use hind_model::id::AddressId;
 
-use super::PageStore;
+use super::Store;
 use crate::notice::{Notice, PageLimit};
 use crate::state::State;
 use crate::turn::Turn;
 
-impl PageStore {
+impl Store {
     /// The `page-full-policy` of an address whose pages have reached their limit.
-    pub(crate) fn page_limit_policy(&self, state: &State, id: AddressId) -> Option<PageFullPolicy> {
-        if self.full.is_empty() || !self.full.contains(&id) {
+    pub(super) fn page_limit_policy(&self, id: AddressId) -> Option<PageFullPolicy> {
+        if self.at_page_limit.is_empty() || !self.at_page_limit.contains(&id) {
             return None;
         }
-        state.addresses().get(id)?.settings.page_full_policy
+        self.address(id)?.settings.page_full_policy
     }
 
     /// Checks the limits after a message was added to a page of the address.
-    pub(super) fn check_page_limit(&mut self, state: &State, id: AddressId, turn: &mut Turn<'_>) {
-        if self.full.contains(&id) {
+    pub(crate) fn check_page_limit(&mut self, id: AddressId, turn: &mut Turn<'_>) {
+        if self.at_page_limit.contains(&id) {
             return;
         }
-        if let Some(limit) = page_limit_reached(state, id)
-            && let Some(address) = state.addresses().get(id)
+        if let Some(limit) = page_limit_reached(&self.state, id)
+            && let Some(address) = self.state.addresses().get(id)
         {
-            self.full.insert(id);
+            self.at_page_limit.insert(id);
             let address = address.record.name.clone();
             turn.notices
                 .push(Notice::PageLimitReached { address, limit });
@@ -35,14 +35,14 @@ impl PageStore {
     }
 
     /// Lets addresses that are below their limits page again. Runs at the end of a turn.
-    pub(super) fn release_page_limits(&mut self, state: &State, turn: &mut Turn<'_>) {
-        let full = self.full.iter().copied();
+    pub(crate) fn release_page_limits(&mut self, turn: &mut Turn<'_>) {
+        let full = self.at_page_limit.iter().copied();
         let free: Vec<AddressId> = full
-            .filter(|id| page_limit_reached(state, *id).is_none())
+            .filter(|id| page_limit_reached(&self.state, *id).is_none())
             .collect();
         for id in free {
-            self.full.remove(&id);
-            if let Some(address) = state.addresses().get(id) {
+            self.at_page_limit.remove(&id);
+            if let Some(address) = self.state.addresses().get(id) {
                 let address = address.record.name.clone();
                 turn.notices.push(Notice::PageLimitReleased { address });
             }
