@@ -12,6 +12,7 @@ macro_rules! router {
             clients: &mut $engine.clients,
             pages: &mut $engine.pages,
             cluster: &mut $engine.cluster,
+            flow: &mut $engine.flow,
             own: &mut $engine.routing,
         }
     };
@@ -22,7 +23,6 @@ macro_rules! managed {
     ($engine:ident) => {
         crate::management::Managed {
             router: router!($engine),
-            flow: &mut $engine.flow,
             purges: &mut $engine.purges,
             deployment: &mut $engine.deployment,
             deletions: &mut $engine.deletions,
@@ -290,7 +290,6 @@ impl Engine {
         self.publish_facts(turn);
         let before = self.store.work_done();
         self.store.spend(1);
-        self.store.mirrors_mut().unclaimed = None;
         let Some(command) = self.await_mirror(from, command, turn) else {
             return;
         };
@@ -337,7 +336,7 @@ impl Engine {
             Command::Send(session, send) => self.send(from, session, send, turn),
             Command::Upload(id, command) => {
                 self.large
-                    .upload(&mut router!(self), &mut self.flow, from, id, command, turn)
+                    .upload(&mut router!(self), from, id, command, turn)
             }
             Command::Download(id, command) => {
                 self.large
@@ -348,7 +347,6 @@ impl Engine {
             Command::Transaction(id, command) => self.transaction_command(from, id, command, turn),
             Command::Xa(session, command, ticket) => self.transactions.xa(
                 &mut router!(self),
-                &self.flow,
                 SessionKey::new(from, session),
                 command,
                 ticket,
@@ -374,7 +372,6 @@ impl Engine {
             Command::Advisory(command) => self.routing.advisories.handle(
                 &mut self.store,
                 &mut self.clients,
-                &mut self.pages,
                 from,
                 command,
                 turn,
@@ -565,7 +562,7 @@ impl Engine {
                 withdraw_deliveries(router.store, router.clients, from, id, &deliveries)
             }
             TransactionCommand::Commit(ticket) => {
-                transactions.commit_transaction(router, &self.flow, from, id, ticket, turn)
+                transactions.commit_transaction(router, from, id, ticket, turn)
             }
             TransactionCommand::Rollback(ticket) => {
                 transactions.rollback_transaction(router, from, id, ticket, turn)

@@ -17,6 +17,8 @@ pub(crate) enum Fate {
     Removed,
     /// Its `purge-on-no-consumers` queue has lost the last consumer.
     Purged,
+    /// Its queue was deleted. The address counts this fate.
+    QueueDeleted,
     Expired,
     DeadLettered(DeadReason),
     /// A newer message has taken its place on a last-value or ring queue.
@@ -72,7 +74,11 @@ impl Fate {
             Self::Acknowledged | Self::Forwarded | Self::Moved | Self::Deleted | Self::Merged => {
                 Counter::Acknowledged
             }
-            Self::Removed | Self::Purged | Self::DeadLettered(_) | Self::Damaged => Counter::Killed,
+            Self::Removed
+            | Self::Purged
+            | Self::QueueDeleted
+            | Self::DeadLettered(_)
+            | Self::Damaged => Counter::Killed,
             Self::Expired => Counter::Expired,
             Self::Replaced | Self::Reprioritised => Counter::Replaced,
             Self::Mirrored(counter) => counter,

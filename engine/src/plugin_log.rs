@@ -7,15 +7,14 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::message::Message;
 use hind_model::settings::PluginOption::{
-    self, LogConnections, LogConsumers, LogDelivering, LogInternal, LogSending, LogSessions,
+    LogConnections, LogConsumers, LogDelivering, LogInternal, LogSending, LogSessions,
 };
 
-use crate::audit_log::messages::describe_message;
 use crate::clients::Clients;
 use crate::keys::ConsumerKey;
-use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::store::Store;
+use crate::store::message_log::{log_line, reference};
 use crate::turn::Turn;
 
 /// Whether something has begun or ended.
@@ -26,19 +25,6 @@ pub(crate) enum Change {
     Closed {
         failed: bool,
     },
-}
-
-/// Logs the line if the option is on and the line's subject exists.
-#[inline]
-fn log_line(
-    store: &Store,
-    option: PluginOption,
-    turn: &mut Turn<'_>,
-    line: impl FnOnce() -> Option<String>,
-) {
-    if store.plugins().has(option) {
-        turn.notices.extend(line().map(Notice::Plugin));
-    }
 }
 
 pub(crate) fn log_connection(
@@ -203,17 +189,6 @@ pub(crate) fn log_delivered(
     });
 }
 
-/// Call it before the message leaves its queue.
-#[inline]
-pub(crate) fn log_acknowledged(store: &Store, queue: QueueId, id: MessageId, turn: &mut Turn<'_>) {
-    log_line(store, LogDelivering, turn, || {
-        let message = reference(&store.queue(queue)?.entry(id)?.message);
-        Some(format!(
-            "AMQ841014: acknowledged message: {message}, with transaction: null"
-        ))
-    });
-}
-
 pub(crate) fn log_expired(
     store: &Store,
     message: &Message,
@@ -226,18 +201,4 @@ pub(crate) fn log_expired(
             "AMQ841013: expired message: {message}, messageExpiryAddress: {address}"
         ))
     });
-}
-
-/// A message on a queue, without its body.
-fn reference(message: &Message) -> String {
-    let kind = if message.durable {
-        "RELIABLE"
-    } else {
-        "NON-RELIABLE"
-    };
-    format!(
-        "Reference[{}]:{kind}:{}",
-        message.id.0,
-        describe_message(message)
-    )
 }

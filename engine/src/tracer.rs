@@ -87,7 +87,7 @@ impl Tracer {
     pub fn begin_send(
         &mut self,
         message: &mut Arc<Message>,
-        is_from_client: impl FnOnce(&Message) -> bool,
+        is_from_client: bool,
         now: Now,
     ) -> Option<Box<Span>> {
         self.sending = Sending::Unsampled;
@@ -95,7 +95,7 @@ impl Tracer {
             Some(text) => (self.sampler.sample(text)?, false),
             None => {
                 let started = self.sampler.start_trace(&mut self.random);
-                (started.filter(|_| is_from_client(message))?, true)
+                (started.filter(|_| is_from_client)?, true)
             }
         };
         Some(self.begin_sampled_send(message, context, is_root, now))

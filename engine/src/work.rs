@@ -9,6 +9,9 @@ pub const BUDGET: u64 = 8_192;
 /// Creating or deleting an address, a queue or a consumer.
 pub(crate) const BINDING: u64 = 16;
 
+/// The work of copying a message with new properties, beside storing the copy.
+pub(crate) const COPY: u64 = 8;
+
 /// The work done so far, and where the running job must stop.
 #[derive(Debug)]
 pub(crate) struct Work {

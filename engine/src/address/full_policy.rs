@@ -5,15 +5,6 @@ use hind_model::address::settings::{AddressFullPolicy, PageFullPolicy};
 
 use super::registry::Address;
 
-/// Whether an admitted message is stored.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Verdict {
-    /// It is stored.
-    Accept,
-    /// It is confirmed and discarded.
-    Drop,
-}
-
 /// The result of an address's policy for one more message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Admission {

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Audit log lines about messages: sent, consumed, acknowledged, and added to transactions.
 
-use std::fmt;
-
 use hind_model::event::Delivery;
 use hind_model::id::{ConnectionId, MessageId, QueueId, TransactionId};
 use hind_model::message::Message;
@@ -13,6 +11,7 @@ use crate::clients::Clients;
 use crate::queue::dispatch::{Guarded, all_deliveries};
 use crate::state::operation::Operation;
 use crate::store::Store;
+use crate::store::message_log::describe_message;
 use crate::turn::Turn;
 
 const LOGGER: AuditLogger = AuditLogger::Message;
@@ -128,29 +127,5 @@ fn describe_entries(
         let queue = queue?;
         let message = &queue.entry(*id)?.message;
         Some(format!("{}: {}", queue.name(), describe_message(message)))
-    })
-}
-
-/// Formats a message without its body.
-pub(crate) fn describe_message(message: &Message) -> impl fmt::Display {
-    fmt::from_fn(move |f| {
-        let id = message.user_id.as_deref().unwrap_or("null");
-        write!(
-            f,
-            "CoreMessage[messageID={},durable={},userID={id},priority={},timestamp={},expiration={},address={},size={},\
-             properties=[",
-            message.id.0,
-            message.durable,
-            message.priority,
-            message.timestamp,
-            message.expiration,
-            message.address,
-            message.size(),
-        )?;
-        for (place, (key, value)) in message.carried().enumerate() {
-            let comma = if place == 0 { "" } else { "," };
-            write!(f, "{comma}{key}={}", value.to_text())?;
-        }
-        f.write_str("]]")
     })
 }

@@ -2,12 +2,14 @@
 //! Deletes an address together with its queues, over several turns if it has many.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use hind_model::id::{AddressId, ConnectionId};
 
 use crate::bindings::{delete_address, delete_queue};
 use crate::clients::Clients;
 use crate::store::Store;
+use crate::store::causes::Cause;
 use crate::turn::Turn;
 
 /// Above this many queues the newest is deleted first, because removing the oldest moves all others in the address's list.
@@ -16,15 +18,22 @@ const MANY: usize = 1_024;
 /// The addresses whose queues are being deleted.
 #[derive(Debug, Default)]
 pub(crate) struct AddressDeletions {
-    /// Each with the client that waits for it.
-    pending: VecDeque<(ConnectionId, AddressId)>,
+    pending: VecDeque<PendingDeletion>,
+}
+
+/// An address, with the parts of its deletion's [`Cause`].
+#[derive(Debug)]
+struct PendingDeletion {
+    address: AddressId,
+    client: Option<ConnectionId>,
+    via: Option<Arc<str>>,
 }
 
 /// Returns false if the work budget ended first.
 fn try_delete_address(
     store: &mut Store,
     clients: &mut Clients,
-    from: ConnectionId,
+    cause: Cause<'_>,
     id: AddressId,
     turn: &mut Turn<'_>,
 ) -> bool {
@@ -35,9 +44,9 @@ fn try_delete_address(
             false => address.queues.first(),
         };
         match next.copied() {
-            None => delete_address(store, Some(from), id, turn),
+            None => delete_address(store, cause, id, turn),
             Some(_) if store.is_exhausted() => return false,
-            Some(queue) => delete_queue(store, clients, Some(from), queue, turn),
+            Some(queue) => delete_queue(store, clients, cause, queue, turn),
         }
     }
     true
@@ -49,13 +58,17 @@ impl AddressDeletions {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        from: ConnectionId,
+        cause: Cause<'_>,
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        if !try_delete_address(store, clients, from, id, turn) {
-            clients.begin_job(Some(from));
-            self.pending.push_back((from, id));
+        if !try_delete_address(store, clients, cause, id, turn) {
+            clients.begin_job(cause.client);
+            self.pending.push_back(PendingDeletion {
+                address: id,
+                client: cause.client,
+                via: cause.via.map(Arc::from),
+            });
         }
     }
 
@@ -70,11 +83,16 @@ impl AddressDeletions {
         clients: &mut Clients,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(&(from, id)) = self.pending.front()
-            && try_delete_address(store, clients, from, id, turn)
-        {
+        let Some(oldest) = self.pending.front() else {
+            return;
+        };
+        let cause = Cause {
+            via: oldest.via.as_deref(),
+            ..oldest.client.into()
+        };
+        if try_delete_address(store, clients, cause, oldest.address, turn) {
+            clients.end_job(store, cause.client, turn);
             self.pending.pop_front();
-            clients.end_job(store, Some(from), turn);
         }
     }
 }

@@ -2,9 +2,7 @@
 //! Creates and deletes addresses and queues, explicitly or on first use. Each change appends a [`Fact`], and routes nothing.
 
 pub(crate) mod delete_address;
-pub(crate) mod mirror;
 pub(crate) mod queue_configuration;
-pub(crate) mod queue_json;
 pub(crate) mod temporary;
 
 use std::sync::Arc;
@@ -16,7 +14,6 @@ use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use crate::address::wildcard::is_too_costly;
-use crate::bindings::mirror::mirror_deletion;
 use crate::bindings::temporary::delete_temporary_address;
 use crate::clients::Clients;
 use crate::journal::record::{AddressRecord, QueueRecord, Record};
@@ -24,8 +21,11 @@ use crate::keys::SessionKey;
 use crate::mqtt_state::retained::RESERVED;
 use crate::plugin_log::log_queue;
 use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
 use crate::store::facts::{Binding, Fact, Subject, Subscriber};
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 use delete_address::AddressDeletions;
 
 /// The maximum length of an address or queue name, in bytes: an MQTT client id of maximum length, a separator, and a topic
@@ -46,14 +46,15 @@ pub(crate) struct NewQueue {
 }
 
 /// Creates an address with these routing types, or adds them to the existing one.
-pub(crate) fn ensure_address(
+pub(crate) fn ensure_address<'a>(
     store: &mut Store,
-    from: Option<ConnectionId>,
+    cause: impl Into<Cause<'a>>,
     name: &Arc<str>,
     routing: &[RoutingType],
     auto_created: bool,
     turn: &mut Turn<'_>,
 ) -> AddressId {
+    let cause @ Cause { client: from, .. } = cause.into();
     let existing = store.addresses().named(name);
     let existing = existing.map(|address| address.record.clone());
     let mut record = match existing.clone() {
@@ -76,6 +77,11 @@ pub(crate) fn ensure_address(
     if existing.as_ref() != Some(&record) {
         let unit = [Record::Address(record.clone())];
         store.write(from, &unit, true, turn);
+        if existing.is_none() {
+            store
+                .mirrors_mut()
+                .announce(Subject::Address(id), false, cause.via);
+        }
         store.note(Fact::AddressPut {
             record,
             before: existing.map(Box::new),
@@ -88,6 +94,7 @@ pub(crate) fn ensure_address(
 /// Creates a durable queue for messages that the broker itself routes, with the defaults of its address.
 pub(crate) fn create_broker_queue(
     store: &mut Store,
+    cause: Cause<'_>,
     address: AddressId,
     name: &str,
     routing: RoutingType,
@@ -107,7 +114,7 @@ pub(crate) fn create_broker_queue(
         durable: true,
         auto_created: true,
     };
-    create_queue(store, None, new, turn);
+    create_queue(store, cause, new, turn);
 }
 
 /// A queue that a client uses, and that does not exist yet.
@@ -167,12 +174,13 @@ pub(crate) fn auto_create_queue(
 }
 
 /// Creates a queue. A non-durable one is not journalled.
-pub(crate) fn create_queue(
+pub(crate) fn create_queue<'a>(
     store: &mut Store,
-    from: Option<ConnectionId>,
+    cause: impl Into<Cause<'a>>,
     new: NewQueue,
     turn: &mut Turn<'_>,
 ) -> QueueId {
+    let cause @ Cause { client: from, .. } = cause.into();
     let id = QueueId(store.new_id(turn));
     let record = QueueRecord {
         id,
@@ -192,6 +200,9 @@ pub(crate) fn create_queue(
     }
     log_queue(store, id, true, turn);
     if let Some(queue) = Binding::of(store.state(), id) {
+        store
+            .mirrors_mut()
+            .announce(Subject::Queue(id), false, cause.via);
         let is_moved = false;
         store.note(Fact::QueueCreated {
             queue,
@@ -203,33 +214,30 @@ pub(crate) fn create_queue(
 }
 
 /// Deletes a queue with its messages, and detaches its consumers.
-pub(crate) fn delete_queue(
+pub(crate) fn delete_queue<'a>(
     store: &mut Store,
     clients: &mut Clients,
-    from: Option<ConnectionId>,
+    cause: impl Into<Cause<'a>>,
     id: QueueId,
     turn: &mut Turn<'_>,
 ) {
+    let cause @ Cause { client: from, .. } = cause.into();
     let Some(queue) = store.queue(id) else {
         return;
     };
-    let (durable, address, owner) = (queue.is_durable(), queue.address_id(), queue.owner());
+    let (address, owner) = (queue.address_id(), queue.owner());
     detach_consumers(store, clients, id, turn);
-    store.forget_queue(id);
+    let mut change = Change::new(cause, true);
+    change.remove(Removal::Queue(id));
     if store.stream_queue_mut(id).is_some() {
         store.mark_dirty(id);
-        return store.remove_queue(id, turn.storage.live());
+        return store.commit(change, turn);
     }
     log_queue(store, id, false, turn);
     if let Some(queue) = Binding::of(store.state(), id) {
         store.note(Fact::QueueDeleted { queue, from });
     }
-    let mut unit = Unit::from_iter(durable.then_some(Record::QueueRemoved(id)));
-    mirror_deletion(store, Subject::Queue(id), &mut unit, turn);
-    store.write(from, &unit, true, turn);
-    if !durable {
-        store.remove_queue(id, turn.storage.live());
-    }
+    store.commit(change, turn);
 
     if let Some(address) = store.address_mut(address)
         && address.queues.is_empty()
@@ -299,17 +307,18 @@ pub(crate) fn delete_queue_of(
 }
 
 /// Deletes an address that has no queues. Its blocked producers resume at the end of the turn.
-pub(crate) fn delete_address(
+pub(crate) fn delete_address<'a>(
     store: &mut Store,
-    from: Option<ConnectionId>,
+    cause: impl Into<Cause<'a>>,
     id: AddressId,
     turn: &mut Turn<'_>,
 ) {
+    let cause @ Cause { client: from, .. } = cause.into();
     let address = store.address(id);
     let record = address.map(|address| address.record.clone());
-    let mut unit = Unit::from_iter([Record::AddressRemoved(id)]);
-    mirror_deletion(store, Subject::Address(id), &mut unit, turn);
-    store.write(from, &unit, false, turn);
+    let mut change = Change::new(cause, false);
+    change.remove(Removal::Address(id));
+    store.commit(change, turn);
     if let Some(record) = record {
         store.note(Fact::AddressDeleted { record, from });
     }
@@ -335,7 +344,7 @@ pub(crate) fn delete_address_of(
     let address = store.addresses().named(name);
     let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
     let id = address.record.id;
-    deletions.delete_address_and_queues(store, clients, from, id, turn);
+    deletions.delete_address_and_queues(store, clients, Some(from).into(), id, turn);
     Ok(())
 }
 

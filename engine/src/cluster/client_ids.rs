@@ -20,7 +20,6 @@ use crate::clients::Clients;
 use crate::clients::claimant::{decode_identity, encode_identity};
 use crate::clients::session::Client;
 use crate::journal::layout::Reader;
-use crate::paging::PageStore;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -46,7 +45,6 @@ impl Cluster {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &mut PageStore,
         id: ConnectionId,
         is_clean: bool,
         turn: &mut Turn<'_>,
@@ -65,7 +63,7 @@ impl Cluster {
             mqtt.attached.push(id);
         }
         if self.members.values().any(|it| !it.is_hind) {
-            self.notify_artemis(store, clients, pages, id, turn);
+            self.notify_artemis(store, clients, id, turn);
         }
     }
 
@@ -73,7 +71,6 @@ impl Cluster {
         &mut self,
         store: &mut Store,
         clients: &Clients,
-        pages: &mut PageStore,
         id: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
@@ -90,7 +87,7 @@ impl Cluster {
         properties.push("_AMQ_ConnectionName", Value::Text(&id.to_string()));
         properties.push(PROTOCOL, Value::Text("MQTT"));
         properties.push(CLIENT_ID, Value::Text(&session.client_id));
-        self.notify_members(store, pages, SESSION_CREATED, properties, turn);
+        self.notify_members(store, SESSION_CREATED, properties, turn);
     }
 
     /// Whether [`Cluster::send_claims`] has work.

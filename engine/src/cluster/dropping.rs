@@ -8,7 +8,6 @@ use hind_model::id::QueueId;
 
 use super::Cluster;
 use super::notification::BINDING_UPDATED;
-use crate::paging::PageStore;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -17,7 +16,6 @@ impl Cluster {
     pub(crate) fn announce_dropping(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         queues: &[QueueId],
         turn: &mut Turn<'_>,
     ) {
@@ -26,22 +24,17 @@ impl Cluster {
                 && store.drops(address)
                 && self.dropping.entry(address).or_default().insert(*id)
             {
-                self.announce_queue(store, pages, *id, BINDING_UPDATED, turn);
+                self.announce_queue(store, *id, BINDING_UPDATED, turn);
             }
         }
     }
 
     /// Announces the queues that have capacity again.
-    pub(crate) fn review_dropping(
-        &mut self,
-        store: &mut Store,
-        pages: &mut PageStore,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(crate) fn review_dropping(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         let free = self.dropping.keys().filter(|id| !store.drops(**id));
         for address in Vec::from_iter(free.copied()) {
             for id in self.dropping.remove(&address).unwrap_or_default() {
-                self.announce_queue(store, pages, id, BINDING_UPDATED, turn);
+                self.announce_queue(store, id, BINDING_UPDATED, turn);
             }
         }
     }

@@ -18,7 +18,6 @@ use super::notification::{ADDRESS, DISTANCE};
 use super::outbound::{cluster_name, routing_name};
 use crate::clients::Clients;
 use crate::journal::record::{Record, Row, RowKey, Table};
-use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
 use crate::store::Store;
@@ -71,13 +70,7 @@ impl<'a> Proposal<'a> {
         })
     }
 
-    fn send(
-        self,
-        store: &mut Store,
-        pages: &mut PageStore,
-        cluster: &mut Cluster,
-        turn: &mut Turn<'_>,
-    ) {
+    fn send(self, store: &mut Store, cluster: &mut Cluster, turn: &mut Turn<'_>) {
         let mut feeds = cluster.feeds.iter();
         let handler = store.settings().cluster.grouping.as_ref();
         let Some(handler) = handler.filter(|_| feeds.any(|it| self.distance < it.max_hops.into()))
@@ -94,7 +87,7 @@ impl<'a> Proposal<'a> {
         properties.push(ADDRESS, Value::Text(&handler.address));
         let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
         properties.push(DISTANCE, Value::Int(distance));
-        cluster.notify_members(store, pages, self.kind, properties, turn);
+        cluster.notify_members(store, self.kind, properties, turn);
     }
 }
 
@@ -130,7 +123,6 @@ impl Cluster {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &mut PageStore,
         member: MemberId,
         proposal: Proposal<'_>,
         turn: &mut Turn<'_>,
@@ -143,7 +135,7 @@ impl Cluster {
             && is_decider(store.settings())
             && self.is_orphaned(store, proposal, turn.now.monotonic)
         {
-            self.withdraw_assignment(store, pages, &key, turn);
+            self.withdraw_assignment(store, &key, turn);
         }
         let known = self.grouping.assignments.get(&key);
         let known = known.map(|it| it.queue.clone());
@@ -151,17 +143,17 @@ impl Cluster {
             (PROPOSAL, true) => {
                 match known {
                     Some(_) => self.grouping.assignments.touch(&key, turn.now.wall),
-                    None => self.propose(store, pages, &key, proposal.queue.into(), turn),
+                    None => self.propose(store, &key, proposal.queue.into(), turn),
                 }
                 let response = Proposal {
                     alternative: known.as_deref().filter(|it| *it != proposal.queue),
                     ..Proposal::new(PROPOSAL_RESPONSE, proposal.key, proposal.queue)
                 };
                 // Like every notification, it waits until the journal is durable.
-                response.send(store, pages, self, turn);
+                response.send(store, self, turn);
             }
             (PROPOSAL_RESPONSE, false) => {
-                self.learn_decision(store, clients, pages, member, proposal, turn);
+                self.learn_decision(store, clients, member, proposal, turn);
             }
             // A withdrawal that took a detour may be older than the current decision.
             (UNPROPOSAL, _)
@@ -177,7 +169,7 @@ impl Cluster {
                 distance,
                 ..proposal
             }
-            .send(store, pages, self, turn);
+            .send(store, self, turn);
         }
     }
 
@@ -244,7 +236,6 @@ impl Cluster {
     pub(crate) fn propose_replacement(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         key: &Arc<str>,
         queue: &str,
         turn: &mut Turn<'_>,
@@ -259,7 +250,7 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, now);
             let grouping = &mut self.grouping;
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(PROPOSAL, key, queue).send(store, pages, self, turn);
+            Proposal::new(PROPOSAL, key, queue).send(store, self, turn);
         }
     }
 
@@ -267,7 +258,6 @@ impl Cluster {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &mut PageStore,
         member: MemberId,
         response: Proposal<'_>,
         turn: &mut Turn<'_>,
@@ -278,13 +268,7 @@ impl Cluster {
         let generation = self.members.get(&member).map_or(0, |it| it.generation);
         self.grouping.decider = Some((member, generation, turn.now.monotonic));
         let decided_in = Some(self.grouping.epoch);
-        self.insert_assignment(
-            store,
-            pages,
-            key,
-            assignment(queue, decided_in, turn.now),
-            turn,
-        );
+        self.insert_assignment(store, key, assignment(queue, decided_in, turn.now), turn);
         while let Some(client) = self.grouping.waiting.pop_for(key) {
             clients.end_job(store, Some(client), turn);
         }
@@ -307,7 +291,6 @@ impl Cluster {
     pub(crate) fn propose(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         key: &Arc<str>,
         queue: Arc<str>,
         turn: &mut Turn<'_>,
@@ -319,15 +302,9 @@ impl Cluster {
             let record = store.row_record(Row::Group { key, queue }, turn.now.wall, turn);
             store.write(None, &[record], true, turn);
         } else {
-            Proposal::new(PROPOSAL, key, &queue).send(store, pages, self, turn);
+            Proposal::new(PROPOSAL, key, &queue).send(store, self, turn);
         }
-        self.insert_assignment(
-            store,
-            pages,
-            key,
-            assignment(queue, decided_in, turn.now),
-            turn,
-        );
+        self.insert_assignment(store, key, assignment(queue, decided_in, turn.now), turn);
     }
 
     /// Records a use of an assignment. A `REMOTE` handler repeats a proposal that is unanswered, and one that its `group-timeout` has
@@ -335,7 +312,6 @@ impl Cluster {
     pub(crate) fn use_assignment(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         key: &Arc<str>,
         turn: &mut Turn<'_>,
     ) {
@@ -356,14 +332,13 @@ impl Cluster {
             let renewed = assignment(known.queue.clone(), known.decided_in, turn.now);
             let queue = renewed.queue.clone();
             grouping.assignments.insert(key.clone(), renewed);
-            Proposal::new(PROPOSAL, key, &queue).send(store, pages, self, turn);
+            Proposal::new(PROPOSAL, key, &queue).send(store, self, turn);
         }
     }
 
     fn insert_assignment(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         key: &Arc<str>,
         assignment: Assignment,
         turn: &mut Turn<'_>,
@@ -372,7 +347,7 @@ impl Cluster {
         while self.grouping.assignments.bytes() >= BYTES_MAX
             && let Some((_, oldest)) = self.grouping.assignments.least_recently_used()
         {
-            self.expire_assignment(store, pages, &oldest, turn);
+            self.expire_assignment(store, &oldest, turn);
         }
         self.grouping.assignments.insert(key.clone(), assignment);
     }
@@ -381,25 +356,18 @@ impl Cluster {
     pub(crate) fn withdraw_assignment(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         key: &str,
         turn: &mut Turn<'_>,
     ) {
         if let Some(queue) = self.forget_assignment(store, key, turn) {
-            Proposal::new(UNPROPOSAL, key, &queue).send(store, pages, self, turn);
+            Proposal::new(UNPROPOSAL, key, &queue).send(store, self, turn);
         }
     }
 
     /// Ends an assignment that is no longer needed here. Only the decider ends it for the other nodes, too.
-    fn expire_assignment(
-        &mut self,
-        store: &mut Store,
-        pages: &mut PageStore,
-        key: &str,
-        turn: &mut Turn<'_>,
-    ) {
+    fn expire_assignment(&mut self, store: &mut Store, key: &str, turn: &mut Turn<'_>) {
         match is_decider(store.settings()) {
-            true => self.withdraw_assignment(store, pages, key, turn),
+            true => self.withdraw_assignment(store, key, turn),
             false => drop(self.forget_assignment(store, key, turn)),
         }
     }
@@ -460,7 +428,6 @@ impl Cluster {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
         let now = turn.now;
@@ -471,7 +438,7 @@ impl Cluster {
             && let Some(queue) = self.grouping.deleted.first()
         {
             match self.grouping.assignments.first_of(queue) {
-                Some(key) => self.expire_assignment(store, pages, &key, turn),
+                Some(key) => self.expire_assignment(store, &key, turn),
                 None => drop(self.grouping.deleted.pop_first()),
             }
         }
@@ -495,7 +462,7 @@ impl Cluster {
             if store.is_exhausted() {
                 return;
             }
-            self.withdraw_assignment(store, pages, &key, turn);
+            self.withdraw_assignment(store, &key, turn);
         }
         self.grouping.reaper_due = Some(now.monotonic.after(period));
     }

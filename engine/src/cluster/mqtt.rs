@@ -20,8 +20,6 @@ pub(crate) struct SharedMqtt {
     pub attached: Vec<ConnectionId>,
     /// The latest time of connection that a member has reported, ms since 1970.
     pub latest_claim: u64,
-    /// While a will is being published: when its client connected, ms since 1970.
-    pub will_made_at: Option<u64>,
     /// The members' claims of client ids that have a persistent session here.
     pub superseded: Vec<SessionClaim>,
     /// The [precedence](super::precedence) of the local queues that have one, by name.

@@ -14,15 +14,16 @@ use super::mqtt::{ADDRESS, Peer};
 use super::outage::FORGOTTEN;
 use super::retained::{RETAINED_AT, apply_retained};
 use crate::clients::Clients;
-use crate::paging::PageStore;
-use crate::queue::{Place, Queue};
+use crate::keys::QueuedMessage;
+use crate::queue::Place;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
 
 impl Cluster {
     /// Starts or ends the exchange with a member whose link has changed.
-    pub(crate) fn note_link(&mut self, store: &mut Store, id: MemberId) {
+    pub(crate) fn note_link(&mut self, store: &mut Store, id: MemberId, turn: &mut Turn<'_>) {
         let member = self.members.get(&id);
         let former = self.mqtt.peers.remove(&id);
         if let Some((former, member)) = former.zip(member) {
@@ -31,12 +32,8 @@ impl Cluster {
                 let queue = store.queue(member.queue);
                 let entry = queue.and_then(|it| it.entry(message));
                 if entry.is_some_and(|it| it.place != Place::Delivering) {
-                    store.take_off(member.queue, message);
-                    // It will be added again.
-                    store
-                        .queue_mut(member.queue)
-                        .into_iter()
-                        .for_each(Queue::uncount_added);
+                    let queued = QueuedMessage::new(member.queue, message);
+                    store.commit_removal(None, Removal::Withdrawn(queued), false, turn);
                 }
             }
         }
@@ -64,15 +61,9 @@ impl Cluster {
     }
 
     /// Tells the Hind members of new connections and retained messages.
-    pub(crate) fn share_mqtt(
-        &mut self,
-        store: &mut Store,
-        clients: &Clients,
-        pages: &mut PageStore,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(crate) fn share_mqtt(&mut self, store: &mut Store, clients: &Clients, turn: &mut Turn<'_>) {
         self.send_claims(store, clients);
-        self.send_retained(store, pages, turn);
+        self.send_retained(store, turn);
     }
 
     /// Applies a member's message. Its confirmation waits until the result is durable.

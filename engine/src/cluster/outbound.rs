@@ -24,15 +24,15 @@ use super::notification::{
 use super::precedence::allows_moves;
 use crate::clients::Clients;
 use crate::mqtt_state::STAGING;
-use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
-use crate::routed::Routed;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::commit::placement::Placement;
 use crate::store::facts::{Binding, Subscriber};
-pub(crate) use crate::store::own_address::is_announced;
 use crate::turn::Turn;
+
+pub(crate) use crate::store::own_address::is_announced;
 
 /// The list pauses while this many notifications wait on a feed's queue.
 const LIST_WINDOW: usize = 4_096;
@@ -93,34 +93,25 @@ impl Cluster {
     pub(crate) fn announce_queue(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         id: QueueId,
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
         if let Some(queue) = Binding::of(store.state(), id) {
-            self.announce_binding(store, pages, &queue, kind, turn);
+            self.announce_binding(store, &queue, kind, turn);
         }
     }
 
     pub(crate) fn announce_binding(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         queue: &Binding,
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
         if let Some(announced) = self.announcement_of(store, queue) {
             let to = self.followers(ListPosition::Local(queue.record.id), 0);
-            self.send_to_feeds(
-                store,
-                pages,
-                &to,
-                kind,
-                announced.binding_properties(),
-                turn,
-            );
+            self.send_to_feeds(store, &to, kind, announced.binding_properties(), turn);
         }
     }
 
@@ -129,19 +120,17 @@ impl Cluster {
     pub(crate) fn announce_removal(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         queue: &Binding,
         turn: &mut Turn<'_>,
     ) {
         self.feeds.retain(|feed| feed.queue != queue.record.id);
-        self.announce_binding(store, pages, queue, BINDING_REMOVED, turn);
+        self.announce_binding(store, queue, BINDING_REMOVED, turn);
     }
 
     /// Tells the members that a consumer of a local queue was created or closed.
     pub(crate) fn announce_consumer(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         consumer: &Subscriber,
         kind: &str,
         turn: &mut Turn<'_>,
@@ -149,7 +138,7 @@ impl Cluster {
         if let Some(announced) = self.announcement_of(store, &consumer.queue) {
             let to = self.followers(ListPosition::Local(consumer.queue.record.id), 0);
             let properties = announced.consumer_properties(&consumer.announced_selector);
-            self.send_to_feeds(store, pages, &to, kind, properties, turn);
+            self.send_to_feeds(store, &to, kind, properties, turn);
         }
     }
 
@@ -158,23 +147,16 @@ impl Cluster {
     pub(crate) fn notify_members(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         kind: &str,
         properties: PropertiesBuilder,
         turn: &mut Turn<'_>,
     ) {
         let to = self.followers(ListPosition::START, 0);
-        self.send_to_feeds(store, pages, &to, kind, properties, turn);
+        self.send_to_feeds(store, &to, kind, properties, turn);
     }
 
     /// Starts the list of all bindings and consumers on a queue (`sendQueueInfoToQueue`).
-    pub(crate) fn begin_list(
-        &mut self,
-        store: &mut Store,
-        pages: &mut PageStore,
-        id: QueueId,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(crate) fn begin_list(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
         // With security disabled, a member is known only by the name of its queue.
         let queue = store.queue(id);
         if queue.is_some_and(|it| it.name().starts_with("notif.")) {
@@ -186,7 +168,7 @@ impl Cluster {
         let feed = Feed::new(id, &queue.record().filter, queue.is_unroutable());
         self.feeds.retain(|feed| feed.queue != id);
         self.feeds.push(feed);
-        send_mark(store, pages, id, RESET, turn);
+        send_mark(store, id, RESET, turn);
     }
 
     /// The index of a feed whose list can continue.
@@ -207,7 +189,6 @@ impl Cluster {
         &mut self,
         store: &mut Store,
         clients: &Clients,
-        pages: &mut PageStore,
         turn: &mut Turn<'_>,
     ) {
         while !store.is_exhausted()
@@ -223,7 +204,6 @@ impl Cluster {
                 let to = [queue];
                 self.send_to_feeds(
                     store,
-                    pages,
                     &to,
                     BINDING_ADDED,
                     announced.binding_properties(),
@@ -231,10 +211,10 @@ impl Cluster {
                 );
                 for selector in selectors {
                     let properties = announced.consumer_properties(&selector);
-                    self.send_to_feeds(store, pages, &to, CONSUMER_CREATED, properties, turn);
+                    self.send_to_feeds(store, &to, CONSUMER_CREATED, properties, turn);
                 }
             } else if position == ListPosition::End {
-                send_mark(store, pages, queue, RESET_COMPLETE, turn);
+                send_mark(store, queue, RESET_COMPLETE, turn);
                 if !follows_changes {
                     self.feeds.retain(|feed| feed.queue != queue);
                 }
@@ -295,7 +275,6 @@ impl Cluster {
     pub(crate) fn send_to_feeds(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         queues: &[QueueId],
         kind: &str,
         mut properties: PropertiesBuilder,
@@ -316,7 +295,7 @@ impl Cluster {
                 turn.events.extend(owner);
                 self.feeds.retain(|feed| feed.queue != *id);
             } else if queue.filter().is_none_or(|it| it.matches(&*message)) {
-                Routed::in_memory(message.clone(), *id, false).enqueue(store, pages, None, turn);
+                store.commit_placement(Placement::volatile(message.clone(), *id), false, turn);
             }
         }
     }
@@ -344,13 +323,7 @@ pub(crate) fn selector_of(consumer: &Consumer) -> Arc<str> {
 }
 
 /// Puts the message that begins or ends a list on a queue, whatever its filter.
-fn send_mark(
-    store: &mut Store,
-    pages: &mut PageStore,
-    queue: QueueId,
-    mark: &str,
-    turn: &mut Turn<'_>,
-) {
+fn send_mark(store: &mut Store, queue: QueueId, mark: &str, turn: &mut Turn<'_>) {
     let mut properties = PropertiesBuilder::default();
     properties.push(mark, Value::Boolean(true));
     if allows_moves(store.settings()) {
@@ -358,7 +331,7 @@ fn send_mark(
         properties.push(CHECKS_OWNERS, Value::Boolean(true));
     }
     let message = new_message(store, properties, turn);
-    Routed::in_memory(message, queue, false).enqueue(store, pages, None, turn);
+    store.commit_placement(Placement::volatile(message, queue), false, turn);
 }
 
 fn new_message(

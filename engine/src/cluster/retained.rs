@@ -18,11 +18,10 @@ use super::member::{Member, MemberId};
 use super::mqtt::{ADDRESS, Peer};
 use super::outbound::is_announced;
 use crate::journal::record::{ClusterEntry, MessageRecord, Record, Row, RowKey, Table};
-use crate::paging::PageStore;
-use crate::routed::Routed;
 use crate::state::State;
 use crate::state::cluster_entries::weight_of;
 use crate::store::Store;
+use crate::store::commit::placement::Placement;
 use crate::turn::{Turn, Unit};
 
 /// Marks a retained message for a member, and holds its address. An empty body is a deletion.
@@ -204,18 +203,10 @@ impl Cluster {
     }
 
     /// Puts the changes that each Hind member lacks on its store-and-forward queue, until that is full or the work budget ends.
-    pub(super) fn send_retained(
-        &mut self,
-        store: &mut Store,
-        pages: &mut PageStore,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(super) fn send_retained(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         let mut peers = Vec::from_iter(self.mqtt.peers.keys().copied());
         while !peers.is_empty() && !store.is_exhausted() {
-            peers.retain(|member| {
-                self.send_next_retained(store, pages, *member, turn)
-                    .is_some()
-            });
+            peers.retain(|member| self.send_next_retained(store, *member, turn).is_some());
         }
     }
 
@@ -223,7 +214,6 @@ impl Cluster {
     fn send_next_retained(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         id: MemberId,
         turn: &mut Turn<'_>,
     ) -> Option<()> {
@@ -253,8 +243,7 @@ impl Cluster {
             peer.unconfirmed.pop_front();
         }
         peer.unconfirmed.push_back(message.id);
-        let routed = Routed::in_memory(message, member.queue, false);
-        routed.enqueue(store, pages, None, turn);
+        store.commit_placement(Placement::volatile(message, member.queue), false, turn);
         Some(())
     }
 }

@@ -1,43 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Redelivery with a delay, dead-lettering after the last attempt, and expiry (manual, chapter Message Redelivery and
-//! Undelivered Messages).
+//! Redelivery with a delay, up to the last attempt (manual, chapter Message Redelivery and Undelivered Messages).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::{ConnectionId, MessageId, QueueId};
-use hind_model::message::Message;
-use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, ORIGINAL_ADDRESS, Value};
-use hind_model::site::mirror::MirrorId;
 use hind_model::trace::Settlement;
 
 use crate::clients::Clients;
-use crate::fate::{DeadReason, Fate};
+use crate::fate::DeadReason;
 use crate::incident::{Incident, REDELIVERIES};
 use crate::journal::record::{Mark, Record};
 use crate::keys::QueuedMessage;
-use crate::notice::Notice;
-use crate::queue_operation::remove::remove_messages;
-use crate::routed::Routed;
-use crate::routing::plugin_events::report_expiry;
-use crate::routing::undelivered::{
-    Undeliverable, copy_of, dead_copy_of, is_own_expiry_queue, undelivered_settings,
-};
-use crate::routing::{Router, Target};
+use crate::lifetime::dead_letter::dead_letter;
+use crate::routing::Router;
 use crate::state::State;
 use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
-
-/// What happened to a dead or expired message.
-#[derive(Debug)]
-enum Undelivered {
-    /// It was copied to this address.
-    Copied(Arc<str>),
-    /// It was dropped: no address is configured, or the configured one has no matching queue.
-    Dropped(Option<Arc<str>>),
-}
 
 /// Counts a failed delivery. Schedules the redelivery, or dead-letters the message after its last attempt.
 pub(super) fn redeliver(
@@ -178,193 +159,6 @@ pub(crate) fn count_held_deliveries(store: &mut Store, clients: &Clients, turn: 
             store_attempt(store, None, QueuedMessage::new(queue, message), mark, turn);
         }
     }
-}
-
-/// Dead-letters a message. `detail` is its consumer's account of the failure, which is stored in the copy.
-pub(crate) fn dead_letter(
-    router: &mut Router<'_>,
-    from: Option<ConnectionId>,
-    queued: QueuedMessage,
-    reason: DeadReason,
-    detail: Option<&str>,
-    turn: &mut Turn<'_>,
-) {
-    let Some(queue) = router.store.queue(queued.queue) else {
-        return;
-    };
-    let Some(entry) = queue.entry(queued.message) else {
-        return;
-    };
-    let attempts = entry.attempts + 1;
-    let queue = queue.name().clone();
-    let moved = move_undelivered(
-        router,
-        from,
-        queued.queue,
-        queued.message,
-        Some(reason),
-        detail,
-        turn,
-    );
-    let notice = match moved {
-        Some(Undelivered::Copied(address)) => Some(Notice::DeadLettered {
-            queue,
-            address,
-            message: queued.message,
-            attempts,
-        }),
-        Some(Undelivered::Dropped(dead_letter_address)) => {
-            first_dropped(router.store, queued.queue, Undeliverable::Dead).map(|queue| {
-                Notice::DroppedAfterAttempts {
-                    queue,
-                    message: queued.message,
-                    attempts,
-                    dead_letter_address,
-                }
-            })
-        }
-        None => None,
-    };
-    turn.notices.extend(notice);
-}
-
-/// Moves an expired message to the expiry address, or drops it.
-pub(crate) fn expire_message(
-    router: &mut Router<'_>,
-    queue_id: QueueId,
-    message: MessageId,
-    turn: &mut Turn<'_>,
-) {
-    if !router.store.plugins().is_empty() {
-        report_expiry(router, queue_id, message, turn);
-    }
-    let moved = move_undelivered(router, None, queue_id, message, None, None, turn);
-    if let Some(Undelivered::Dropped(expiry_address)) = moved
-        && let Some(queue) = first_dropped(router.store, queue_id, Undeliverable::Expired)
-    {
-        turn.notices.push(Notice::DroppedExpired {
-            queue,
-            expiry_address,
-        });
-    }
-}
-
-/// Counts a dropped message. Returns the queue's name for the first one of its address, so that it is logged only once.
-fn first_dropped(store: &mut Store, queue: QueueId, cause: Undeliverable) -> Option<Arc<str>> {
-    let address = store.queue(queue)?.address_id();
-    let address = store.address_mut(address)?;
-    let dropped = match cause {
-        Undeliverable::Dead => &mut address.dropped_dead,
-        Undeliverable::Expired => &mut address.dropped_expired,
-    };
-    *dropped += 1;
-    let is_first = *dropped == 1;
-    match cause {
-        Undeliverable::Dead => store.count_dropped(|it| &mut it.dead),
-        Undeliverable::Expired => store.count_dropped(|it| &mut it.expired),
-    }
-    let queue = store.queue(queue).filter(|_| is_first)?;
-    Some(queue.name().clone())
-}
-
-/// Moves a message atomically to the dead-letter or expiry address, or drops it if no queue there takes it. `None` if
-/// the message is not on the queue. Without a reason for a dead letter, it has expired.
-fn move_undelivered(
-    router: &mut Router<'_>,
-    from: Option<ConnectionId>,
-    queue_id: QueueId,
-    message: MessageId,
-    reason: Option<DeadReason>,
-    detail: Option<&str>,
-    turn: &mut Turn<'_>,
-) -> Option<Undelivered> {
-    let (cause, wall) = (
-        reason.map_or(Undeliverable::Expired, |_| Undeliverable::Dead),
-        turn.now.wall,
-    );
-    let fate = reason.map_or(Fate::Expired, Fate::DeadLettered);
-    let queue = router.store.queue(queue_id)?;
-    if queue.is_stream() {
-        // The message stays in its history, so it needs no copy.
-        remove_messages(router.store, from, queue_id, &[message], fate, false, turn);
-        return None;
-    }
-    let entry = queue.entry(message)?;
-    let (original, from_address) = (entry.message.clone(), queue.address_name().clone());
-    let settings = undelivered_settings(router.store, queue, &original, cause);
-    let origins = router.cluster.origins(queue, &original);
-    let is_mirrored = router.store.mirrors().is_on() && router.store.is_mirrored(queue);
-    // A message that expires on its expiry address returns to its queue alone. It keeps its origin, which the queue's filter may test.
-    let stays = cause == Undeliverable::Expired && is_own_expiry_queue(&settings, queue);
-    let target = match cause.address(&settings).filter(|_| stays) {
-        Some(name) => Some((
-            Target {
-                address: queue.address_id(),
-                queue: Some(queue_id),
-            },
-            name.into(),
-        )),
-        None => router.undelivered_target(&settings, &original, &from_address, cause, turn),
-    };
-    let (mut unit, mut copies, mut is_copied) = (Unit::new(), Vec::new(), false);
-    for (origin, (target, name)) in origins.iter().zip(target.iter().cycle()) {
-        let mut copy = match stays && original.properties.get(ORIGINAL_ADDRESS).is_some() {
-            true => Message {
-                expiration: 0,
-                ..(*original).clone()
-            },
-            false => undelivered_copy(&original, origin.as_deref(), reason, detail, wall),
-        };
-        if cause == Undeliverable::Expired
-            && router
-                .store
-                .expires_at_each_site(MirrorId::of(&original).map_or("", |it| it.origin))
-        {
-            // Each site must know its own copy by the same name.
-            router.store.keep_identity(&original, &mut copy);
-            router.store.mirrors_mut().expiring = is_mirrored.then(|| from_address.clone());
-        }
-        let plan = router.plan_undelivered(copy, *target, name.clone(), turn);
-        is_copied |= plan.first.has_destination();
-        copies.push(router.place(plan, turn));
-        router.store.mirrors_mut().expiring = None;
-    }
-    copies.iter().for_each(|it| it.records(&mut unit));
-    Routed::remove_original(
-        router.store,
-        &copies,
-        QueuedMessage::new(queue_id, message),
-        fate,
-        &mut unit,
-        turn,
-    );
-    router.store.write(from, &unit, true, turn);
-    for routed in copies {
-        routed.enqueue(router.store, router.pages, from, turn);
-    }
-    Some(match target {
-        Some((_, name)) if is_copied => Undelivered::Copied(name),
-        _ => Undelivered::Dropped(cause.address(&settings).map(Arc::from)),
-    })
-}
-
-fn undelivered_copy(
-    original: &Message,
-    queue: Option<&str>,
-    reason: Option<DeadReason>,
-    detail: Option<&str>,
-    wall: u64,
-) -> Message {
-    let mut copy = match reason {
-        Some(reason) => dead_copy_of(original, queue, reason, wall),
-        None => copy_of(original, queue, Some(wall)),
-    };
-    if let Some(detail) = detail {
-        let mut properties = copy.properties.without(&[DELIVERY_FAILURE_CAUSE]);
-        properties.push(DELIVERY_FAILURE_CAUSE, Value::Text(detail));
-        copy.properties = properties.finish();
-    }
-    copy
 }
 
 fn settings_of_queue(state: &State, queue: QueueId) -> Option<Arc<AddressSettings>> {

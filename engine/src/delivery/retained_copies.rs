@@ -10,12 +10,11 @@ use hind_model::ordered::OrderedMap;
 use super::Consumers;
 use crate::address::wildcard::Cursor;
 use crate::journal::record::Record;
-use crate::routed::Routed;
-use crate::routing::origin::Origin;
-use crate::routing::plan::Arrival;
+use crate::routing::plan::Plan;
 use crate::routing::{Router, Target};
 use crate::state::State;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::Change;
+use crate::turn::Turn;
 
 /// The queue length at which copying pauses.
 const QUEUE_LEN_MAX: usize = 1_024;
@@ -120,23 +119,21 @@ fn copy_to(
     after: Option<&Cursor>,
     turn: &mut Turn<'_>,
 ) {
-    let (mut copies, mut unit) = (Vec::new(), Unit::new());
+    let mut change = Change::new(None, false);
     for id in found {
         let message = retained_now(router.store.state(), *id, turn.now.wall);
         let copy = message.and_then(|message| copy_for(router, queue, &message, turn));
-        copies.extend(copy);
+        if let Some(plan) = copy {
+            router.place(plan, &mut change, turn);
+        }
     }
-    copies.iter().for_each(|copy| copy.records(&mut unit));
     let subscription = search.subscription;
     let record = subscription.and_then(|id| router.store.client_sessions().subscription_record(id));
     if let Some(mut record) = record.filter(|record| record.owed.is_some()) {
         record.owed = after.map(|cursor| cursor.0.clone());
-        unit.push(Record::Subscription(record));
+        change.write_last([Record::Subscription(record)]);
     }
-    router.store.write(None, &unit, false, turn);
-    for copy in copies {
-        copy.enqueue(router.store, router.pages, None, turn);
-    }
+    router.store.commit(change, turn);
 }
 
 fn copy_for(
@@ -144,7 +141,7 @@ fn copy_for(
     id: QueueId,
     message: &Message,
     turn: &mut Turn<'_>,
-) -> Option<Routed> {
+) -> Option<Plan> {
     let mut copy = message.clone();
     if let Some(published) = &mut copy.published {
         published.stored = true;
@@ -163,7 +160,7 @@ fn copy_for(
         address: queue.address_id(),
         queue: Some(id),
     };
-    Some(router.route(copy.into(), Arrival::of(target, Origin::Broker), turn))
+    Some(router.plan_own(copy, target, turn))
 }
 
 /// The retained message with this id, unless it has expired.

@@ -6,18 +6,19 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
 use hind_model::trace::Settlement;
 
-use super::redelivery::{dead_letter, expire_message, redeliver};
+use super::redelivery::redeliver;
 use crate::audit_log::messages::audit_acknowledged;
 use crate::clients::Clients;
 use crate::clients::settlements::{SettlementKind, Settlements};
 use crate::fate::{DeadReason, Fate};
 use crate::keys::{ConsumerKey, QueuedMessage};
+use crate::lifetime::dead_letter::{dead_letter, expire_message};
 use crate::queue::consumer::Settled;
-use crate::queue_operation::purge::purge_returned;
-use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::state::operation::Operation;
 use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::commit::removal::{Removal, purge_returned};
 use crate::turn::Turn;
 
 /// Applies a consumer's outcome outside a transaction.
@@ -232,12 +233,9 @@ fn settle_portion(
         Some(declined) => {
             let skipped: Vec<_>;
             (skipped, others) = messages.iter().partition(|it| declined.contains(*it));
-            remove_messages(
-                router.store,
+            router.store.commit_removal(
                 from,
-                queue,
-                &skipped,
-                Fate::DeadLettered(DeadReason::Rejected),
+                Removal::Messages(queue, &skipped, Fate::DeadLettered(DeadReason::Rejected)),
                 confirmed,
                 turn,
             );
@@ -248,7 +246,12 @@ fn settle_portion(
     match outcome {
         Outcome::Accepted => {
             let fate = Fate::Acknowledged;
-            remove_messages(router.store, from, queue, messages, fate, confirmed, turn);
+            router.store.commit_removal(
+                from,
+                Removal::Messages(queue, messages, fate),
+                confirmed,
+                turn,
+            );
         }
         Outcome::Released => release_messages(router.store, queue, messages, turn),
         Outcome::Failed => messages
@@ -266,7 +269,7 @@ fn settle_portion(
         }),
         Outcome::Expired => messages
             .iter()
-            .for_each(|message| expire_message(router, queue, *message, turn)),
+            .for_each(|message| expire_message(router, Cause::default(), queue, *message, turn)),
     }
     if matches!(outcome, Outcome::Released | Outcome::Failed) {
         purge_returned(router.store, queue, messages, turn);

@@ -75,12 +75,10 @@ impl Consumers {
                     expected: least.per_kilosecond(),
                     actual: rate.per_kilosecond(),
                 });
-                router.own.advisories.advise_of_slow_consumer(
-                    router.store,
-                    router.pages,
-                    consumer,
-                    turn,
-                );
+                router
+                    .own
+                    .advisories
+                    .advise_of_slow_consumer(router.store, consumer, turn);
                 match settings.slow_consumer_policy {
                     // Every protocol closes the connection on this event, and the client may reconnect.
                     SlowConsumerPolicy::Kill => {

@@ -23,6 +23,7 @@ use crate::merge::{Item, Tail};
 use crate::queue::update::QueueUpdate;
 use crate::queue_operation::pause::{pause_address, pause_queue, resume_address, resume_queue};
 use crate::queue_operation::update::{reset_group, update_queue};
+use crate::store::causes::Cause;
 use crate::store::facts::Fact;
 use crate::turn::Turn;
 
@@ -259,7 +260,7 @@ impl Engine {
         update: QueueUpdate,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        update_queue(&mut self.store, id, update, turn)?;
+        update_queue(&mut self.store, Cause::default(), id, update, turn)?;
         self.store.note(Fact::QueueChanged(id));
         Ok(())
     }

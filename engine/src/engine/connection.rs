@@ -121,13 +121,8 @@ impl Engine {
 
     fn begin_release(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         self.store.spend(2);
-        self.mqtt_sessions.disconnect_session(
-            &mut router!(self),
-            &mut self.flow,
-            &mut self.purges,
-            client,
-            turn,
-        );
+        self.mqtt_sessions
+            .disconnect_session(&mut router!(self), &mut self.purges, client, turn);
         audit_connection(&self.store, &self.clients, client, false, turn);
         let Some(state) = self.clients.get(client) else {
             return;
@@ -153,12 +148,9 @@ impl Engine {
             return;
         }
         self.publish_facts(turn);
-        self.routing.advisories.advise_of_disconnection(
-            &mut self.store,
-            &mut self.pages,
-            client,
-            turn,
-        );
+        self.routing
+            .advisories
+            .advise_of_disconnection(&mut self.store, client, turn);
         (self.bridges).end_downstreams(&mut router!(self), client, turn);
         self.connection_names.forget(client);
         self.flow.forget_credit_requests(client);

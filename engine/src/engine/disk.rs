@@ -103,7 +103,7 @@ impl Engine {
                 }
                 Reader::BulkOperation => {
                     self.management
-                        .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn)
+                        .scan_chunk(&mut router!(self), chunk, bytes, turn)
                 }
                 Reader::HistoryJob => self
                     .management

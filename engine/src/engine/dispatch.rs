@@ -10,16 +10,17 @@ use hind_model::message::Message;
 use super::Engine;
 use super::traces::trace_deliveries;
 use crate::audit_log::messages::audit_delivered;
-use crate::delivery::redelivery::expire_message;
 use crate::fate::Fate;
 use crate::keys::ConsumerKey;
+use crate::lifetime::dead_letter::expire_message;
 use crate::paging::depage_limit::depage_window;
 use crate::queue::dispatch::{Guarded, RoundLimits, all_deliveries};
 use crate::queue_operation::packet_id::deliver_packets;
-use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::routing::cluster::redistribute::redistribute;
 use crate::routing::plugin_events::report_delivery;
+use crate::store::causes::Cause;
+use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
 
 /// How often a turn repeats dispatch for what the previous round has made deliverable.
@@ -51,7 +52,7 @@ impl Engine {
             && let Some((queue, message)) = self.store.next_expired()
         {
             self.store.spend(EXPIRY);
-            expire_message(&mut router!(self), queue, message, turn);
+            expire_message(&mut router!(self), Cause::default(), queue, message, turn);
         }
     }
 
@@ -138,16 +139,18 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     deliver_packets(router.store, dispatched.packets, turn);
     if !dispatched.sent.is_empty() {
         let fate = Fate::Acknowledged;
-        remove_messages(router.store, None, id, &dispatched.sent, fate, false, turn);
+        router.store.commit_removal(
+            None,
+            Removal::Messages(id, &dispatched.sent, fate),
+            false,
+            turn,
+        );
     }
     if !dispatched.replaced.is_empty() {
         let fate = Fate::Replaced;
-        remove_messages(
-            router.store,
+        router.store.commit_removal(
             None,
-            id,
-            &dispatched.replaced,
-            fate,
+            Removal::Messages(id, &dispatched.replaced, fate),
             false,
             turn,
         );

@@ -4,21 +4,24 @@
 use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand, Send};
 use hind_model::event::{Block, Refusal};
 use hind_model::id::{ConnectionId, SessionId};
+use hind_model::site::mirror::MirrorEvent;
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
 use crate::flow_control::refusal_without_replica;
 use crate::keys::SessionKey;
 use crate::links::mirror::Applied;
+use crate::store::causes::Cause;
 use crate::turn::Turn;
 
 /// Lends an engine's parts to the event of a mirror.
 macro_rules! applied {
-    ($engine:ident) => {
+    ($engine:ident, $cause:ident) => {
         Applied {
             router: router!($engine),
             depager: &mut $engine.depager,
             deletions: &mut $engine.deletions,
+            cause: $cause,
         }
     };
 }
@@ -102,7 +105,19 @@ impl Engine {
             send,
         )?;
         refusal_without_replica(&self.store, from, send).map_or(Ok(()), Err)?;
-        let Some(prepared) = self.mirrors.prepare(applied!(self), from, send, turn) else {
+        let event = MirrorEvent::of(&send.message).ok_or(Refusal::Unknown("mirror event"))?;
+        let cause = Cause {
+            traits: event
+                .extension
+                .as_ref()
+                .map(|it| it.traits)
+                .unwrap_or_default(),
+            ..Cause::mirror(event.via)
+        };
+        let Some(prepared) = self
+            .mirrors
+            .prepare(applied!(self, cause), from, event, turn)
+        else {
             return Ok(false);
         };
         let mut body = None;
@@ -115,6 +130,6 @@ impl Engine {
             );
         }
         self.mirrors
-            .receive(applied!(self), from, send, body, prepared, turn)
+            .receive(applied!(self, cause), from, send, body, prepared, turn)
     }
 }

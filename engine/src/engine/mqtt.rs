@@ -41,7 +41,6 @@ impl Engine {
             }
             command => self.mqtt_sessions.client_session(
                 &mut router!(self),
-                &mut self.flow,
                 &mut self.purges,
                 SessionKey::new(from, session),
                 command,
@@ -96,25 +95,22 @@ impl Engine {
     }
 
     fn carry_out(&mut self, action: Action, turn: &mut Turn<'_>) {
-        let (router, flow, sessions) =
-            (&mut router!(self), &mut self.flow, &mut self.mqtt_sessions);
+        let (router, sessions) = (&mut router!(self), &mut self.mqtt_sessions);
         match action {
             Action::Admit(it) => {
                 if admit_connect(router, it.caller(), &it.attach, turn)
                     && let Some(it) = self.roaming.admit(router, it, turn)
                 {
-                    sessions.attach(router, flow, it.from, it.session, it.attach, turn)
+                    sessions.attach(router, it.from, it.session, it.attach, turn)
                 }
             }
-            Action::Attach(it) => {
-                sessions.attach(router, flow, it.from, it.session, it.attach, turn)
-            }
+            Action::Attach(it) => sessions.attach(router, it.from, it.session, it.attach, turn),
             // It has closed in time, and its last packets still count.
             Action::Disconnect(holder) if self.deferred.is_leaving(holder) => {}
             Action::Disconnect(holder) => {
-                sessions.disconnect_session(router, flow, &mut self.purges, holder, turn)
+                sessions.disconnect_session(router, &mut self.purges, holder, turn)
             }
-            Action::Expire(session) => run_session_timers(router, flow, session, turn),
+            Action::Expire(session) => run_session_timers(router, session, turn),
         }
     }
 }

@@ -4,31 +4,30 @@
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
-use hind_model::address::settings::DiskFullPolicy;
+use hind_model::address::routing_type::RoutingType;
 use hind_model::command::{Command, Send};
 use hind_model::event::{Block, Event, Refusal};
-use hind_model::id::{AddressId, ConnectionId, SessionId};
-use hind_model::message::properties::is_forwarding_header;
+use hind_model::id::{ConnectionId, SessionId};
 use hind_model::terminus::{Tag, TerminusCommand};
 
 use super::Engine;
-use crate::clients::session::role::Role;
+use crate::address::full_policy::Admission;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::delivery::consumer::close_consumer;
-use crate::flow_control::address_full::note_dropped;
 use crate::flow_control::refusal_without_replica;
 use crate::incident::Incident;
 use crate::keys::{ConsumerKey, SessionKey};
 use crate::management::{Close, Executed};
 use crate::plugin_log::log_refused;
 use crate::routing::address_stamps::stamp_sent;
-use crate::routing::classic_schedule::is_classic_schedule;
-use crate::routing::cluster::groups::{Admission, await_decision};
-use crate::routing::fan_out::wide_reach;
+use crate::routing::cluster::groups::{GroupWait, await_decision};
+use crate::routing::fan_out::{Matches, end_matching, wide_reach};
 use crate::routing::forwarded;
+use crate::routing::origin::{Custody, Origin};
 use crate::routing::place::note_unrouted;
-use crate::routing::send::Sender;
+use crate::routing::sender::Sender;
 use crate::routing::target::is_management_request;
+use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 impl Engine {
@@ -56,7 +55,7 @@ impl Engine {
                 queues,
                 turn.now.wall,
             ),
-            None => self.send_now(from, session, send, turn),
+            None => self.send_now(SessionKey::new(from, session), send, None, turn),
         }
     }
 
@@ -73,9 +72,9 @@ impl Engine {
             _ => return Some(command),
         };
         match await_decision(&mut router!(self), from, session, send, turn) {
-            Admission::Proceed => return Some(command),
-            Admission::Wait => self.deferred.repeat(from, command),
-            Admission::Refuse(refusal) => {
+            GroupWait::Proceed => return Some(command),
+            GroupWait::Wait => self.deferred.repeat(from, command),
+            GroupWait::Refuse(refusal) => {
                 let refusal = self.discard_send(from, send, refusal, turn);
                 log_refused(&self.store, from, session, &refusal, turn);
                 self.clients
@@ -87,57 +86,50 @@ impl Engine {
 
     /// Matches queues for the postponed sends, and carries out each whose queues are all matched.
     pub(super) fn continue_postponed_sends(&mut self, turn: &mut Turn<'_>) {
-        while let Some((from, session, send)) =
+        while let Some((caller, send, matches)) =
             self.routing
                 .fan_outs
                 .continue_matching(&mut self.store, &self.clients, turn.now.wall)
         {
             // A newer connection of the same client may have replaced this one, and repeats the send.
-            if self.clients.contains(from) {
-                self.send_now(from, session, send, turn);
+            if self.clients.contains(caller.connection) {
+                self.send_now(caller, send, Some(&matches), turn);
             }
-            self.routing
-                .fan_outs
-                .end_matching(&mut self.store, &mut self.clients, from, turn);
+            end_matching(&mut self.store, &mut self.clients, caller.connection, turn);
         }
     }
 
     fn send_now(
         &mut self,
-        from: ConnectionId,
-        session: SessionId,
+        caller: SessionKey,
         send: Send,
+        matches: Option<&Matches>,
         turn: &mut Turn<'_>,
     ) {
         let (ticket, routing, transaction) = (send.ticket, send.routing, send.transaction);
-        let result = self.try_send(from, session, send, turn);
+        let result = self.try_send(caller, send, matches, turn);
         if let Err(refusal) = &result {
-            log_refused(&self.store, from, session, refusal, turn);
+            log_refused(
+                &self.store,
+                caller.connection,
+                caller.session,
+                refusal,
+                turn,
+            );
+            count_refusal(&mut self.store, refusal, routing, ticket.is_some(), turn);
             // A transaction that lost one of its messages must not commit the others.
             if let Some(id) = transaction {
-                self.transactions
-                    .fail_transaction(&mut self.clients, from, id, refusal.clone());
+                self.transactions.fail_transaction(
+                    &mut self.clients,
+                    caller.connection,
+                    id,
+                    refusal.clone(),
+                );
             }
-        }
-        // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
-        if let Err(Refusal::AddressMissing(name)) = &result
-            && let Some(address) = self.store.addresses().id(name)
-        {
-            if ticket.is_none() {
-                note_unrouted(&mut self.store, address, routing, false, turn);
-            } else if let Some(address) = self.store.address_mut(address) {
-                address.last_unrouted = Some((turn.now.wall, routing));
-            }
-        }
-        if let Err(Refusal::AddressFull(name)) = &result
-            && let Some(address) = self.store.addresses().id(split_fqqn(name).0)
-        {
-            self.store
-                .count_incident(address, Incident::Refused, turn.now.wall);
         }
         // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
         self.clients
-            .answer(&mut self.store, from, ticket, result, turn);
+            .answer(&mut self.store, caller.connection, ticket, result, turn);
     }
 
     /// Handles a send on a resumable link, and records its tag at the target terminus.
@@ -163,7 +155,8 @@ impl Engine {
             self.large
                 .abort_upload_of(&mut self.store, &mut self.clients, from, &send, turn);
         }
-        let result = admitted.and_then(|()| self.try_send(from, session, send, turn));
+        let result =
+            admitted.and_then(|()| self.try_send(SessionKey::new(from, session), send, None, turn));
         if result.is_ok() {
             self.termini.accept(link, tag);
         }
@@ -171,43 +164,100 @@ impl Engine {
             .answer(&mut self.store, from, ticket, result, turn);
     }
 
-    /// Handles a send without replying.
-    #[inline]
+    /// Passes a send to the subsystem that takes it, without replying.
     fn try_send(
         &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        match self.store.tracer() {
-            None => self.try_untraced_send(from, session, send, turn),
-            Some(_) => self.try_traced_send(from, session, send, turn),
-        }
-    }
-
-    pub(super) fn try_untraced_send(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: Send,
+        caller: SessionKey,
+        mut send: Send,
+        matches: Option<&Matches>,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         self.flow
             .check_disk_budget(&mut self.store, &mut self.clients, turn);
         if is_management_request(self.store.settings(), &send) {
-            return self.manage(from, session, &send, turn);
+            return self.manage(caller.connection, caller.session, &send, turn);
         }
-        if let Some(refusal) = refusal_without_replica(&self.store, from, &send) {
-            return Err(self.discard_send(from, &send, refusal, turn));
-        }
-        let result = match self.flow.is_disk_full() {
-            true => self.send_on_full_disk(from, session, send, turn),
-            false => self.send_to_address(from, session, send, turn),
+        let sender = Sender {
+            matches,
+            ..Sender::of(&self.clients, caller, &send.message)
+        };
+        let trace = self
+            .store
+            .tracer()
+            .map(|(it, ..)| it.begin_send(&mut send.message, sender.is_application(), turn.now));
+        let (is_transacted, scheduled) = (
+            send.transaction.is_some(),
+            sender
+                .has_classic_schedule
+                .then(|| Arc::clone(&send.message)),
+        );
+        let result = match self.receive_body(&sender, &mut send, turn) {
+            Err(refusal) => Err(self.discard_send(sender.from, &send, refusal, turn)),
+            Ok(false) => Ok(()),
+            Ok(true)
+                if is_shared_mqtt(
+                    &self.store,
+                    &self.clients,
+                    sender.from,
+                    sender.session,
+                    &send.message,
+                ) =>
+            {
+                self.apply_shared_mqtt(caller, &send.message, turn)
+            }
+            Ok(true) if is_transacted => {
+                self.transactions
+                    .send(&mut router!(self), &sender, send, turn)
+            }
+            Ok(true) if sender.has_headers => {
+                forwarded::receive(&mut router!(self), sender, send, turn)
+            }
+            Ok(true) => router!(self).send(&sender, send, Unit::new(), turn),
         };
         self.flow
-            .block_without_replica(&self.store, &mut self.clients, from, turn);
+            .block_without_replica(&self.store, &mut self.clients, sender.from, turn);
+        if let Some(message) = scheduled.filter(|_| result.is_ok()) {
+            self.routing.ignored_schedules.note(&message, turn);
+        }
+        if let Some(span) = trace {
+            self.end_send_trace(sender.from, span, is_transacted, result.as_ref().err());
+        }
         result
+    }
+
+    /// Applies the limits that concern a connection whatever its message is for, and gives the message its uploaded body. Returns false
+    /// if the full disk has dropped that body.
+    #[inline]
+    fn receive_body(
+        &mut self,
+        sender: &Sender<'_>,
+        send: &mut Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let full = |send: &Send| Refusal::AddressFull(send.message.address.clone());
+        if let Some(refusal) = refusal_without_replica(&self.store, sender.from, send) {
+            return Err(refusal);
+        }
+        if sender.origin == Origin::Node {
+            match self.flow.disk_admission(None) {
+                Admission::Accept => {}
+                Admission::Block => turn
+                    .events
+                    .extend(self.clients.block(sender.from, Block::DiskFull)),
+                Admission::Drop | Admission::Refuse => return Err(full(send)),
+            }
+        }
+        if let Some(upload) = send.upload {
+            match self
+                .large
+                .take_upload(&mut self.store, &mut self.clients, sender.from, upload)?
+            {
+                Some(body) => Arc::make_mut(&mut send.message).body = body,
+                None if sender.custody == Custody::Producer => return Ok(false),
+                None => return Err(full(send)),
+            }
+        }
+        Ok(true)
     }
 
     /// Aborts the upload of a refused send, and fails its transaction. Returns the refusal.
@@ -229,109 +279,6 @@ impl Engine {
             );
         }
         refusal
-    }
-
-    /// Passes a send that the disk has space for to its transaction or to the router.
-    fn send_to_address(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        mut send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        if let Some(upload) = send.upload {
-            match self
-                .large
-                .take_upload(&mut self.store, &mut self.clients, from, upload)?
-            {
-                Some(body) => Arc::make_mut(&mut send.message).body = body,
-                // The upload was dropped on arrival.
-                None if !forwarded::is_bridged(&send.message) => return Ok(()),
-                None => return Err(Refusal::AddressFull(send.message.address.clone())),
-            }
-        }
-        if is_shared_mqtt(&self.store, &self.clients, from, session, &send.message) {
-            return self.apply_shared_mqtt(SessionKey::new(from, session), &send.message, turn);
-        }
-        let sender = Sender::of(&self.clients, from, session);
-        let (router, transactions) = (&mut router!(self), &mut self.transactions);
-        // The properties of an ordinary message are read only once.
-        let is_special = |name: &[u8]| is_forwarding_header(name) || is_classic_schedule(name);
-        let is_special = send.message.properties.has_name(is_special);
-        let has_headers = is_special && forwarded::has_headers(&send.message);
-        let scheduled = (is_special && !has_headers).then(|| Arc::clone(&send.message));
-        match (send.transaction, has_headers) {
-            (None, false) => router.send_with(&mut self.flow, sender, send, Unit::new(), turn),
-            (None, true) => forwarded::receive(router, &mut self.flow, from, session, send, turn),
-            (Some(_), false) => {
-                transactions.send_in_transaction(router, &mut self.flow, from, session, send, turn)
-            }
-            (Some(_), true) => {
-                transactions.send_forwarded(router, &mut self.flow, from, session, send, turn)
-            }
-        }?;
-        if let Some(message) = scheduled {
-            router.own.ignored_schedules.note(&message, turn);
-        }
-        Ok(())
-    }
-
-    /// Applies `disk-full-policy` to a send. Under `BLOCK`, a message that is already in flight is accepted, and its
-    /// producer is blocked afterwards.
-    fn send_on_full_disk(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        // Without an address the policy is `BLOCK`.
-        let address = match self.clients.role(from) == Role::Node {
-            true => Ok(AddressId::default()),
-            false => router!(self)
-                .target(from, session, &send, turn)
-                .map(|it| it.address),
-        };
-        let Some(address) = address
-            .ok()
-            .filter(|_| self.has_transaction_of(from, &send))
-        else {
-            // The normal path produces the refusal for the other cause.
-            return self.send_to_address(from, session, send, turn);
-        };
-        match self
-            .flow
-            .policy_for_send_in_flight(self.store.state(), address)
-        {
-            DiskFullPolicy::Block => {
-                let result = self.send_to_address(from, session, send, turn);
-                turn.events
-                    .extend(self.clients.block(from, Block::DiskFull));
-                self.flow
-                    .note_blocked_by_disk(self.store.state(), address, turn);
-                result
-            }
-            DiskFullPolicy::Drop if !forwarded::is_bridged(&send.message) => {
-                self.large
-                    .abort_upload_of(&mut self.store, &mut self.clients, from, &send, turn);
-                note_dropped(&mut self.store, address, None, turn);
-                Ok(())
-            }
-            DiskFullPolicy::Fail | DiskFullPolicy::Drop => {
-                let refusal = Refusal::AddressFull(send.message.address.clone());
-                Err(self.discard_send(from, &send, refusal, turn))
-            }
-        }
-    }
-
-    /// Whether the transaction or XA branch of the send, if it has one, exists.
-    fn has_transaction_of(&self, from: ConnectionId, send: &Send) -> bool {
-        let client = self.clients.get(from);
-        send.transaction.is_none_or(|id| {
-            client.is_some_and(|it| {
-                it.transactions.contains_key(&id) || it.associations.contains_key(&id)
-            })
-        })
     }
 
     /// Carries out a management request at once, also within a transaction.
@@ -381,5 +328,29 @@ impl Engine {
         }
         self.management
             .conclude(&mut router!(self), from, session, executed, turn)
+    }
+}
+
+/// Counts a refused send at its address. `is_answered`: the producer learns of the refusal.
+#[cold]
+fn count_refusal(
+    store: &mut Store,
+    refusal: &Refusal,
+    routing: Option<RoutingType>,
+    is_answered: bool,
+    turn: &mut Turn<'_>,
+) {
+    match refusal {
+        Refusal::AddressMissing(name) if let Some(id) = store.addresses().id(name) => {
+            if !is_answered {
+                note_unrouted(store, id, routing, false, turn);
+            } else if let Some(address) = store.address_mut(id) {
+                address.last_unrouted = Some((turn.now.wall, routing));
+            }
+        }
+        Refusal::AddressFull(name) if let Some(id) = store.addresses().id(split_fqqn(name).0) => {
+            store.count_incident(id, Incident::Refused, turn.now.wall)
+        }
+        _ => {}
     }
 }

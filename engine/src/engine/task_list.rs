@@ -9,6 +9,7 @@ use crate::bindings::delete_queue;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt::attach::expire_client_sessions;
 use crate::routing::cluster::inbound::continue_review;
+use crate::routing::fan_out::continue_enqueuing;
 use crate::routing::retroactive::copy_retroactive;
 use crate::transaction::end::continue_settlements;
 
@@ -26,7 +27,6 @@ pub(super) const TIMERS: &[Timer] = &[
             let is_leaving = |client| engine.deferred.is_leaving(client);
             engine.mqtt_sessions.expire_takeovers(
                 &mut router!(engine),
-                &mut engine.flow,
                 &mut engine.purges,
                 is_leaving,
                 turn,
@@ -36,7 +36,7 @@ pub(super) const TIMERS: &[Timer] = &[
     // Expiry of MQTT sessions, and delayed wills.
     Timer {
         deadline: |engine, now| Some(now.at_wall(engine.store.client_sessions().next_alarm()?)),
-        step: |engine, turn| expire_client_sessions(&mut router!(engine), &mut engine.flow, turn),
+        step: |engine, turn| expire_client_sessions(&mut router!(engine), turn),
     },
     // Expiry of AMQP termini.
     Timer {
@@ -89,12 +89,9 @@ pub(super) const TIMERS: &[Timer] = &[
     Timer {
         deadline: |engine, now| engine.cluster.grouping_deadline(now),
         step: |engine, turn| {
-            engine.cluster.expire_groups(
-                &mut engine.store,
-                &mut engine.clients,
-                &mut engine.pages,
-                turn,
-            )
+            engine
+                .cluster
+                .expire_groups(&mut engine.store, &mut engine.clients, turn)
         },
     },
     // Cluster members whose link stays down.
@@ -151,7 +148,7 @@ pub(super) const TASKS: &[Task] = &[
         step: |engine, turn| {
             engine
                 .transactions
-                .continue_large_commit(&mut router!(engine), &engine.flow, turn)
+                .continue_large_commit(&mut router!(engine), turn)
         },
     },
     // Sends to thousands of queues: matching the queues.
@@ -162,14 +159,9 @@ pub(super) const TASKS: &[Task] = &[
     },
     // Sends to thousands of queues: putting the message on them.
     Task {
-        has_work: |engine| engine.routing.fan_outs.is_enqueuing(),
+        has_work: |engine| engine.store.has_fan_out(),
         turns: Turns::UntilDone,
-        step: |engine, turn| {
-            engine
-                .routing
-                .fan_outs
-                .continue_enqueuing(&mut engine.store, &mut engine.clients, turn)
-        },
+        step: |engine, turn| continue_enqueuing(&mut engine.store, &mut engine.clients, turn),
     },
     // Addresses that are deleted with many queues.
     Task {
@@ -207,7 +199,7 @@ pub(super) const TASKS: &[Task] = &[
         step: |engine, turn| {
             engine
                 .mqtt_sessions
-                .retry_after_end(&mut router!(engine), &mut engine.flow, turn)
+                .retry_after_end(&mut router!(engine), turn)
         },
     },
     // Deferred commands and disconnections.
@@ -231,7 +223,6 @@ pub(super) const TASKS: &[Task] = &[
         step: |engine, turn| {
             engine.management.continue_bulk_operation(
                 &mut router!(engine),
-                &engine.flow,
                 &mut engine.depager,
                 &mut engine.large,
                 turn,
@@ -247,12 +238,7 @@ pub(super) const TASKS: &[Task] = &[
         }),
         step: |engine, turn| {
             let jobs = &mut engine.management.history_jobs;
-            jobs.run(
-                &mut router!(engine),
-                &engine.flow,
-                &mut engine.depager,
-                turn,
-            )
+            jobs.run(&mut router!(engine), &mut engine.depager, turn)
         },
     },
     // Messages of retroactive addresses for new queues.
@@ -266,12 +252,9 @@ pub(super) const TASKS: &[Task] = &[
         has_work: |engine| engine.cluster.can_list(engine.store.state()),
         turns: Turns::UntilDone,
         step: |engine, turn| {
-            engine.cluster.continue_lists(
-                &mut engine.store,
-                &engine.clients,
-                &mut engine.pages,
-                turn,
-            )
+            engine
+                .cluster
+                .continue_lists(&mut engine.store, &engine.clients, turn)
         },
     },
     // Outdated bindings of cluster members.
@@ -307,7 +290,7 @@ pub(super) const TASKS: &[Task] = &[
         step: |engine, turn| {
             engine
                 .cluster
-                .share_mqtt(&mut engine.store, &engine.clients, &mut engine.pages, turn)
+                .share_mqtt(&mut engine.store, &engine.clients, turn)
         },
     },
     // Owners that have waited for the pair's format level.
@@ -449,9 +432,7 @@ pub(super) const TASKS: &[Task] = &[
     Task {
         has_work: |engine| !engine.cluster.dropping.is_empty(),
         turns: Turns::None,
-        step: |engine, turn| {
-            (engine.cluster).review_dropping(&mut engine.store, &mut engine.pages, turn)
-        },
+        step: |engine, turn| (engine.cluster).review_dropping(&mut engine.store, turn),
     },
     // Blocked producers.
     Task {

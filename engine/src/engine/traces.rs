@@ -1,21 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Starts the tracer, and passes sends and deliveries to it.
 
-use hind_model::command::Send;
 use hind_model::event::{Delivery, Refusal};
-use hind_model::id::{ConnectionId, SessionId};
+use hind_model::id::ConnectionId;
 use hind_model::time::Now;
 use hind_model::trace::{Peer, Sampler, Span};
 
 use super::Engine;
 use crate::clients::Clients;
 use crate::clients::session::Client;
-use crate::clients::session::role::Role;
 use crate::queue::Queue;
-use crate::routing::forwarded::has_headers;
-use crate::routing::target::is_management_request;
 use crate::tracer::Tracer;
-use crate::turn::Turn;
 
 impl Engine {
     /// Makes spans for the messages that `sampler` chooses. The caller must [take them](Self::finished_spans) after each turn.
@@ -37,34 +32,21 @@ impl Engine {
         Some(&mut self.store.tracer()?.0.finished)
     }
 
-    /// Handles a send without replying, while tracing is on.
-    pub(super) fn try_traced_send(
+    /// Ends the span of a send, if its message is sampled.
+    pub(super) fn end_send_trace(
         &mut self,
         from: ConnectionId,
-        session: SessionId,
-        mut send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        let is_request = is_management_request(self.store.settings(), &send);
-        let Some((tracer, ..)) = self.store.tracer().filter(|_| !is_request) else {
-            return self.try_untraced_send(from, session, send, turn);
-        };
-        let clients = &self.clients;
-        let is_from_client = |message: &_| {
-            !has_headers(message) && clients.get(from).is_some_and(|it| it.role != Role::Node)
-        };
-        let span = tracer.begin_send(&mut send.message, is_from_client, turn.now);
-        let is_transacted = send.transaction.is_some();
-        let result = self.try_untraced_send(from, session, send, turn);
+        span: Option<Box<Span>>,
+        is_transacted: bool,
+        refusal: Option<&Refusal>,
+    ) {
         match (self.store.tracer(), span) {
             (Some((tracer, ..)), Some(span)) => {
-                let peer = peer(self.clients.get(from));
-                tracer.end_send(*span, peer, is_transacted, result.as_ref().err());
+                tracer.end_send(*span, peer(self.clients.get(from)), is_transacted, refusal)
             }
             (Some((tracer, ..)), None) => tracer.skip_send(),
             (None, _) => {}
         }
-        result
     }
 }
 

@@ -3,19 +3,16 @@
 
 use std::time::Duration;
 
-use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
+use hind_model::address::settings::AddressFullPolicy;
 use hind_model::event::{Block, Refusal};
 use hind_model::id::{AddressId, ConnectionId};
-use hind_model::message::Message;
 
 use super::FlowControl;
-use crate::address::full_policy::{Admission, Verdict};
+use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
 use crate::clients::Clients;
-use crate::clients::session::role::Role;
 use crate::incident::Incident;
 use crate::notice::{Fill, Notice};
-use crate::paging::PageStore;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -25,67 +22,11 @@ const ADDRESS_LOG_INTERVAL: Duration = Duration::from_secs(10);
 const GLOBAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 impl FlowControl {
-    /// Refuses an AMQP message while its address is above `max-size-bytes-reject-threshold`.
-    pub(crate) fn check_reject_threshold(
-        store: &Store,
-        clients: &Clients,
-        from: ConnectionId,
-        message: &Message,
-        id: AddressId,
-    ) -> Result<(), Refusal> {
-        if message.original.is_some()
-            && let Some(address) = store.address(id)
-            && address.exceeds_reject_threshold()
-            && clients.role(from) != Role::Node
-        {
-            return Err(full(address));
-        }
-        Ok(())
-    }
-
-    /// Applies the address's policy to one more message, and blocks its producer if the policy says so.
-    ///
-    /// # Errors
-    /// The address refuses the message.
-    pub(crate) fn admit(
-        &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
-        pages: &mut PageStore,
-        from: ConnectionId,
-        id: AddressId,
-        turn: &mut Turn<'_>,
-    ) -> Result<Verdict, Refusal> {
-        let Some(address) = store.address(id) else {
-            return Ok(Verdict::Accept);
-        };
-        let admission = match address.shut {
-            true => Admission::Block,
-            false => store.admission(address),
-        };
-        match admission {
-            Admission::Accept if !address.pages_by_policy() => {}
-            Admission::Accept => pages.wait_for_pages(store, clients, from, id, turn),
-            _ if clients.role(from) == Role::Node => {
-                pages.wait_for_pages(store, clients, from, id, turn)
-            }
-            Admission::Refuse => return Err(full(address)),
-            Admission::Drop => {
-                let fill = store.fill(id);
-                note_dropped(store, id, Some(fill), turn);
-                return Ok(Verdict::Drop);
-            }
-            Admission::Block => self.block(store, clients, from, id, turn),
-        }
-        Ok(Verdict::Accept)
-    }
-
-    /// The refusal that a send to the address would get now, if any. It can be checked before the message has arrived.
+    /// The refusal of credit or of an upload at a full address. No plan is possible yet, because the message has not arrived.
     pub(crate) fn refuses_at_once(&self, store: &Store, id: AddressId) -> Option<Refusal> {
         let address = store.address(id)?;
         let fails = store.admission(address) == Admission::Refuse;
-        let disk_fails = self.disk_full.is_some()
-            && self.policy_for_send_in_flight(store.state(), id) == DiskFullPolicy::Fail;
+        let disk_fails = self.disk_admission(Some(address)) == Admission::Refuse;
         (fails || disk_fails).then(|| full(address))
     }
 
@@ -109,7 +50,7 @@ impl FlowControl {
     }
 
     /// Blocks the connection's producers until the address has capacity.
-    fn block(
+    pub(crate) fn block(
         &mut self,
         store: &mut Store,
         clients: &mut Clients,

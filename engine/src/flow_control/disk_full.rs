@@ -7,6 +7,8 @@ use hind_model::id::{AddressId, ConnectionId};
 use hind_model::ordered::OrderedSet;
 
 use super::FlowControl;
+use crate::address::full_policy::Admission;
+use crate::address::registry::Address;
 use crate::clients::Clients;
 use crate::journal::Scarcity;
 use crate::notice::{DiskLimit, Notice};
@@ -88,7 +90,7 @@ impl FlowControl {
     }
 
     /// Logs that the producers of an address are blocked, once for each time that the disk is full.
-    pub(crate) fn note_blocked_by_disk(
+    pub(super) fn note_blocked_by_disk(
         &mut self,
         state: &State,
         id: AddressId,
@@ -146,19 +148,35 @@ impl FlowControl {
         }
     }
 
-    /// `policy_on_full_disk` for a message that is already on its way. `BLOCK` stores it, unless that would take
-    /// the reserve.
-    pub(crate) fn policy_for_send_in_flight(
-        &self,
+    /// Blocks the connection that has sent to an address while the disk is full.
+    pub(crate) fn block_for_disk(
+        &mut self,
         state: &State,
+        clients: &mut Clients,
+        from: ConnectionId,
         address: AddressId,
-    ) -> DiskFullPolicy {
-        match (
-            policy_on_full_disk(state, address),
-            self.disk_budget.scarcity,
-        ) {
-            (DiskFullPolicy::Block, Scarcity::Exhausted) => DiskFullPolicy::Fail,
-            (policy, _) => policy,
+        turn: &mut Turn<'_>,
+    ) {
+        turn.events.extend(clients.block(from, Block::DiskFull));
+        self.note_blocked_by_disk(state, address, turn);
+    }
+
+    /// What `disk-full-policy` does with a message that is on its way. `BLOCK` stores the message, unless that would take the reserve.
+    /// Without an address, the policy is `BLOCK`.
+    #[inline]
+    pub(crate) fn disk_admission(&self, address: Option<&Address>) -> Admission {
+        if self.disk_full.is_none() {
+            return Admission::Accept;
+        }
+        match address
+            .and_then(|it| it.settings.disk_full_policy)
+            .unwrap_or(DiskFullPolicy::Block)
+        {
+            DiskFullPolicy::Block if self.disk_budget.scarcity < Scarcity::Exhausted => {
+                Admission::Block
+            }
+            DiskFullPolicy::Block | DiskFullPolicy::Fail => Admission::Refuse,
+            DiskFullPolicy::Drop => Admission::Drop,
         }
     }
 }

@@ -156,7 +156,7 @@ impl FlowControl {
             match settings.disk_full_policy.filter(|_| !is_link) {
                 None | Some(DiskFullPolicy::Block) => return Ok(Some(Block::DiskFull)),
                 // Another site keeps a refused message, and would only send it again.
-                Some(DiskFullPolicy::Fail)
+                Some(DiskFullPolicy::Fail | DiskFullPolicy::Drop)
                     if request.waits_on_fail
                         && clients.role_of(from, request.session).is_link() =>
                 {

@@ -30,6 +30,8 @@ use crate::paging::Depager;
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
 use crate::store::Store;
+use crate::store::commit::placement::Placement;
+use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
 
 /// The most reads in progress for all consumers together.
@@ -100,12 +102,8 @@ impl Reader {
         } in found
         {
             let copy = MessageId(store.new_id(turn));
-            store.put_on(
-                id,
-                &delivered(message, copy, offset, std::mem::take(&mut self.gap)),
-                0,
-                0,
-            );
+            let message = delivered(message, copy, offset, std::mem::take(&mut self.gap));
+            store.commit_placement(Placement::volatile(message, id).held(), false, turn);
             if let Some(progress) = store.queue_mut(id).and_then(Queue::stream_mut) {
                 progress.add(copy, offset);
             }
@@ -342,7 +340,7 @@ impl Streams {
             store.spend(1);
             let queue = store.queue(id);
             if queue.is_none_or(|it| it.has_ended_stream(0)) {
-                store.remove_queue(id, turn.storage.live());
+                store.commit_removal(None, Removal::Queue(id), false, turn);
                 self.forget(id);
             }
         }

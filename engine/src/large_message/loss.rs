@@ -10,11 +10,13 @@ use crate::clients::Clients;
 use crate::clients::session::transfer::Download;
 use crate::fate::Fate;
 use crate::journal::request::{LargeRequest, Request};
+use crate::keys::QueuedMessage;
 use crate::notice::Notice;
 use crate::queue::Place;
-use crate::queue_operation::remove::remove_message;
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
+use crate::turn::Turn;
 
 impl LargeMessages {
     /// Fails the downloads of an unreadable body, and removes its messages, which would otherwise block their queues.
@@ -46,7 +48,10 @@ impl LargeMessages {
             idle.sort_unstable();
             lost.extend(idle.into_iter().map(|message| (queue.id(), message)));
         }
-        let mut unit = Unit::new();
+        // A message whose delivery was taken back may be listed twice.
+        lost.sort_unstable();
+        lost.dedup();
+        let mut change = Change::new(None, true);
         for (queue_id, message) in lost {
             let Some(queue) = store.queue_mut(queue_id) else {
                 continue;
@@ -61,10 +66,13 @@ impl LargeMessages {
                 why: why.to_owned(),
             });
             store.mirrors_mut().has_lost_message = true;
-            remove_message(store, queue_id, message, Fate::Damaged, &mut unit, turn);
+            change.remove(Removal::Message(
+                QueuedMessage::new(queue_id, message),
+                Fate::Damaged,
+            ));
             store.mark_dirty(queue_id);
         }
-        store.write(None, &unit, true, turn);
+        store.commit(change, turn);
     }
 }
 

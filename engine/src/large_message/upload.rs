@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 
 use hind_model::address::name::split_fqqn;
-use hind_model::address::settings::DiskFullPolicy;
 use hind_model::command::{Send, UploadCommand};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{AddressId, ConnectionId, LargeId, SessionId, Ticket, UploadId};
@@ -13,6 +12,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::LargeMessages;
+use crate::address::full_policy::Admission;
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
 use crate::clients::session::transfer::{Stage, Upload};
@@ -33,7 +33,6 @@ impl LargeMessages {
     pub(crate) fn upload(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
         from: ConnectionId,
         id: UploadId,
         command: UploadCommand,
@@ -55,7 +54,7 @@ impl LargeMessages {
                     upload: None,
                     ticket: None,
                 };
-                let end = self.begin_upload(router, flow, key, begin.session, &probe, turn);
+                let end = self.begin_upload(router, key, begin.session, &probe, turn);
                 if let Err(refusal) = end {
                     router
                         .clients
@@ -63,9 +62,11 @@ impl LargeMessages {
                 }
             }
             UploadCommand::Append(bytes) => {
-                flow.check_disk_budget(router.store, router.clients, turn);
-                if flow.is_disk_full() {
-                    self.append_on_full_disk(router.store, router.clients, flow, key, turn);
+                router
+                    .flow
+                    .check_disk_budget(router.store, router.clients, turn);
+                if router.flow.is_disk_full() {
+                    self.append_on_full_disk(router.store, router.clients, router.flow, key, turn);
                 }
                 self.append(router.store, router.clients, key, &bytes, turn);
             }
@@ -79,7 +80,6 @@ impl LargeMessages {
     fn begin_upload(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         key: UploadKey,
         session: SessionId,
         probe: &Send,
@@ -106,9 +106,13 @@ impl LargeMessages {
                 .addresses()
                 .id(split_fqqn(&probe.message.address).0)
                 .unwrap_or_default(),
-            false => router.target(key.connection, session, probe, turn)?.address,
+            false => {
+                router
+                    .usable_target(key.connection, session, probe, turn)?
+                    .address
+            }
         };
-        if let Some(refusal) = flow.refuses_at_once(router.store, address) {
+        if let Some(refusal) = router.flow.refuses_at_once(router.store, address) {
             return Err(refusal);
         }
         let limit = router.store.settings().limits.uploads;
@@ -181,15 +185,15 @@ impl LargeMessages {
             return;
         };
         let (address, body) = (upload.address, upload.writer.body().id);
-        match flow.policy_for_send_in_flight(store.state(), address) {
-            DiskFullPolicy::Block => {}
-            DiskFullPolicy::Fail => {
+        match flow.disk_admission(store.address(address)) {
+            Admission::Accept | Admission::Block => {}
+            Admission::Refuse => {
                 self.abort_upload(store, clients, key.connection, key.upload, turn);
                 let refusal = flow.refuses_at_once(store, address);
                 let refusal = refusal.unwrap_or(Refusal::Unknown("address"));
                 clients.answer(store, key.connection, None, Err(refusal), turn);
             }
-            DiskFullPolicy::Drop => {
+            Admission::Drop => {
                 let upload = upload_mut(clients, key);
                 if upload.is_some_and(|upload| !std::mem::replace(&mut upload.dropped, true)) {
                     turn.storage.ask(Request::Large(LargeRequest::Delete(body)));

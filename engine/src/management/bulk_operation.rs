@@ -20,7 +20,6 @@ use super::relocate::Subject;
 use super::request::Reply;
 use super::{Management, reply_waits, send_reply};
 use crate::failure::Failure;
-use crate::flow_control::FlowControl;
 use crate::large_message::LargeMessages;
 use crate::paging::Depager;
 use crate::queue::listing::ListPosition;
@@ -106,7 +105,7 @@ impl BulkOperation {
     }
 
     /// Visits the next portion of the messages in memory.
-    fn scan_memory(&mut self, router: &mut Router<'_>, flow: &FlowControl, turn: &mut Turn<'_>) {
+    fn scan_memory(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let mut examined = 0;
         while examined < PORTION
             && !self.is_done()
@@ -120,7 +119,7 @@ impl BulkOperation {
             self.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
             examined += found.len().max(1);
             for id in found {
-                self.visit(router, flow, id, turn);
+                self.visit(router, id, turn);
                 let queue = router.store.queue(self.queue);
                 let entry = queue.and_then(|queue| queue.entry(id));
                 if entry.is_some_and(|entry| entry.paged.is_some()) {
@@ -131,13 +130,7 @@ impl BulkOperation {
     }
 
     /// Applies the task to a message that is in memory.
-    fn visit(
-        &mut self,
-        router: &mut Router<'_>,
-        flow: &FlowControl,
-        id: MessageId,
-        turn: &mut Turn<'_>,
-    ) {
+    fn visit(&mut self, router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) {
         let queue = router.store.queue(self.queue);
         let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
             return;
@@ -155,7 +148,7 @@ impl BulkOperation {
                     queue: self.queue,
                     message: id,
                 };
-                change.apply(router, flow, subject, is_scheduled, turn);
+                change.apply(router, subject, is_scheduled, turn);
             }
         }
     }
@@ -204,11 +197,11 @@ impl Call<'_, '_> {
         let of = self.router.store.queue(queue);
         match id {
             Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
-                bulk.visit(&mut self.router, self.flow, id, self.turn);
+                bulk.visit(&mut self.router, id, self.turn);
                 bulk.step = Step::Done;
             }
             Some(_) => bulk.step = Step::Pages(Place::default(), 0),
-            None => bulk.scan_memory(&mut self.router, self.flow, self.turn),
+            None => bulk.scan_memory(&mut self.router, self.turn),
         }
         let has_seen_memory = !matches!(bulk.step, Step::Memory(_) | Step::Unpaged(_));
         let has_ended = bulk.is_done()
@@ -232,7 +225,6 @@ impl Management {
     pub(crate) fn continue_bulk_operation(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         depager: &mut Depager,
         large: &mut LargeMessages,
         turn: &mut Turn<'_>,
@@ -243,15 +235,15 @@ impl Management {
         let bulk = &mut pending.bulk;
         match bulk.step {
             _ if bulk.is_done() => {}
-            Step::Memory(_) => bulk.scan_memory(router, flow, turn),
+            Step::Memory(_) => bulk.scan_memory(router, turn),
             Step::Unpaged(after) => bulk.scan_unpaged(router.store.state(), after),
             Step::Pages(place, at_least) => {
-                if let Some(part) = bulk.scan_pages(router, flow, depager, place, at_least, turn) {
+                if let Some(part) = bulk.scan_pages(router, depager, place, at_least, turn) {
                     let awaiting_read = &mut self.awaiting_read;
                     return awaiting_read.entry(part).or_default().push(pending);
                 }
             }
-            Step::AfterPages(after) => bulk.scan_after_pages(router, flow, after, turn),
+            Step::AfterPages(after) => bulk.scan_after_pages(router, after, turn),
             Step::Done => {}
         }
         if !pending.bulk.is_done() {

@@ -62,7 +62,6 @@ use hind_model::topology::Topology;
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::failure::Failure;
-use crate::flow_control::FlowControl;
 use crate::history::streams::Streams;
 use crate::keys::ConsumerKey;
 use crate::links::bridge::Bridges;
@@ -159,7 +158,6 @@ impl Management {
 #[derive(Debug)]
 pub(crate) struct Managed<'a> {
     pub router: Router<'a>,
-    pub flow: &'a mut FlowControl,
     pub purges: &'a mut Purges,
     pub deployment: &'a mut Deployment,
     pub deletions: &'a mut AddressDeletions,
@@ -351,7 +349,6 @@ impl Management {
         operation::Call {
             management: self,
             router: managed.router,
-            flow: managed.flow,
             purges: managed.purges,
             deployment: managed.deployment,
             deletions: managed.deletions,

@@ -13,7 +13,6 @@ use super::{Close, Management};
 use crate::address::registry::Address;
 use crate::bindings::delete_address::AddressDeletions;
 use crate::clients::Clients;
-use crate::flow_control::FlowControl;
 use crate::history::streams::Streams;
 use crate::links::bridge::Bridges;
 use crate::links::federation::Sites;
@@ -139,7 +138,6 @@ impl<'a> Arguments<'a> {
 pub struct Call<'a, 't> {
     pub(super) management: &'a mut Management,
     pub(super) router: Router<'a>,
-    pub(super) flow: &'a mut FlowControl,
     pub(super) purges: &'a mut Purges,
     pub(super) deployment: &'a mut Deployment,
     pub(super) deletions: &'a mut AddressDeletions,
@@ -184,7 +182,6 @@ impl Call<'_, '_> {
             router: &self.router,
             bridges: self.bridges,
             sites: self.sites,
-            flow: self.flow,
             transactions: self.transactions,
             store: self.router.store,
             clients: self.router.clients,
@@ -201,7 +198,6 @@ pub struct Look<'a, T: ?Sized> {
     pub(super) router: &'a Router<'a>,
     pub(super) bridges: &'a Bridges,
     pub(super) sites: &'a Sites,
-    pub(super) flow: &'a FlowControl,
     pub(super) transactions: &'a Transactions,
     pub(super) store: &'a Store,
     pub(super) clients: &'a Clients,
@@ -217,7 +213,6 @@ impl<'a, T: ?Sized> Look<'a, T> {
             router: self.router,
             bridges: self.bridges,
             sites: self.sites,
-            flow: self.flow,
             transactions: self.transactions,
             store: self.store,
             clients: self.clients,

@@ -67,7 +67,7 @@ impl Management {
             router: &managed.router,
             bridges: managed.bridges,
             sites: managed.sites,
-            flow: managed.flow,
+
             transactions: managed.transactions,
             store: managed.router.store,
             clients: managed.router.clients,

@@ -10,9 +10,9 @@ use super::request::Reply;
 use crate::clients::callers::Concluded;
 use crate::gate::Gate;
 use crate::routing::Router;
-use crate::routing::send::Sender;
-use crate::turn::Turn;
-use crate::turn::Unit;
+use crate::routing::origin::Custody;
+use crate::routing::sender::Sender;
+use crate::turn::{Turn, Unit};
 
 /// Whether the reply to an operation waits for all that it has changed, in whichever client's name. At a stalled gate, an
 /// operation that only reads does not wait.
@@ -51,12 +51,9 @@ pub(super) fn send_reply(
         ticket: None,
     };
     // Flow control is bypassed: the operator may be about to free space, and must not be blocked by the lack of it.
-    let target = router.locate(from, session, &reply, turn)?;
-    router.accept(
-        Sender::client(from, session),
-        reply,
-        target,
-        Unit::new(),
-        turn,
-    )
+    let sender = Sender {
+        custody: Custody::Admitted,
+        ..Sender::client(from, session)
+    };
+    router.send(&sender, reply, Unit::new(), turn)
 }

@@ -5,19 +5,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
-use hind_model::id::AddressId;
 use hind_model::json::Json;
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use super::operation::{Arguments, Call, Outcome};
-use crate::address::full_policy::Admission;
 use crate::clients::session::{Client, Session};
 use crate::failure::Failure;
-use crate::flow_control::FlowControl;
 use crate::keys::SessionKey;
 use crate::routing::address_stamps::stamp_sent;
-use crate::routing::send::Sender;
-use crate::store::Store;
+use crate::routing::origin::Custody;
+use crate::routing::sender::Sender;
 use crate::turn::Unit;
 
 impl Call<'_, '_> {
@@ -92,29 +89,15 @@ impl Call<'_, '_> {
             &mut send.message,
             wall,
         );
-        let target = router.target(from, session, &send, self.turn)?;
-        if router.clients.caller(from).is_some()
-            && would_block(router.store, self.flow, target.address)
-        {
-            return Err(Refusal::AddressFull(address.into()).into());
+        router.target(from, session, &send, self.turn)?;
+        let mut sender = Sender::client(from, session);
+        if router.clients.caller(from).is_some() {
+            sender.custody = Custody::Query;
         }
         let id = router.store.last_id().0 + 1;
-        router.send_with(
-            self.flow,
-            Sender::client(from, session),
-            send,
-            Unit::new(),
-            self.turn,
-        )?;
+        router.send(&sender, send, Unit::new(), self.turn)?;
         Ok(id.to_string().into())
     }
-}
-
-/// Whether a producer would be blocked. A query has no connection to block, so its message is refused instead.
-fn would_block(store: &Store, flow: &FlowControl, address: AddressId) -> bool {
-    let address = store.address(address);
-    let is_full = |it| matches!(store.admission(it), Admission::Block);
-    flow.is_disk_full() || address.is_some_and(|it| it.shut || is_full(it))
 }
 
 fn properties(headers: &Json) -> hind_model::message::Properties {

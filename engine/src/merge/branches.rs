@@ -14,14 +14,16 @@ use super::Item;
 use super::target::{MergeTarget, release_body, replace_body};
 use crate::fate::Fate;
 use crate::journal::record::merged::Progress;
-use crate::journal::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
+use crate::journal::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record};
 use crate::queue::Place;
-use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::state::State;
 use crate::state::commit_part::{Decision, StoredParts};
 use crate::state::operation::Operation;
 use crate::store::Store;
+use crate::store::commit::Change;
+use crate::store::commit::placement::Placement;
+use crate::store::commit::removal::Removal;
 use crate::transaction::end::undo_operations;
 use crate::turn::{Turn, Unit};
 
@@ -41,6 +43,7 @@ pub(super) struct Branches {
 #[derive(Default)]
 struct Adoption {
     unit: Unit,
+    placements: Vec<Placement>,
     acknowledged: Vec<At>,
 }
 
@@ -101,7 +104,12 @@ impl MergeTarget {
             for (queue, message) in acknowledged {
                 if self.branches.gone.contains(&(queue, message)) {
                     let fate = Fate::Merged;
-                    remove_messages(router.store, None, queue, &[message], fate, true, turn);
+                    router.store.commit_removal(
+                        None,
+                        Removal::Messages(queue, &[message], fate),
+                        true,
+                        turn,
+                    );
                 } else {
                     let operation = Operation::acknowledgement(queue, message);
                     undo_operations(router, None, vec![operation], turn);
@@ -165,13 +173,16 @@ impl MergeTarget {
             }
         }
         let Adoption {
-            mut unit,
+            unit,
+            placements,
             acknowledged,
         } = adoption;
         (*its_id, *its_acknowledged) = (id, acknowledged.clone());
-        unit.push(record);
-        unit.push(self.progress());
-        store.write(None, &unit, true, turn);
+        let mut change = Change::new(None, true);
+        change.write_first(unit);
+        change.place_all(placements);
+        change.write_last([record, self.progress()]);
+        store.commit(change, turn);
         for (queue, message) in acknowledged {
             if let Some(queue) = store.queue_mut(queue) {
                 queue.reserve(message);
@@ -210,13 +221,11 @@ impl MergeTarget {
             return;
         };
         let mut message = (*record.message).clone();
-        message.id = MessageId(store.new_id(turn));
         replace_body(&mut message.body, body);
-        adoption.acknowledged.push((queue, message.id));
-        adoption.unit.push(Record::Message(MessageRecord {
-            message: message.into(),
-            routes: [Route { queue, ..route }].into_iter().collect(),
-        }));
+        let mut copy = Placement::onto(store, message, &[queue], turn).held();
+        (copy.attempts, copy.scheduled) = (route.count, route.scheduled);
+        adoption.acknowledged.push((queue, copy.message.id));
+        adoption.placements.push(copy);
     }
 }
 

@@ -8,11 +8,11 @@ use hind_model::message::Message;
 
 use super::target::MergeTarget;
 use crate::journal::record::MessageRecord;
-use crate::routed::{address_of, duplicate_id};
 use crate::routing::named::reaches;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
 use crate::state::bridge_id_cache::is_bridge_cache;
+use crate::store::duplicate_id::{address_of, duplicate_id};
 
 /// Whether another broker has sent the source a message since the split.
 pub(super) fn has_forwarded(state: &State, highest_id: u64) -> bool {

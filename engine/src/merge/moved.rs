@@ -10,7 +10,6 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
-use smallvec::SmallVec;
 
 use super::Item;
 use super::target::MergeTarget;
@@ -19,11 +18,11 @@ use crate::cluster::notification::Announcement;
 use crate::journal::record::{QueueRecord, Record, RemoteBindingRecord};
 use crate::mqtt::roaming::unwrap_message;
 use crate::mqtt_state::STAGING;
-use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::cluster::reroute::Rerouting;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
+use crate::store::commit::Change;
 use crate::turn::Turn;
 
 /// The source's remote bindings, by the name of the member's store-and-forward queue and the member's id.
@@ -63,27 +62,29 @@ impl MergeTarget {
         }
     }
 
-    /// The copies that replace a message on this queue of the source; `None` unless its destinations have moved.
+    /// Adds the copies that replace a message on this queue of the source; `None` unless its destinations have moved.
     pub(super) fn follow_move(
         &self,
         router: &mut Router<'_>,
         id: QueueId,
         message: &Message,
+        change: &mut Change<'_>,
         turn: &mut Turn<'_>,
-    ) -> Option<SmallVec<[Routed; 1]>> {
+    ) -> Option<()> {
         let queue = self.source_queue(id).filter(|_| !self.parks)?;
         let is_deleted = !self.is_new(queue.id.0)
             && router.store.queue(queue.id).is_none()
             && router.store.queues().named(&queue.name).is_none();
         if is_store_and_forward(router.store.settings(), &queue.name) {
-            return self.follow_member(router, queue, is_deleted, message, turn);
+            return self.follow_member(router, queue, is_deleted, message, change, turn);
         }
         if !is_deleted || queue.routing != RoutingType::Multicast {
             return None;
         }
         let address = &self.addresses.get(&queue.address)?.name;
         let binding = router.cluster.remote_queue(address, &queue.name)?;
-        Some([Routed::to_binding(router, message, binding, turn)?].into())
+        change.place(router.plan_move(message, binding, turn)?);
+        Some(())
     }
 
     /// A member whose queue was deleted here has left. One that the source met during the split may only be out of reach, so its
@@ -94,8 +95,9 @@ impl MergeTarget {
         queue: &QueueRecord,
         has_left: bool,
         message: &Message,
+        change: &mut Change<'_>,
         turn: &mut Turn<'_>,
-    ) -> Option<SmallVec<[Routed; 1]>> {
+    ) -> Option<()> {
         if (router.cluster.members.values()).any(|it| it.queue_name == queue.name) {
             return None;
         }
@@ -107,6 +109,8 @@ impl MergeTarget {
         let state = router.store.state();
         let exists = |it| router.cluster.substitute(state, it, message).is_some();
         let has_moved = has_left || !destinations.is_empty() && destinations.iter().all(exists);
-        has_moved.then(|| Rerouting::default().copies(router, message, &destinations, turn))
+        has_moved.then(|| {
+            Rerouting::default().place_copies(router, message, &destinations, change, turn)
+        })
     }
 }

@@ -24,16 +24,17 @@ use crate::journal::record::{
 };
 use crate::keys::QueuedMessage;
 use crate::queue::Place;
-use crate::queue_operation::remove::{remove_messages, remove_paged};
-use crate::routed::{Routed, address_of};
 use crate::routing::origin::Origin;
-use crate::routing::plan::{Arrival, InHistory, Outcome};
+use crate::routing::plan::{Arrival, Given, InHistory, Outcome, Plan};
 use crate::routing::retain::retain;
 use crate::routing::{Router, Target};
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
 use crate::state::bridge_id_cache::is_bridge_cache;
 use crate::store::Store;
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
+use crate::store::duplicate_id::address_of;
 use crate::turn::{Turn, Unit};
 
 /// The name prefix of queues whose merged messages wait for an operator. The name of the original queue follows.
@@ -208,14 +209,17 @@ impl MergeTarget {
         body: Option<LargeId>,
         turn: &mut Turn<'_>,
     ) {
-        let (name, mut unit) = (Arc::from(address_of(&record.message)), Unit::new());
+        let (name, mut change) = (
+            Arc::from(address_of(&record.message)),
+            Change::new(None, true),
+        );
         let known = router.store.addresses().named(&name);
         let (known, is_stream) = (
             known.map(|it| it.record.id),
             known.is_none_or(|it| it.queues.is_empty()),
         );
         let is_duplicate = self.is_duplicate(router.store.state(), &record.message);
-        let routed = (!is_duplicate && (is_stream || !self.parks)).then(|| {
+        if !is_duplicate && (is_stream || !self.parks) {
             let mut message = (*record.message).clone();
             router.store.keep_identity(&record.message, &mut message);
             replace_body(&mut message.body, body);
@@ -231,23 +235,24 @@ impl MergeTarget {
                 )
             });
             let arrival = Arrival::of(Target::address(address), Origin::Merge);
-            let mut plan = router.plan_onto(message.into(), arrival, Some(parked.as_slice()), turn);
-            // It has had its queues at the source.
+            let mut plan = router.plan_accepted(
+                message.into(),
+                arrival,
+                Given::queues(parked.as_slice()),
+                turn,
+            );
+            // The message has had its queues at the source.
             plan.first.outcome = Outcome::Placed;
             if self.parks {
                 plan.first.history = InHistory::No;
             }
-            router.place(plan, turn)
-        });
-        routed.iter().for_each(|it| it.records(&mut unit));
-        unit.push(self.progress());
-        release_body(router.store, body);
-        router.store.write(None, &unit, true, turn);
-        self.counts.duplicates += u64::from(is_duplicate);
-        if let Some(routed) = routed {
+            router.place(plan, &mut change, turn);
             self.counts.messages += u64::from(is_stream);
-            routed.enqueue(router.store, router.pages, None, turn);
         }
+        change.write_last([self.progress()]);
+        release_body(router.store, body);
+        router.store.commit(change, turn);
+        self.counts.duplicates += u64::from(is_duplicate);
     }
 
     /// Merges a message that only the source has, onto the queues that it was still on there.
@@ -263,58 +268,55 @@ impl MergeTarget {
         let mut message = (*record.message).clone();
         router.store.keep_identity(&record.message, &mut message);
         replace_body(&mut message.body, body);
-        let (mut routes, mut copies) = (Vec::new(), Vec::new());
+        let (mut routes, mut change) = (Vec::new(), Change::new(None, true));
         for route in record.routes.iter().filter(|_| !is_duplicate) {
-            if let Some(moved) = self.follow_move(router, route.queue, &message, turn) {
-                copies.extend(moved);
-            } else if let Some(queue) = self.queue_to_merge(router.store, route.queue, turn) {
+            if self
+                .follow_move(router, route.queue, &message, &mut change, turn)
+                .is_none()
+                && let Some(queue) = self.queue_to_merge(router.store, route.queue, turn)
+            {
                 routes.push(Route { queue, ..*route });
             }
         }
-        let mut unit = Unit::new();
-        copies.iter().for_each(|copy| copy.records(&mut unit));
+
         if !routes.is_empty() {
-            let routed = self.place(router, message, &routes, is_paged, turn);
-            routed.records(&mut unit);
+            let plan = self.plan(router, message, &routes, is_paged, turn);
             let tried = routes.iter().filter(|route| route.count > 0);
-            unit.extend(tried.map(|route| Record::DeliveryCount {
+            change.write_last(tried.map(|route| Record::DeliveryCount {
                 queue: route.queue,
-                message: routed.message.id,
+                message: plan.first.message.id,
                 count: route.count,
             }));
-            copies.push(routed);
+            router.place(plan, &mut change, turn);
         }
-        unit.push(self.progress());
+        change.write_last([self.progress()]);
         release_body(router.store, body);
-        router.store.write(None, &unit, true, turn);
         self.counts.duplicates += u64::from(is_duplicate);
-        self.counts.messages += u64::from(!copies.is_empty());
-        for copy in copies {
-            copy.enqueue(router.store, router.pages, None, turn);
-        }
+        self.counts.messages += u64::from(!change.placements().is_empty());
+        router.store.commit(change, turn);
     }
 
-    /// Places a merged message on local queues; there is at least one.
-    fn place(
+    /// Plans a merged message for local queues; there is at least one.
+    fn plan(
         &self,
         router: &mut Router<'_>,
         message: Message,
         routes: &[Route],
         is_paged: bool,
         turn: &mut Turn<'_>,
-    ) -> Routed {
+    ) -> Plan {
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
         let state = router.store.state();
         let recorded = history_address(state, &message, &queues, is_paged).filter(|_| !self.parks);
         let address = recorded.or_else(|| Some(state.queues().get(queues[0])?.address_id()));
         let arrival = Arrival::of(Target::address(address.unwrap_or_default()), Origin::Merge);
-        let mut plan = router.plan_onto(message.into(), arrival, Some(&queues), turn);
+        let mut plan = router.plan_accepted(message.into(), arrival, Given::queues(&queues), turn);
         plan.first.scheduled = scheduled.unwrap_or(0);
         if recorded.is_none() {
             plan.first.history = InHistory::No;
         }
-        router.place(plan, turn)
+        plan
     }
 
     /// The local queue for a queue of the source. It is created if only the source has it, or if it is an anycast queue. A
@@ -399,7 +401,7 @@ fn remove_consumed(
             return 0;
         }
         let fate = Fate::Merged;
-        remove_messages(store, None, queue, &[message], fate, true, turn);
+        store.commit_removal(None, Removal::Messages(queue, &[message], fate), true, turn);
         return 1;
     };
     let page = store.page(place.page);
@@ -407,17 +409,14 @@ fn remove_consumed(
     if !share.is_some_and(|share| share.pending.contains(place.index)) {
         return 0;
     }
-    let mut unit = Unit::new();
-    remove_paged(
-        store,
-        QueuedMessage::new(queue, message),
+    let mut change = Change::new(None, true);
+    change.remove(Removal::Paged {
+        queued: QueuedMessage::new(queue, message),
         place,
-        None,
-        Fate::Merged,
-        &mut unit,
-        turn,
-    );
-    store.write(None, &unit, true, turn);
+        identity: None,
+        fate: Fate::Merged,
+    });
+    store.commit(change, turn);
     1
 }
 
@@ -473,7 +472,12 @@ fn remove_all_consumed(
         .map(|(id, _)| id)
         .collect();
     gone.sort_unstable();
-    remove_messages(store, None, queue, &gone, Fate::Merged, true, turn);
+    store.commit_removal(
+        None,
+        Removal::Messages(queue, &gone, Fate::Merged),
+        true,
+        turn,
+    );
     gone.len() as u64
 }
 
@@ -506,24 +510,21 @@ fn remove_consumed_pages(
         let consumed = pending.filter(|index| left.is_none_or(|left| !left.contains(*index)));
         gone.extend(consumed.map(|index| PagePlace { page: id, index }));
     }
-    let mut unit = Unit::new();
+    let mut change = Change::new(None, true);
     let mut removed = 0;
     for place in gone {
         let (message, is_delivering) = in_memory.get(&place).copied().unwrap_or_default();
         if !is_delivering {
-            remove_paged(
-                store,
-                QueuedMessage::new(queue, message),
+            change.remove(Removal::Paged {
+                queued: QueuedMessage::new(queue, message),
                 place,
-                None,
-                Fate::Merged,
-                &mut unit,
-                turn,
-            );
+                identity: None,
+                fate: Fate::Merged,
+            });
             removed += 1;
         }
     }
-    store.write(None, &unit, true, turn);
+    store.commit(change, turn);
     removed
 }
 

@@ -8,10 +8,11 @@ use crate::audit_log::messages::audit_acknowledged;
 use crate::clients::Clients;
 use crate::fate::Fate;
 use crate::journal::record::Record;
+use crate::keys::QueuedMessage;
 use crate::queue_operation::packet_id::deliver_reserved;
-use crate::queue_operation::remove::{remove_in_flight, remove_message};
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::removal::Removal;
+use crate::turn::Turn;
 
 const UNKNOWN: Refusal = Refusal::Unknown("packet id");
 
@@ -90,19 +91,19 @@ fn end_packet(
     if store.settings().audit.message {
         audit_acknowledged(store, clients, from, flight.queue, &[flight.message], turn);
     }
-    let mut unit = Unit::new();
     if kept {
-        remove_in_flight(store, flight, &mut unit, turn);
-        unit.push(Record::PacketAcknowledged {
+        let removal = Removal::Packet {
             session: id,
             packet,
             flight,
             received,
-        });
+        };
+        store.commit_removal(Some(from), removal, confirmed, turn);
     } else {
         if is_there {
-            let fate = Fate::Acknowledged;
-            remove_message(store, flight.queue, flight.message, fate, &mut unit, turn);
+            let queued = QueuedMessage::new(flight.queue, flight.message);
+            let removal = Removal::Message(queued, Fate::Acknowledged);
+            store.commit_removal(Some(from), removal, confirmed, turn);
         }
         if let Some(session) = store.client_session_mut(id) {
             match received {
@@ -111,10 +112,7 @@ fn end_packet(
             }
         }
     }
-    if !unit.is_empty() {
-        let sync = confirmed && store.settings().sync_non_transactional;
-        store.write(Some(from), &unit, sync, turn);
-    }
+
     if is_there {
         store.mark_dirty(flight.queue);
     }

@@ -34,7 +34,6 @@ use crate::clients::Clients;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::fate::Fate;
-use crate::flow_control::FlowControl;
 use crate::history::sessions::{is_of_stream, is_read_again};
 use crate::journal::record::{Flight, Record, SignedWill, SubscriptionRecord};
 use crate::keys::{QueuedMessage, SessionKey};
@@ -42,12 +41,11 @@ use crate::mqtt_state::sessions::ClientSession;
 use crate::paging::intake::check_expiry_at;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::is_reserved;
-use crate::queue_operation::purge::purge_returned;
-use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routing::Router;
 use crate::routing::address_stamps::prepare_will;
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::removal::{Removal, purge_returned};
+use crate::turn::Turn;
 
 /// Wills and expired sessions handled in one turn. After a failover, the wills of all clients are due at once.
 const DUE_PER_TURN: usize = 256;
@@ -57,7 +55,6 @@ impl MqttSessions {
     pub(crate) fn client_session(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
         purges: &mut Purges,
         caller: SessionKey,
         command: ClientSessionCommand,
@@ -65,7 +62,7 @@ impl MqttSessions {
     ) {
         let session = caller.session;
         if let ClientSessionCommand::Attach(attach) = command {
-            return self.attach(router, flow, caller.connection, session, *attach, turn);
+            return self.attach(router, caller.connection, session, *attach, turn);
         }
         let client = router.clients.get(caller.connection);
         let Some(id) = client.and_then(|client| client.client_session) else {
@@ -126,7 +123,7 @@ impl MqttSessions {
                         session.will = None;
                     }
                 }
-                self.disconnect_session(router, flow, purges, caller.connection, turn);
+                self.disconnect_session(router, purges, caller.connection, turn);
             }
         }
     }
@@ -134,7 +131,6 @@ impl MqttSessions {
     pub(crate) fn attach(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
         from: ConnectionId,
         session: SessionId,
         attach: Attach,
@@ -171,16 +167,11 @@ impl MqttSessions {
             return self.wait_for_end(router.store, router.clients, id, connect, turn);
         }
         let (ticket, is_clean) = (attach.ticket, attach.clean);
-        match try_attach(router, flow, from, session, attach, turn) {
+        match try_attach(router, from, session, attach, turn) {
             Ok(attached) => {
-                router.cluster.claim_client_id(
-                    router.store,
-                    router.clients,
-                    router.pages,
-                    from,
-                    is_clean,
-                    turn,
-                );
+                router
+                    .cluster
+                    .claim_client_id(router.store, router.clients, from, is_clean, turn);
                 let event = Event::Attached(ticket, Box::new(attached));
                 router.clients.send_event(router.store, from, event, turn);
             }
@@ -196,7 +187,6 @@ impl MqttSessions {
     pub(crate) fn disconnect_session(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
         purges: &mut Purges,
         from: ConnectionId,
         turn: &mut Turn<'_>,
@@ -226,8 +216,8 @@ impl MqttSessions {
         if let Some(left) = left {
             router.store.write(Some(from), &[left], false, turn);
         }
-        run_session_timers(router, flow, id, turn);
-        self.retry_waiting_connects(router, flow, from, turn);
+        run_session_timers(router, id, turn);
+        self.retry_waiting_connects(router, from, turn);
     }
 }
 
@@ -255,7 +245,6 @@ pub(crate) fn admit_connect(
 
 fn try_attach(
     router: &mut Router<'_>,
-    flow: &mut FlowControl,
     from: ConnectionId,
     session: SessionId,
     attach: Attach,
@@ -275,7 +264,7 @@ fn try_attach(
     };
     if let Some(before) = router.store.client_sessions().of_client(&attach.client_id) {
         // Its will or expiry may be due and not handled yet. Resuming it would cancel them.
-        run_session_timers(router, flow, before.id, turn);
+        run_session_timers(router, before.id, turn);
     }
     admit_client_session(router.store, &attach)?;
     if let Some(client) = router.clients.get_mut(from) {
@@ -285,7 +274,7 @@ fn try_attach(
     let before = before.map(|before| before.id);
     if let Some(id) = before {
         if attach.clean {
-            end_client_session(router, flow, id, turn);
+            end_client_session(router, id, turn);
         }
         // The records that ended the old session, or that it resumes from, may not be durable yet.
         router.store.wait_for_everything(from, turn);
@@ -433,7 +422,6 @@ fn release_in_flight(store: &mut Store, id: ClientSessionId, turn: &mut Turn<'_>
 /// Publishes a session's will and ends the session, each if it is due.
 pub(crate) fn run_session_timers(
     router: &mut Router<'_>,
-    flow: &mut FlowControl,
     id: ClientSessionId,
     turn: &mut Turn<'_>,
 ) {
@@ -444,23 +432,19 @@ pub(crate) fn run_session_timers(
     let wall = turn.now.wall;
     let has_come = |at: Option<u64>| at.is_some_and(|at| at <= wall);
     if has_come(will_at) {
-        send_will_of(router, flow, id, turn);
+        send_will_of(router, id, turn);
         router.store.set_session_times(id, None, ends_at);
     }
     if has_come(ends_at) {
-        end_client_session(router, flow, id, turn);
+        end_client_session(router, id, turn);
     }
 }
 
 /// Publishes the wills and ends the sessions that are due.
-pub(crate) fn expire_client_sessions(
-    router: &mut Router<'_>,
-    flow: &mut FlowControl,
-    turn: &mut Turn<'_>,
-) {
+pub(crate) fn expire_client_sessions(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     let sessions = router.store.client_sessions();
     for id in sessions.due(turn.now.wall, DUE_PER_TURN) {
-        run_session_timers(router, flow, id, turn);
+        run_session_timers(router, id, turn);
         if router.store.is_exhausted() {
             return;
         }
@@ -469,13 +453,8 @@ pub(crate) fn expire_client_sessions(
 
 /// Ends a session: publishes a pending will, then deletes the session's queues. If those are too many for one turn, the
 /// session's timer [continues](super::ending).
-fn end_client_session(
-    router: &mut Router<'_>,
-    flow: &mut FlowControl,
-    id: ClientSessionId,
-    turn: &mut Turn<'_>,
-) {
-    send_will_of(router, flow, id, turn);
+fn end_client_session(router: &mut Router<'_>, id: ClientSessionId, turn: &mut Turn<'_>) {
+    send_will_of(router, id, turn);
     if has_surplus(router.store.state(), id) {
         return drop_portion(router, id, turn);
     }
@@ -513,28 +492,27 @@ fn settle_in_flight(store: &mut Store, flight: Flight, turn: &mut Turn<'_>) {
         return;
     };
     if is_reserved(queue, flight) {
-        let mut unit = Unit::new();
-        let fate = Fate::Acknowledged;
-        match flight.place {
+        let (queued, fate) = (
+            QueuedMessage::new(flight.queue, flight.message),
+            Fate::Acknowledged,
+        );
+        let removal = match flight.place {
+            // The message has not been depaged since the broker started.
             Some(place) if queue.entry(flight.message).is_none() => {
-                // It has not been depaged since the broker started.
                 let own = MirrorId {
                     origin: "",
                     id: flight.message.0,
                 };
-                remove_paged(
-                    store,
-                    QueuedMessage::new(flight.queue, flight.message),
+                Removal::Paged {
+                    queued,
                     place,
-                    Some((own, true)),
+                    identity: Some(own),
                     fate,
-                    &mut unit,
-                    turn,
-                );
+                }
             }
-            _ => remove_message(store, flight.queue, flight.message, fate, &mut unit, turn),
-        }
-        store.write(None, &unit, false, turn);
+            _ => Removal::Message(queued, fate),
+        };
+        store.commit_removal(None, removal, false, turn);
     } else if !is_away {
         queue.hold(flight.message);
         store.make_ready(flight.queue, flight.message, turn.now);

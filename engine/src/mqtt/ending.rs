@@ -12,7 +12,6 @@ use super::attach::set_session_timers;
 use super::takeover::WaitingConnect;
 use super::unsubscribe::drop_subscription;
 use crate::clients::Clients;
-use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::state::State;
 use crate::store::Store;
@@ -78,24 +77,12 @@ impl MqttSessions {
     }
 
     /// Retries the CONNECTs that waited for sessions that have ended.
-    pub(crate) fn retry_after_end(
-        &mut self,
-        router: &mut Router<'_>,
-        flow: &mut FlowControl,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(crate) fn retry_after_end(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let ready = self
             .after_end
             .extract_if(.., |(id, _)| has_ended(router.store.state(), *id));
         for (_, connect) in Vec::from_iter(ready) {
-            self.attach(
-                router,
-                flow,
-                connect.from,
-                connect.session,
-                connect.attach,
-                turn,
-            );
+            self.attach(router, connect.from, connect.session, connect.attach, turn);
             router
                 .clients
                 .end_job(router.store, Some(connect.from), turn);

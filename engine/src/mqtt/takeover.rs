@@ -12,7 +12,6 @@ use hind_model::time::Instant;
 
 use super::MqttSessions;
 use crate::clients::Clients;
-use crate::flow_control::FlowControl;
 use crate::keys::SessionKey;
 use crate::queue_operation::Purges;
 use crate::routing::Router;
@@ -107,19 +106,11 @@ impl MqttSessions {
     pub(super) fn retry_waiting_connects(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
         holder: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
         for connect in self.waiting.take(holder) {
-            self.attach(
-                router,
-                flow,
-                connect.from,
-                connect.session,
-                connect.attach,
-                turn,
-            );
+            self.attach(router, connect.from, connect.session, connect.attach, turn);
         }
     }
 
@@ -129,7 +120,6 @@ impl MqttSessions {
     pub(crate) fn expire_takeovers(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
         purges: &mut Purges,
         is_leaving: impl Fn(ConnectionId) -> bool,
         turn: &mut Turn<'_>,
@@ -146,7 +136,7 @@ impl MqttSessions {
                 continue;
             }
             if waiting.iter().any(|connect| connect.attach.take_over) {
-                self.disconnect_session(router, flow, purges, holder, turn);
+                self.disconnect_session(router, purges, holder, turn);
             }
             for connect in waiting {
                 let WaitingConnect { from, attach, .. } = &connect;
@@ -157,14 +147,7 @@ impl MqttSessions {
                         .clients
                         .answer(router.store, *from, ticket, Err(refusal), turn);
                 } else {
-                    self.attach(
-                        router,
-                        flow,
-                        connect.from,
-                        connect.session,
-                        connect.attach,
-                        turn,
-                    );
+                    self.attach(router, connect.from, connect.session, connect.attach, turn);
                 }
             }
         }

@@ -10,6 +10,7 @@ use crate::history::sessions::offset_removal;
 use crate::journal::record::{Record, SubscriptionRecord};
 use crate::queue_operation::Purges;
 use crate::routing::Router;
+use crate::store::causes::Cause;
 use crate::turn::{Turn, Unit};
 
 /// Closes a consumer, and removes its stored subscription.
@@ -36,9 +37,9 @@ pub(super) fn unsubscribe(
 }
 
 /// Deletes the queue of a subscription, unless others share it on some node, and then forgets the subscription.
-pub(crate) fn drop_subscription(
+pub(crate) fn drop_subscription<'a>(
     router: &mut Router<'_>,
-    from: Option<ConnectionId>,
+    cause: impl Into<Cause<'a>> + Copy,
     record: &SubscriptionRecord,
     turn: &mut Turn<'_>,
 ) {
@@ -51,10 +52,10 @@ pub(crate) fn drop_subscription(
             // The remaining consumers have transient sessions, so the queue is deleted with the last of them.
             queue.end_with_last_consumer();
         } else if !(record.shared && router.cluster.begin_drain(router.store, id, turn.now)) {
-            delete_queue(router.store, router.clients, from, id, turn);
+            delete_queue(router.store, router.clients, cause, id, turn);
         }
     }
     let mut unit = Unit::from_iter(offset_removal(router.store.state(), record));
     unit.push(Record::SubscriptionRemoved(record.id));
-    router.store.write(from, &unit, true, turn);
+    router.store.write(cause, &unit, true, turn);
 }

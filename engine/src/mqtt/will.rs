@@ -8,21 +8,16 @@ use hind_model::id::{ClientSessionId, ConnectionId};
 
 use crate::clients::Clients;
 use crate::clients::session::Session;
-use crate::flow_control::FlowControl;
 use crate::journal::record::{Record, SignedWill};
 use crate::routing::Router;
 use crate::routing::address_stamps::stamp_will;
-use crate::routing::send::Sender;
+use crate::routing::origin::Custody;
+use crate::routing::sender::Sender;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// Sends the will of a session, if it has one that has not been sent.
-pub(super) fn send_will_of(
-    router: &mut Router<'_>,
-    flow: &mut FlowControl,
-    id: ClientSessionId,
-    turn: &mut Turn<'_>,
-) {
+pub(super) fn send_will_of(router: &mut Router<'_>, id: ClientSessionId, turn: &mut Turn<'_>) {
     let Some(session) = router.store.client_session_mut(id) else {
         return;
     };
@@ -32,14 +27,7 @@ pub(super) fn send_will_of(
     // Committed with the message, so that the will is published exactly once across crashes.
     let sent = session.logged.then(|| session.left_record());
     let client_id = Arc::clone(&session.client_id);
-    execute_will(
-        router,
-        flow,
-        &will,
-        client_id,
-        sent.into_iter().collect(),
-        turn,
-    );
+    execute_will(router, &will, client_id, sent.into_iter().collect(), turn);
 }
 
 /// Gives the will of a connection the roles that its user has now.
@@ -64,7 +52,6 @@ pub(crate) fn sign_again(
 
 fn execute_will(
     router: &mut Router<'_>,
-    flow: &mut FlowControl,
     signed: &Arc<SignedWill>,
     client_id: Arc<str>,
     unit: Unit,
@@ -91,11 +78,16 @@ fn execute_will(
     };
     let left = unit.clone();
     let session = Session::new(signed.identity.clone(), Some(client_id));
-    router.cluster.mqtt.will_made_at = Some(will.message.timestamp);
+
     let sent = router.on_behalf(session, |router, from, session| {
-        router.send_with(flow, Sender::client(from, session), send, unit, turn)
+        let sender = Sender {
+            custody: Custody::Will,
+            will_made_at: Some(will.message.timestamp),
+            ..Sender::client(from, session)
+        };
+        router.send(&sender, send, unit, turn)
     });
-    router.cluster.mqtt.will_made_at = None;
+
     if sent.is_err() {
         router.store.write(None, &left, true, turn);
     }

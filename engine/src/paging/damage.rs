@@ -12,10 +12,11 @@ use crate::journal::request::{PageRequest, Request};
 use crate::keys::QueuedMessage;
 use crate::notice::Notice;
 use crate::queue::page_cursor::{Place, Purpose};
-use crate::queue_operation::remove::remove_paged;
 use crate::state::State;
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
+use crate::turn::Turn;
 
 impl Depager {
     /// Takes the page in which an intact entry of an unknown format was read. The broker must stop, or it would lose
@@ -72,24 +73,21 @@ pub(super) fn report_lost(
             turn,
         );
     }
-    let mut unit = Unit::new();
+    let mut change = Change::new(None, false);
     for index in lost {
         let place = PagePlace {
             page: page_id,
             index,
         };
         store.mirrors_mut().has_lost_message = true;
-        remove_paged(
-            store,
-            QueuedMessage::new(id, MessageId(0)),
+        change.remove(Removal::Paged {
+            queued: QueuedMessage::new(id, MessageId(0)),
             place,
-            None,
-            Fate::Damaged,
-            &mut unit,
-            turn,
-        );
+            identity: None,
+            fate: Fate::Damaged,
+        });
     }
-    store.write(None, &unit, false, turn);
+    store.commit(change, turn);
 }
 
 fn log_damage(

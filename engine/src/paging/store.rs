@@ -140,6 +140,7 @@ impl PageStore {
     }
 
     /// Blocks a producer if its address is paging or keeps a history, and the backlog of page writes is too large.
+    #[inline]
     pub(crate) fn wait_for_pages(
         &mut self,
         store: &Store,
@@ -148,10 +149,12 @@ impl PageStore {
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        let is_backlogged = self.is_backlogged(store);
+        if self.write_backlog == 0 || !self.is_backlogged(store) {
+            return;
+        }
         let address = store.address(id);
         if let Some(address) = address.filter(|it| {
-            is_backlogged && (it.paging.active || matches!(it.history, HistoryLink::On(_)))
+            it.paging.active || it.pages_by_policy() && matches!(it.history, HistoryLink::On(_))
         }) {
             let name = address.record.name.clone();
             self.blocked.insert(name.clone());

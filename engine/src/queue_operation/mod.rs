@@ -4,7 +4,6 @@
 pub(crate) mod packet_id;
 pub(crate) mod pause;
 pub(crate) mod purge;
-pub(crate) mod remove;
 pub(crate) mod ring;
 pub(crate) mod update;
 

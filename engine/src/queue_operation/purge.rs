@@ -2,13 +2,12 @@
 //! Purges queues, a bounded number of messages per turn.
 
 use hind_model::id::{MessageId, PageId, QueueId};
-use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::ordered::OrderedMap;
 
-use super::remove::{erase_paged, remove_messages};
 use crate::fate::Fate;
-use crate::journal::record::{PagePlace, Record};
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::removal::Removal;
+use crate::turn::Turn;
 
 /// The maximum number of messages that one turn removes, over all queues.
 const PORTION: usize = 2_048;
@@ -48,9 +47,13 @@ impl Purges {
         );
         if only_paged == 0 || !store.purge_for_mirrors(id, last, fate) {
             let places = delivering.iter().filter_map(|(_, place)| *place).collect();
-            purge_pages(store, id, PageId(u64::MAX), &places, turn);
-            // Messages in memory are counted as they are removed.
-            store.count_fate(id, fate, only_paged, turn.now.wall);
+            let pages = Removal::Pages {
+                queue: id,
+                before: PageId(u64::MAX),
+                kept: &places,
+                fate,
+            };
+            store.commit_removal(None, pages, false, turn);
         }
         self.up_to.insert(id, (last, fate));
         if !store.is_exhausted() {
@@ -77,74 +80,8 @@ impl Purges {
                 continue;
             }
             left = left.saturating_sub(portion.len());
-            remove_messages(store, None, id, &portion, fate, false, turn);
+            store.commit_removal(None, Removal::Messages(id, &portion, fate), false, turn);
             self.up_to.insert(id, (up_to, fate));
         }
     }
-}
-
-/// Removes messages that have come back to a `purge-on-no-consumers` queue after its last consumer left, for example by
-/// a rollback.
-pub(crate) fn purge_returned(
-    store: &mut Store,
-    id: QueueId,
-    messages: &[MessageId],
-    turn: &mut Turn<'_>,
-) {
-    let queue = store.queue(id);
-    if queue.is_some_and(|queue| queue.options().purge_on_no_consumers && queue.has_no_consumers())
-    {
-        remove_messages(store, None, id, messages, Fate::Purged, false, turn);
-    }
-}
-
-/// Removes the queue's messages from all pages before `before`, except those at the `kept` places.
-pub(super) fn purge_pages(
-    store: &mut Store,
-    id: QueueId,
-    before: PageId,
-    kept: &OrderedSet<PagePlace>,
-    turn: &mut Turn<'_>,
-) {
-    let Some(queue) = store.queue(id) else {
-        return;
-    };
-    let pages = store.pages().after(queue.address_id(), PageId(0));
-    let with_share = pages.filter(|(page, of)| *page < before && of.left(id) > 0);
-    let pages: Vec<PageId> = with_share.map(|(page, _)| page).collect();
-    for page in pages {
-        let of_page = PagePlace { page, index: 0 }..=PagePlace {
-            page,
-            index: u32::MAX,
-        };
-        if kept.range(of_page).next().is_some() {
-            purge_part_of_page(store, id, page, kept, turn);
-            continue;
-        }
-        let of = store.queue(id);
-        if of.is_some_and(|queue| queue.logs_page(page)) {
-            let record = Record::PagePurged { queue: id, page };
-            store.write(None, &[record], false, turn);
-        }
-        store.purge_page(id, page, turn.storage.live());
-    }
-}
-
-fn purge_part_of_page(
-    store: &mut Store,
-    id: QueueId,
-    page: PageId,
-    kept: &OrderedSet<PagePlace>,
-    turn: &mut Turn<'_>,
-) {
-    let share = store.page(page).and_then(|of| of.share(id));
-    let pending = share.into_iter().flat_map(|share| share.pending.iter());
-    let places = pending.map(|index| PagePlace { page, index });
-    let places: Vec<PagePlace> = places.filter(|place| !kept.contains(place)).collect();
-    let mut unit = Unit::new();
-    for place in places {
-        // If the message is also in memory, the purge of the queue removes that entry.
-        erase_paged(store, id, place, MessageId(0), &mut unit, turn);
-    }
-    store.write(None, &unit, false, turn);
 }

@@ -4,10 +4,10 @@
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::ordered::OrderedSet;
 
-use super::purge::purge_pages;
 use crate::fate::Fate;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
 
 /// After a page was closed, purges from each ring queue the older pages whose messages newer ones have displaced. This
@@ -39,10 +39,13 @@ pub(crate) fn trim_ring_pages(store: &mut Store, address: AddressId, turn: &mut 
             if !has_older || store.purge_for_mirrors(id, last, Fate::Replaced) {
                 continue;
             }
-            let count = store.message_count(id);
-            purge_pages(store, id, before, &kept, turn);
-            let replaced = count.saturating_sub(store.message_count(id));
-            store.count_fate(id, Fate::Replaced, replaced, turn.now.wall);
+            let pages = Removal::Pages {
+                queue: id,
+                before,
+                kept: &kept,
+                fate: Fate::Replaced,
+            };
+            store.commit_removal(None, pages, false, turn);
         }
     }
 }

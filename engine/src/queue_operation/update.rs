@@ -8,6 +8,7 @@ use hind_model::selector::Selector;
 use crate::journal::record::Record;
 use crate::queue::update::QueueUpdate;
 use crate::store::Store;
+use crate::store::causes::Cause;
 use crate::store::facts::Subject;
 use crate::turn::Turn;
 
@@ -29,6 +30,7 @@ pub(crate) fn reset_group(store: &mut Store, id: QueueId, group: Option<&str>) {
 /// See [`Engine::update_queue`](crate::engine::Engine::update_queue).
 pub(crate) fn update_queue(
     store: &mut Store,
+    cause: Cause<'_>,
     id: QueueId,
     update: QueueUpdate,
     turn: &mut Turn<'_>,
@@ -62,7 +64,9 @@ pub(crate) fn update_queue(
         true => store.write(None, &[Record::Queue(record)], true, turn),
         false => store.put_queue(record, false),
     }
-    store.mirrors_mut().announce(Subject::Queue(id), true);
+    store
+        .mirrors_mut()
+        .announce(Subject::Queue(id), true, cause.via);
     store.mark_dirty(id);
     Ok(())
 }

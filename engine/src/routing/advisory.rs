@@ -22,12 +22,11 @@ use crate::clients::Clients;
 use crate::flow_control::address_full::note_dropped;
 use crate::journal::record::{AddressRecord, QueueRecord};
 use crate::keys::ConsumerKey;
-use crate::paging::PageStore;
-use crate::routed::route_onto;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::commit::placement::Placement;
 use crate::store::facts::Binding;
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// A queue with this many messages gets no more advisories. No producer could be slowed down instead.
 const BACKLOG_MAX: u64 = 10_000;
@@ -52,26 +51,25 @@ impl Advisories {
         &mut self,
         store: &mut Store,
         clients: &mut Clients,
-        pages: &mut PageStore,
         from: ConnectionId,
         command: AdvisoryCommand,
         turn: &mut Turn<'_>,
     ) {
         match command {
             AdvisoryCommand::Connection(id, presence) => {
-                self.announce(store, pages, (from, None), presence, turn);
+                self.announce(store, (from, None), presence, turn);
                 self.presences.name_connection(from, id);
             }
             AdvisoryCommand::Consumer(id, presence) => {
                 if clients.queue_of((from, id)).is_some() {
-                    self.announce(store, pages, (from, Some(id)), presence, turn);
+                    self.announce(store, (from, Some(id)), presence, turn);
                 }
             }
             AdvisoryCommand::MarkInternal(id) => mark_internal(store, clients, (from, id)),
             AdvisoryCommand::MarkTemporary(name) => {
                 let queue = store.queues().named(&name);
                 if let Some(queue) = queue.filter(|queue| queue.record().auto_created) {
-                    self.advise_of_temporary(store, pages, queue.id(), turn);
+                    self.advise_of_temporary(store, queue.id(), turn);
                 }
             }
             AdvisoryCommand::Watch(name) => self.temporary.watch(from, name, turn.events),
@@ -88,48 +86,39 @@ impl Advisories {
     pub(crate) fn advise_of_disconnection(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         client: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
         self.temporary.forget(client);
-        self.withdraw(store, pages, (client, None), turn);
+        self.withdraw(store, (client, None), turn);
     }
 
     /// Publishes the end of a consumer, if it was announced.
     pub(crate) fn advise_of_closed_consumer(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
     ) {
-        self.withdraw(store, pages, (key.0, Some(key.1)), turn);
+        self.withdraw(store, (key.0, Some(key.1)), turn);
     }
 
     /// Publishes that a consumer is slow, if it was announced.
     pub(crate) fn advise_of_slow_consumer(
         &self,
         store: &mut Store,
-        pages: &mut PageStore,
         key: ConsumerKey,
         turn: &mut Turn<'_>,
     ) {
         let presence = self.presences.get((key.0, Some(key.1)));
         if let Some(slow) = presence.and_then(|presence| presence.slow.clone()) {
-            publish(store, pages, slow, Some(key.0), turn);
+            publish(store, slow, Some(key.0), turn);
         }
     }
 
     /// Sends the first consumer of a non-durable advisory subscription the connections, consumers and destinations that
     /// exist, as ActiveMQ Classic does.
-    pub(crate) fn replay(
-        &self,
-        store: &mut Store,
-        pages: &mut PageStore,
-        id: QueueId,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(crate) fn replay(&self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
         let queue = store.queue(id).filter(|queue| {
             queue.address_name().starts_with(PREFIX)
                 && !queue.is_durable()
@@ -153,7 +142,7 @@ impl Advisories {
         // One more than fits, so that the loss is logged.
         let all = present.chain(existing).take(BACKLOG_MAX as usize + 1);
         for (advisory, origin) in Vec::from_iter(all) {
-            publish_to(store, pages, &[id], advisory, origin, turn);
+            publish_to(store, &[id], advisory, origin, turn);
         }
     }
 
@@ -161,7 +150,6 @@ impl Advisories {
     pub(super) fn advise_of_temporary(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         id: QueueId,
         turn: &mut Turn<'_>,
     ) {
@@ -177,7 +165,6 @@ impl Advisories {
         if self.temporary.add(kind, &name, turn.events) {
             self.advise_of_destination(
                 store,
-                pages,
                 Destination { kind, name: &name },
                 false,
                 owner,
@@ -190,7 +177,6 @@ impl Advisories {
     pub(super) fn advise_of_queue(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         from: Option<ConnectionId>,
         queue: &Binding,
         is_deleted: bool,
@@ -198,14 +184,13 @@ impl Advisories {
     ) {
         let name = &queue.record.name;
         if is_deleted && let Some(kind) = self.temporary.remove(name, turn.events) {
-            self.advise_of_destination(store, pages, Destination { kind, name }, true, from, turn);
+            self.advise_of_destination(store, Destination { kind, name }, true, from, turn);
         } else if !self.presences.is_empty()
             && let Some(name) = queue_destination(store.state(), &queue.record, &queue.address)
                 .filter(|_| queue.is_durable)
         {
             self.advise_of_destination(
                 store,
-                pages,
                 Destination {
                     kind: ReplyKind::Queue,
                     name: &name,
@@ -221,7 +206,6 @@ impl Advisories {
     pub(super) fn advise_of_address(
         &self,
         store: &mut Store,
-        pages: &mut PageStore,
         from: Option<ConnectionId>,
         address: &AddressRecord,
         is_deleted: bool,
@@ -230,7 +214,6 @@ impl Advisories {
         if is_topic(store.state(), address) {
             self.advise_of_destination(
                 store,
-                pages,
                 Destination {
                     kind: ReplyKind::Topic,
                     name: &address.name,
@@ -245,7 +228,6 @@ impl Advisories {
     fn advise_of_destination(
         &self,
         store: &mut Store,
-        pages: &mut PageStore,
         destination: Destination<'_>,
         is_deleted: bool,
         from: Option<ConnectionId>,
@@ -257,7 +239,7 @@ impl Advisories {
         {
             let advisory =
                 self.destination_advisory(destination.kind, destination.name, is_deleted, from);
-            publish(store, pages, advisory, from, turn);
+            publish(store, advisory, from, turn);
         }
     }
 
@@ -306,33 +288,20 @@ impl Advisories {
     fn announce(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         subject: Subject,
         presence: Box<Presence>,
         turn: &mut Turn<'_>,
     ) {
-        self.withdraw(store, pages, subject, turn);
+        self.withdraw(store, subject, turn);
         let opened = presence.opened.clone();
         self.presences.insert(subject, presence);
-        publish(
-            store,
-            pages,
-            self.counted(subject, opened),
-            Some(subject.0),
-            turn,
-        );
+        publish(store, self.counted(subject, opened), Some(subject.0), turn);
     }
 
-    fn withdraw(
-        &mut self,
-        store: &mut Store,
-        pages: &mut PageStore,
-        subject: Subject,
-        turn: &mut Turn<'_>,
-    ) {
+    fn withdraw(&mut self, store: &mut Store, subject: Subject, turn: &mut Turn<'_>) {
         if let Some(presence) = self.presences.remove(subject) {
             let closed = self.counted(subject, presence.closed);
-            publish(store, pages, closed, Some(subject.0), turn);
+            publish(store, closed, Some(subject.0), turn);
         }
     }
 
@@ -351,7 +320,6 @@ impl Advisories {
 
 fn publish(
     store: &mut Store,
-    pages: &mut PageStore,
     advisory: Message,
     origin: Option<ConnectionId>,
     turn: &mut Turn<'_>,
@@ -359,13 +327,12 @@ fn publish(
     let addresses = store.addresses().matching(&advisory.address);
     let addresses = addresses.filter(|address| address.record.name.starts_with(PREFIX));
     let queues = Vec::from_iter(addresses.flat_map(|address| &address.queues).copied());
-    publish_to(store, pages, &queues, advisory, origin, turn);
+    publish_to(store, &queues, advisory, origin, turn);
 }
 
 /// Puts an advisory on those of the queues that accept it and have room.
 fn publish_to(
     store: &mut Store,
-    pages: &mut PageStore,
     queues: &[QueueId],
     mut advisory: Message,
     origin: Option<ConnectionId>,
@@ -393,11 +360,8 @@ fn publish_to(
     if chosen.is_empty() {
         return;
     }
-    let routed = route_onto(store, advisory, &chosen, 0, turn);
-    let mut unit = Unit::new();
-    routed.records(&mut unit);
-    store.write(None, &unit, false, turn);
-    routed.enqueue(store, pages, None, turn);
+    let placement = Placement::onto(store, advisory, &chosen, turn);
+    store.commit_placement(placement, false, turn);
 }
 
 fn mark_internal(store: &mut Store, clients: &Clients, key: ConsumerKey) {

@@ -9,12 +9,12 @@ use hind_model::id::{AddressId, QueueId};
 use super::Router;
 use super::cluster::remote_address::has_remote_queues;
 use crate::address::registry::Address;
-use crate::bindings::queue_json::is_auto_delete;
 use crate::bindings::{delete_address, delete_queue};
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::queue_json::is_auto_delete;
 use crate::turn::Turn;
 
 /// The most deletions of each kind that [`AutoDeleted`] remembers.

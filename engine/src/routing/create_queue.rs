@@ -106,7 +106,7 @@ impl Router<'_> {
             end_with_connection(self.store, self.clients, from, id);
             self.own
                 .advisories
-                .advise_of_temporary(self.store, self.pages, id, turn);
+                .advise_of_temporary(self.store, id, turn);
             let opened = self.clients.session_mut(from, session);
             if opened.is_some_and(|session| session.identity.is_member) {
                 reserve_for_feed(self.store, id);

@@ -12,7 +12,7 @@ use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::properties::{
-    ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, BRIDGED, FEDERATED_FROM, MOVED, ROUTE_TO, ROUTED_ANYCAST,
+    ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, FEDERATED_FROM, MOVED, ROUTE_TO, ROUTED_ANYCAST,
     SCALE_DOWN_TO, is_forwarding_header,
 };
 use hind_model::message::{Message, PropertiesBuilder, Value};
@@ -21,19 +21,17 @@ use hind_model::site::LinkStamp;
 
 use super::cluster::delivery_count;
 use super::cluster::relay::{relay, relayed_from};
-use super::named::{Named, ids_in, reaches};
-use super::origin::Origin;
+use super::named::{ids_in, reaches};
+use super::origin::{Duplicates, Origin};
+use super::plan::Plan;
 use super::plan::choose::takes;
-use super::send::Sender;
+use super::sender::Sender;
 use super::target::check_sender;
 use super::undelivered::{Undeliverable, dead_copy_of};
 use super::{Router, Target, bridge_id, link_id};
-use crate::address::full_policy::Verdict;
 use crate::bindings::ensure_address;
-use crate::clients::session::role::Role;
 use crate::cluster::Cluster;
 use crate::fate::DeadReason;
-use crate::flow_control::FlowControl;
 use crate::incident::Incident;
 use crate::journal::record::Record;
 use crate::keys::SessionKey;
@@ -41,6 +39,8 @@ use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::chosen::Named;
+use crate::store::commit::Change;
 use crate::turn::{Turn, Unit};
 
 /// Whether a message must pass through this module.
@@ -49,25 +49,18 @@ pub(crate) fn has_headers(message: &Message) -> bool {
     message.properties.has_name(is_forwarding_header)
 }
 
-/// Whether a bridge has sent the message, and keeps it if it is refused.
-pub(crate) fn is_bridged(message: &Message) -> bool {
-    let marks = [BRIDGE_DUPLICATE_ID, BRIDGED].map(str::as_bytes);
-    message.properties.has_name(|name| marks.contains(&name))
-}
-
 /// Checks, routes and stores a message that [`has_headers`] and is not part of a transaction. The reply to a duplicate waits
 /// until the original is durable.
 pub(crate) fn receive(
     router: &mut Router<'_>,
-    flow: &mut FlowControl,
-    from: ConnectionId,
-    session: SessionId,
+    mut sender: Sender<'_>,
     mut send: Send,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
+    let Sender { from, session, .. } = sender;
     check_sender(router.store, router.clients, from, session, &send)?;
     if LinkStamp::of(&send.message).is_some() {
-        return receive_from_site(router, flow, SessionKey::new(from, session), send, turn);
+        return receive_from_site(router, sender, send, turn);
     }
     let Some(unit) = bridge_id::remember(
         router.store,
@@ -81,19 +74,12 @@ pub(crate) fn receive(
         router.store.wait_for_everything(from, turn);
         return Ok(());
     };
-    let has_name = |name| send.message.properties.get(name).is_some();
-    let mut sender = Sender::of(router.clients, from, session);
-    if router.clients.role(from) != Role::Node
-        && is_bridged(&send.message)
-        && !has_name(ROUTE_TO)
-        && !has_name(SCALE_DOWN_TO)
-    {
+    if sender.origin == Origin::Bridge {
         check_routing_type(router, &send)?;
-        sender.origin = Origin::Bridge;
     }
     if !router.clients.acts_as_member(router.store, from, session) {
         restrict(router.store.state(), &mut send.message, true);
-        return router.send_with(flow, sender, send, unit, turn);
+        return router.send(&sender, send, unit, turn);
     }
     if let Some(source) = relayed_from(router.store.settings(), &send.message) {
         relay(router, from, &send.message, source, unit, turn);
@@ -102,7 +88,7 @@ pub(crate) fn receive(
     sender.attempts = delivery_count::arriving(router.store, &send.message);
     sender.is_moved = send.message.properties.get(MOVED).is_some();
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
-        return router.send_with(flow, sender, send, unit, turn);
+        return router.send(&sender, send, unit, turn);
     };
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
@@ -122,37 +108,21 @@ pub(crate) fn receive(
     };
     if router.store.drops(address) {
         let named = ids_in(&send.message, ROUTE_TO).unwrap_or_default();
-        (router.cluster).announce_dropping(router.store, router.pages, &named, turn);
+        (router.cluster).announce_dropping(router.store, &named, turn);
     }
-    FlowControl::check_reject_threshold(
-        router.store,
-        router.clients,
-        from,
-        &send.message,
-        address,
-    )?;
-    match flow.admit(
-        router.store,
-        router.clients,
-        router.pages,
-        from,
-        address,
-        turn,
-    )? {
-        Verdict::Drop => router.store.write(Some(from), &unit, true, turn),
-        Verdict::Accept => router.accept(sender, send, Target::address(address), unit, turn)?,
-    }
-    Ok(())
+    // The first node has checked the producer's duplicate id.
+    sender.duplicates = Duplicates::Remember;
+    router.send_to(Target::address(address), &sender, send, unit, turn)
 }
 
 /// As [`receive`], for a message that has a [`LinkStamp`].
 fn receive_from_site(
     router: &mut Router<'_>,
-    flow: &mut FlowControl,
-    caller: SessionKey,
+    mut sender: Sender<'_>,
     mut send: Send,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
+    let caller = SessionKey::new(sender.from, sender.session);
     let stamp = LinkStamp::of(&send.message).ok_or(Refusal::Unknown("stamp of a link"))?;
     let Some(unit) = link_id::remember(
         router.store,
@@ -166,16 +136,13 @@ fn receive_from_site(
         return Ok(());
     };
     // Far from the end of the range, to which redelivery adds.
-    let sender = Sender {
-        attempts: stamp.attempts.min(u32::MAX / 2),
-        ..Sender::of(router.clients, caller.connection, caller.session)
-    };
+    sender.attempts = stamp.attempts.min(u32::MAX / 2);
     set_headers(&mut send.message, None, false);
     if send.message.durable {
-        return router.send_with(flow, sender, send, unit, turn);
+        return router.send(&sender, send, unit, turn);
     }
     // A restart loses the message, so its id needs no journal.
-    router.send_with(flow, sender, send, Unit::new(), turn)?;
+    router.send(&sender, send, Unit::new(), turn)?;
     for record in &unit {
         match record {
             Record::DuplicateId(_) => router.store.apply(record, turn.storage.live()),
@@ -197,7 +164,14 @@ fn check_routing_type(router: &Router<'_>, send: &Send) -> Result<(), Refusal> {
     let (name, settings) = (&address.record.name, &address.settings);
     let is_dead_lettered =
         settings.send_to_dla_on_no_route && settings.dead_letter_address.is_some();
-    match is_dead_lettered || !router.own.diverts.of(name).is_empty() {
+    match is_dead_lettered
+        || router
+            .own
+            .diverts
+            .of(name)
+            .iter()
+            .any(|it| it.accepts(&send.message))
+    {
         true => Ok(()),
         false => Err(Refusal::RoutingTypeMismatch(Arc::clone(name))),
     }
@@ -426,7 +400,7 @@ fn substitute(
         routing,
         ..send.clone()
     };
-    let target = router.locate(from, session, &send, turn).ok()?;
+    let target = router.target(from, session, &send, turn).ok()?;
     let queues = router.store.address(target.address)?.queues.iter();
     let queues = queues.filter(|id| target.queue.is_none_or(|only| only == **id));
     let queues = queues.filter_map(|id| router.store.queue(*id));
@@ -438,7 +412,7 @@ fn substitute(
 fn address_of(router: &mut Router<'_>, message: &Message, turn: &mut Turn<'_>) -> AddressId {
     let name = split_fqqn(&message.address).0;
     router
-        .decide(turn, |view| view.bound_address(name))
+        .decide(None, turn, |view| view.bound_address(name))
         .unwrap_or_else(|| {
             ensure_address(
                 router.store,
@@ -456,7 +430,7 @@ fn dead_letter(
     router: &mut Router<'_>,
     from: ConnectionId,
     send: &Send,
-    mut unit: Unit,
+    unit: Unit,
     turn: &mut Turn<'_>,
 ) {
     let name = split_fqqn(&send.message.address).0;
@@ -471,7 +445,7 @@ fn dead_letter(
         router.plan_undelivered(copy, target, address, turn)
     });
     count_unrouted(router.store, &message, turn.now.wall);
-    let Some(plan) = plan.filter(|it| it.first.has_destination()) else {
+    let Some(plan) = plan.filter(Plan::is_placed) else {
         router.store.count_dropped(|it| &mut it.dead);
         let last = router.clients.get_mut(from).map(|it| &mut it.last_dropped);
         if let Some(last) = last.filter(|last| last.as_deref() != Some(name)) {
@@ -480,10 +454,9 @@ fn dead_letter(
         }
         return router.store.write(Some(from), &unit, true, turn);
     };
-    let routed = router.place(plan, turn);
-    routed.records(&mut unit);
-    router.store.write(Some(from), &unit, true, turn);
-    routed.enqueue(router.store, router.pages, Some(from), turn);
+    let mut change = Change::new(Some(from), true);
+    change.write_first(unit);
+    router.commit(plan, change, turn);
 }
 
 /// Counts a forwarded message whose queues are gone or no longer take it.

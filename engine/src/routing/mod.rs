@@ -8,12 +8,12 @@ pub(crate) mod bridge_id;
 pub(crate) mod classic_schedule;
 pub(crate) mod cluster;
 mod create_queue;
+mod decide;
 pub(crate) mod deploy;
 mod divert;
 pub(crate) mod fan_out;
 pub(crate) mod forwarded;
 mod link_id;
-pub(crate) mod mirror;
 pub(crate) mod named;
 pub(crate) mod notification;
 mod on_behalf;
@@ -29,6 +29,7 @@ mod resource;
 pub(crate) mod retain;
 pub(crate) mod retroactive;
 pub(crate) mod send;
+pub(crate) mod sender;
 pub(crate) mod stamp;
 pub(crate) mod standby;
 pub(crate) mod target;
@@ -43,6 +44,7 @@ use hind_model::id::{AddressId, QueueId};
 use crate::address::divert::Diverts;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
+use crate::flow_control::FlowControl;
 use crate::paging::PageStore;
 use crate::store::Store;
 use advisory::Advisories;
@@ -62,6 +64,7 @@ pub(crate) struct Router<'a> {
     pub clients: &'a mut Clients,
     pub pages: &'a mut PageStore,
     pub cluster: &'a mut Cluster,
+    pub flow: &'a mut FlowControl,
     pub own: &'a mut RoutingState,
 }
 
@@ -121,6 +124,7 @@ impl Router<'_> {
             clients: self.clients,
             pages: self.pages,
             cluster: self.cluster,
+            flow: self.flow,
             own: self.own,
         }
     }

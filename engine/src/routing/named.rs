@@ -8,12 +8,9 @@ use hind_model::address::name::split_fqqn;
 use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_model::message::properties::{ROUTE_TO, Value, is_forwarding_header};
-use smallvec::SmallVec;
 
 use crate::settings::ClusteredSettings;
-
-/// The queue ids in a [`ROUTE_TO`] property.
-pub(crate) type Named = SmallVec<[QueueId; 4]>;
+use crate::store::chosen::Named;
 
 /// Whether `address` is the message's, or a wildcard address that matches it.
 pub(crate) fn reaches(settings: &ClusteredSettings, message: &Message, address: &str) -> bool {

@@ -17,11 +17,10 @@ use crate::cluster::notification::{CONSUMER_CREATED, TYPE};
 use crate::cluster::outbound::cluster_name;
 use crate::keys::ConsumerKey;
 use crate::notice::Notice;
-use crate::routing::origin::Origin;
-use crate::routing::plan::Arrival;
 use crate::store::Store;
+use crate::store::commit::Change;
 use crate::store::facts::{Binding, Subscriber};
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// The acceptor factory class by which management consoles recognise a TCP acceptor.
 pub(crate) const FACTORY: &str =
@@ -252,15 +251,8 @@ impl Router<'_> {
         message.priority = 0;
         message.timestamp = wall;
         message.properties = properties.finish();
-        let routed = self.route(
-            message.into(),
-            Arrival::of(Target::address(address), Origin::Broker),
-            turn,
-        );
-        let mut unit = Unit::new();
-        routed.records(&mut unit);
-        self.store.write(None, &unit, false, turn);
-        routed.enqueue(self.store, self.pages, None, turn);
+        let plan = self.plan_own(message, Target::address(address), turn);
+        self.commit(plan, Change::new(None, false), turn);
     }
 }
 

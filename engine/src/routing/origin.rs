@@ -32,6 +32,46 @@ pub(crate) enum Origin {
     Merge,
 }
 
+/// Who still has a message if its plan is refused. That decides which obstacles refuse the plan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Custody {
+    /// A producer, which gets the error. All policies apply as they are configured.
+    Producer,
+    /// A producer without a connection that could be blocked: a management query.
+    Query,
+    /// The session of a will, which the disk has already. Only the policies of addresses apply.
+    Will,
+    /// The source of a link, which has confirmed the message. A plan that would lose the message is refused.
+    Link,
+    /// The queue from which an operator moves the message. A plan that would lose the message is refused.
+    Operator,
+    /// Another node, a transaction or a management reply. The policies do not apply, and only a missing anycast queue refuses the plan.
+    Admitted,
+    /// The broker alone, so the plan is never refused.
+    Broker,
+}
+
+impl Custody {
+    /// Whether the message is being sent for the first time at this site.
+    pub const fn is_producer(self) -> bool {
+        matches!(self, Self::Producer | Self::Query | Self::Will | Self::Link)
+    }
+
+    /// Whether an anycast destination without a queue refuses the message.
+    pub const fn needs_queue(self) -> bool {
+        self.is_producer() || matches!(self, Self::Admitted)
+    }
+}
+
+/// What the cache of an address does with a message's duplicate id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Duplicates {
+    /// A message with a known id is discarded, and a new id is remembered.
+    Discard,
+    Remember,
+    Ignore,
+}
+
 /// What a full address does with a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum WhenFull {

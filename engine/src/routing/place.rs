@@ -1,313 +1,79 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Carries out a [`Plan`]: creates what it needs, and reserves the places of the message and its copies.
+//! Turns an admitted [`Plan`] into the placements of a [`Change`], and applies its back-pressure.
 
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::event::Refusal;
-use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
-use hind_model::message::Message;
-use hind_model::security::permissions::Permission;
+use hind_model::id::{AddressId, ConnectionId};
+use hind_model::site::mirror::Traits;
 
 use super::Router;
 use super::cluster::forward::route_forwards;
-use super::origin::{Origin, WhenFull};
-use super::plan::groups::is_grouped;
-use super::plan::naming::{Requested, Requester};
-use super::plan::view::{Creation, Creator, View};
-use super::plan::{
-    Advances, Arrival, Copied, Hop, InHistory, NotCopied, Outcome, Plan, Planner, prepare,
-};
-use crate::bindings::{MissingQueue, auto_create_queue, create_broker_queue, ensure_address};
-use crate::clients::session::role::Role;
+use super::origin::{Recorded, WhenFull};
+use super::plan::{Advances, Arrival, Hop, InHistory, NotCopied, Outcome, Plan, is_read_as_stream};
+use crate::address::full_policy::Admission;
 use crate::flow_control::address_full::note_dropped;
 use crate::incident::Incident;
-use crate::keys::SessionKey;
 use crate::notice::Notice;
 use crate::plugin_log::log_routed;
-use crate::routed::{Routed, duplicate_record};
-use crate::routing::mirror::mirror_message;
 use crate::store::Store;
+use crate::store::chosen::Chosen;
+use crate::store::commit::Change;
+use crate::store::commit::mirror_send::MirroredSend;
+use crate::store::commit::placement::{Placement, Release, WhenPaged};
+use crate::store::duplicate_id::SeenId;
 use crate::turn::Turn;
 
 impl Router<'_> {
+    /// Adds the leaves of a plan to a change, which must be committed. The round robins advance, so that a further plan for the same
+    /// change follows this one.
     #[inline]
-    pub(crate) fn view(&self) -> View<'_> {
-        View::new(
-            self.store,
-            self.clients,
-            self.pages,
-            self.cluster,
-            &self.own.diverts,
-        )
-    }
-
-    #[inline]
-    pub(super) fn view_for(&self, client: SessionKey) -> View<'_> {
-        let mut view = self.view();
-        view.requester = Some(Requester::Connected(client));
-        view
-    }
-
-    /// The result of `decide`, after all addresses and queues that it needs have been created.
-    ///
-    /// # Errors
-    /// Those of `decide`, or the session may not create one of them.
-    pub(crate) fn decide_for<T>(
-        &mut self,
-        client: SessionKey,
-        turn: &mut Turn<'_>,
-        decide: impl Fn(&mut View<'_>) -> Result<T, Refusal>,
-    ) -> Result<T, Refusal> {
-        loop {
-            let mut view = self.view_for(client);
-            let result = decide(&mut view);
-            let Some(creations) = view.into_creations() else {
-                return result;
-            };
-            for creation in creations {
-                self.create_for(client, creation, turn)?;
-                self.follow_retroactive(turn);
-            }
-        }
-    }
-
-    /// Resolves an address and the routing type to use on it: the requested one, or else the address's own. Creates the
-    /// address or adds the routing type if settings and permissions allow it.
-    pub(crate) fn address_for_use(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        name: &Arc<str>,
-        routing: Option<RoutingType>,
-        turn: &mut Turn<'_>,
-    ) -> Result<(AddressId, RoutingType), Refusal> {
-        self.decide_for(SessionKey::new(from, session), turn, |view| {
-            view.address_for_use(name, routing)
-        })
-    }
-
-    /// The queue that an FQQN names, created if settings and permissions allow it. A new multicast queue gets `filter`.
-    pub(crate) fn queue_by_fqqn(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        fqqn: &str,
-        routing: Option<RoutingType>,
-        filter: &str,
-        turn: &mut Turn<'_>,
-    ) -> Result<QueueId, Refusal> {
-        self.decide_for(SessionKey::new(from, session), turn, |view| {
-            view.queue_by_fqqn(fqqn, routing, filter)
-        })
-    }
-
-    /// As [`Self::decide_for`], where only the broker creates.
-    pub(crate) fn decide<T>(
-        &mut self,
-        turn: &mut Turn<'_>,
-        decide: impl Fn(&mut View<'_>) -> T,
-    ) -> T {
-        loop {
-            let mut view = self.view();
-            let result = decide(&mut view);
-            let Some(creations) = view.into_creations() else {
-                return result;
-            };
-            creations.into_iter().for_each(|it| self.create(it, turn));
-        }
-    }
-
-    fn create_for(
-        &mut self,
-        caller: SessionKey,
-        creation: Creation,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        match creation {
-            Creation::Address {
-                name,
-                routing,
-                creator: Creator::Client,
-            } => {
-                self.clients.authorize(
-                    self.store,
-                    caller.connection,
-                    caller.session,
-                    Permission::CreateAddress,
-                    &name,
-                )?;
-                ensure_address(
-                    self.store,
-                    Some(caller.connection),
-                    &name,
-                    &[routing],
-                    true,
-                    turn,
-                );
-            }
-            Creation::Queue {
-                address,
-                name,
-                routing,
-                filter,
-                creator: Creator::Client,
-            } => {
-                let requested = Requested {
-                    address: &address,
-                    name: &name,
-                    routing,
-                };
-                self.check_queue_name(caller, requested)?;
-                let id = self
-                    .store
-                    .addresses()
-                    .id(&address)
-                    .ok_or(Refusal::AddressMissing(address))?;
-                auto_create_queue(
-                    self.store,
-                    self.clients,
-                    caller,
-                    MissingQueue {
-                        name,
-                        address: id,
-                        routing,
-                        filter: &filter,
-                    },
-                    turn,
-                )?;
-            }
-            creation => self.create(creation, turn),
-        }
-        Ok(())
-    }
-
-    #[cold]
-    fn create(&mut self, creation: Creation, turn: &mut Turn<'_>) {
-        match creation {
-            Creation::Address { name, routing, .. } => {
-                ensure_address(self.store, None, &name, &[routing], true, turn);
-            }
-            Creation::Remote(name) => self.cluster.adopt_address(self.store, &name, turn),
-            Creation::Bound(name) => {
-                let id = ensure_address(
-                    self.store,
-                    None,
-                    &name,
-                    &[RoutingType::Multicast],
-                    true,
-                    turn,
-                );
-                if let Some(address) = self.store.address_mut(id) {
-                    address.unused_since = Some(turn.now.wall);
-                }
-            }
-            Creation::Queue {
-                address,
-                name,
-                routing,
-                filter,
-                ..
-            } => {
-                // An earlier creation may have caused this one, through a divert of notifications or a retroactive address.
-                let address = self.store.addresses().id(&address);
-                if let Some(address) =
-                    address.filter(|_| self.store.queues().named(&name).is_none())
-                {
-                    create_broker_queue(self.store, address, &name, routing, &filter, turn);
-                }
-            }
-        }
-        self.follow_retroactive(turn);
-    }
-
-    /// Assigns an id to a message, and plans its destinations. The plan must be placed or dropped before anything else changes.
-    #[inline]
-    pub(crate) fn plan(
-        &mut self,
-        message: Arc<Message>,
-        arrival: Arrival,
-        turn: &mut Turn<'_>,
-    ) -> Plan {
-        self.plan_onto(message, arrival, None, turn)
-    }
-
-    /// As [`Self::plan`]. With `queues`, another broker has chosen them.
-    pub(crate) fn plan_onto(
-        &mut self,
-        mut message: Arc<Message>,
-        mut arrival: Arrival,
-        queues: Option<&[QueueId]>,
-        turn: &mut Turn<'_>,
-    ) -> Plan {
-        let matches = self.own.fan_outs.take_matches(arrival.from, &message);
-        let id = MessageId(self.store.new_id(turn));
-        let settings = self
-            .store
-            .address(arrival.target.address)
-            .map(|it| &*it.settings);
-        let own = Arc::make_mut(&mut message);
-        own.id = id;
-        // Before a bridge's header is removed, because the producer's id does not count beside that.
-        let duplicate = duplicate_record(self.store.settings(), own)
-            .filter(|_| arrival.origin.leaves_duplicate_id());
-        let named = prepare(own, id, settings, arrival, turn.now.wall);
-        if (named.is_some() || !self.cluster.members.is_empty())
-            && matches!(arrival.origin, Origin::Client | Origin::Federation)
-            && arrival
-                .from
-                .is_some_and(|from| self.clients.role(from) == Role::Node)
-        {
-            arrival.origin = Origin::Node;
-        }
-        if is_grouped(self.store.settings(), &message) {
-            self.cluster.check_decider();
-        }
-        loop {
-            let mut planner = Planner::new(self.view(), turn.now);
-            let first = planner.route(
-                message,
-                arrival,
-                named.as_deref().or(queues),
-                matches.as_ref(),
-            );
-            let Planner { view, advances, .. } = planner;
-            let has_missed_cache = view.has_missed_cache.get();
-            let Some(creations) = view.into_creations() else {
-                if has_missed_cache {
-                    cache_reach(self.store, &first);
-                }
-                return Plan {
-                    first,
-                    duplicate,
-                    advances,
-                };
-            };
-            message = first.message;
-            creations.into_iter().for_each(|it| self.create(it, turn));
-        }
-    }
-
-    /// Plans and places a message. The caller commits its [records](Routed::records), and then [enqueues](Routed::enqueue) it.
-    #[inline]
-    pub(crate) fn route(
-        &mut self,
-        message: Arc<Message>,
-        arrival: Arrival,
-        turn: &mut Turn<'_>,
-    ) -> Routed {
-        let plan = self.plan(message, arrival, turn);
-        self.place(plan, turn)
-    }
-
-    /// Reserves the places of a plan's messages. The caller must commit their [records](Routed::records).
-    #[inline]
-    pub(crate) fn place(&mut self, plan: Plan, turn: &mut Turn<'_>) -> Routed {
+    pub(crate) fn place(&mut self, mut plan: Plan, change: &mut Change<'_>, turn: &mut Turn<'_>) {
         self.advance(&plan.advances, turn);
-        let mut routed = self.place_hop(plan.first, turn);
-        routed.duplicate = plan.duplicate;
-        routed
+        self.place_hop(&mut plan.first, plan.duplicate, plan.attempts, change, turn);
+    }
+
+    /// Commits a change with one more plan.
+    #[inline]
+    pub(crate) fn commit(&mut self, plan: Plan, mut change: Change<'_>, turn: &mut Turn<'_>) {
+        self.place(plan, &mut change, turn);
+        self.store.commit(change, turn);
+    }
+
+    /// Blocks a producer for the limits that its plan has met. The message itself is stored.
+    pub(super) fn hold_back(&mut self, from: ConnectionId, hop: &Hop, turn: &mut Turn<'_>) {
+        let address = hop.arrival.target.address;
+        if hop.limits.disk == Admission::Block {
+            self.flow
+                .block_for_disk(self.store.state(), self.clients, from, address, turn);
+        }
+        match hop.limits.address {
+            Admission::Accept => {
+                self.pages
+                    .wait_for_pages(self.store, self.clients, from, address, turn)
+            }
+            Admission::Block => self
+                .flow
+                .block(self.store, self.clients, from, address, turn),
+            Admission::Drop | Admission::Refuse => {}
+        }
+        for next in hop.next_hops() {
+            self.hold_back(from, next, turn);
+        }
+    }
+
+    /// Blocks a connection while the disk lags behind the pages of these queues.
+    pub(crate) fn wait_for_pages(
+        &mut self,
+        from: ConnectionId,
+        queues: &Chosen,
+        turn: &mut Turn<'_>,
+    ) {
+        for address in &queues.addresses {
+            self.pages
+                .wait_for_pages(self.store, self.clients, from, *address, turn);
+        }
     }
 
     #[inline]
@@ -339,23 +105,57 @@ impl Router<'_> {
         if !advances.namesakes.is_empty() || !advances.groups.is_empty() {
             self.cluster.advance_namesakes(&advances.namesakes);
             self.cluster
-                .assign_groups(self.store, self.pages, &advances.groups, turn);
+                .assign_groups(self.store, &advances.groups, turn);
         }
     }
 
-    fn place_hop(&mut self, mut hop: Hop, turn: &mut Turn<'_>) -> Routed {
-        let (Arrival { target, origin, .. }, mut others) = (hop.arrival, Vec::new());
-        if origin.is_sent() && !self.store.plugins().is_empty() {
-            let is_dead_letter = hop.copies.last().is_some_and(|it| it.divert.is_none());
-            log_routed(
-                self.store,
-                hop.message.id,
-                !is_dead_letter && hop.has_destination(),
-                turn,
-            );
+    fn place_hop(
+        &mut self,
+        hop: &mut Hop,
+        duplicate: Option<SeenId>,
+        attempts: u32,
+        change: &mut Change<'_>,
+        turn: &mut Turn<'_>,
+    ) {
+        let Arrival { target, origin, .. } = hop.arrival;
+        let history = match hop.history {
+            InHistory::No => None,
+            InHistory::Archived | InHistory::Stream => {
+                self.pages.history_place(self.store, target.address, turn)
+            }
+        };
+        count(self.store, hop, history.is_some(), turn);
+        if !hop.is_ignored() {
+            if origin.is_sent() && !self.store.plugins().is_empty() {
+                let has_queue = hop.outcome == Outcome::Placed && hop.dead_letter().is_none();
+                log_routed(self.store, hop.message.id, has_queue, turn);
+            }
+            let mut placement =
+                Placement::new(Arc::clone(&hop.message), std::mem::take(&mut hop.queues));
+            if self.store.mirrors().is_on() && origin.is_mirrored() {
+                placement.mirrored = Some(mirrored(self.store, hop, history.is_some()));
+            }
+            if origin.when_full() == WhenFull::Page {
+                placement.paging = WhenPaged::WhenFull;
+            }
+            if hop.is_gradual {
+                placement.release = Release::Gradual;
+            }
+            (placement.scheduled, placement.attempts) = (hop.scheduled, attempts);
+            (placement.duplicate, placement.history) = (duplicate, history);
+            placement.may_be_staged = true;
+            change.place(placement);
         }
-        for copy in std::mem::take(&mut hop.copies) {
-            others.extend(self.place_copy(copy, turn));
+        for copy in &mut hop.copies {
+            match &mut copy.hop {
+                Ok(next) => self.place_hop(next, None, 0, change, turn),
+                Err(NotCopied::Missing(routing)) => {
+                    if let Some(address) = self.store.addresses().id(split_fqqn(&copy.to).0) {
+                        note_unrouted(self.store, address, *routing, false, turn);
+                    }
+                }
+                Err(NotCopied::Passed) => {}
+            }
         }
         if !hop.nodes.is_empty() {
             let nodes = std::mem::take(&mut hop.nodes);
@@ -365,86 +165,52 @@ impl Router<'_> {
                 hop.arrival,
                 nodes,
                 hop.scheduled,
-                &mut others,
+                change,
                 turn,
             );
         }
-        let history = match hop.history {
-            InHistory::No => None,
-            InHistory::Archived | InHistory::Stream => {
-                self.pages.history_place(self.store, target.address, turn)
-            }
-        };
-        count(self.store, &hop, history.is_some(), turn);
-        if self.store.mirrors().is_on() && origin.is_mirrored() {
-            mirror_message(
-                self.store,
-                self.pages,
-                &hop,
-                history.is_some(),
-                &mut others,
-                turn,
-            );
-        }
-        let mut chosen = hop.queues;
-        chosen.is_moved = origin.when_full() == WhenFull::Page;
-        chosen.leave_out_settled(self.store.queues());
-        chosen.stage(self.store);
-        Routed {
-            paged: chosen.take_paged(self.store, turn),
-            message: hop.message,
-            logged: chosen.logged,
-            volatile: chosen.volatile,
-            scheduled: hop.scheduled,
-            attempts: 0,
-            duplicate: None,
-            history,
-            diverted: others,
-        }
-    }
-
-    fn place_copy(&mut self, copy: Copied, turn: &mut Turn<'_>) -> Option<Routed> {
-        match copy.hop {
-            Ok(hop) => return Some(self.place_hop(hop, turn)),
-            Err(NotCopied::Missing(routing)) => {
-                let address = self.store.addresses().id(split_fqqn(&copy.to).0)?;
-                note_unrouted(self.store, address, routing, false, turn);
-            }
-            Err(NotCopied::Passed) => {}
-            Err(NotCopied::Full(address)) => {
-                note_dropped(self.store, address, Some(self.store.fill(address)), turn)
-            }
-        }
-        None
     }
 }
 
-/// Lets the next plans for these addresses find their queues at once.
-#[cold]
-fn cache_reach(store: &mut Store, hop: &Hop) {
-    store.reach(hop.arrival.target.address);
-    for copy in hop.copies.iter().filter_map(|it| it.hop.as_ref().ok()) {
-        cache_reach(store, copy);
+/// `is_recorded`: the history of the address gets the message.
+fn mirrored(store: &Store, hop: &Hop, is_recorded: bool) -> MirroredSend {
+    let Arrival { target, origin, .. } = hop.arrival;
+    MirroredSend {
+        address: target.address,
+        is_exact: hop.is_exact,
+        is_for_history: hop.history == InHistory::Stream
+            || is_recorded && is_read_as_stream(store, split_fqqn(&hop.message.address).0),
+        traits: Traits::default()
+            .with(Traits::UNRECORDED, origin.recorded() == Recorded::Never)
+            .with(Traits::DUPLICATE_ID, origin.leaves_duplicate_id()),
     }
 }
 
-/// Counts a message at its address. `is_kept`: a history has it.
+/// Counts a message at its address. As in Artemis, a diverted message counts as routed. `is_kept`: a history has the message.
 #[inline]
-fn count(store: &mut Store, hop: &Hop, is_kept: bool, turn: &mut Turn<'_>) {
+pub(super) fn count(store: &mut Store, hop: &Hop, is_kept: bool, turn: &mut Turn<'_>) {
     let id = hop.arrival.target.address;
     if hop.is_taken {
         store.count_incident(id, Incident::Diverted, turn.now.wall);
     }
-    match hop.outcome {
-        Outcome::Placed => store
+    let is_diverted = || {
+        hop.copies
+            .iter()
+            .any(|it| it.divert.is_some() && it.hop.is_ok())
+    };
+    if hop.outcome == Outcome::Duplicate {
+        store.count_incident(id, Incident::Duplicate, turn.now.wall);
+    } else if hop.is_dropped {
+        let fill = (hop.limits.disk != Admission::Drop).then(|| store.fill(id));
+        note_dropped(store, id, fill, turn);
+    } else if hop.outcome == Outcome::Placed && hop.dead_letter().is_none() || is_diverted() {
+        store
             .address_mut(id)
             .into_iter()
-            .for_each(|it| it.routed += 1),
-        Outcome::Dropped => note_dropped(store, id, Some(store.fill(id)), turn),
-        Outcome::NoDestination => {
-            let is_expected = is_kept || hop.message.published.is_some();
-            note_unrouted(store, id, hop.arrival.routing, is_expected, turn);
-        }
+            .for_each(|it| it.routed += 1);
+    } else {
+        let is_expected = is_kept || hop.message.published.is_some();
+        note_unrouted(store, id, hop.arrival.routing, is_expected, turn);
     }
 }
 

@@ -55,7 +55,7 @@ impl Router<'_> {
                 if !before.as_ref().is_some_and(|it| it.multicast) {
                     self.own
                         .advisories
-                        .advise_of_address(self.store, self.pages, from, &record, false, turn);
+                        .advise_of_address(self.store, from, &record, false, turn);
                 }
                 if before.is_none() {
                     report_address(self, &record, true, turn);
@@ -65,29 +65,28 @@ impl Router<'_> {
                 report_address(self, &record, false, turn);
                 self.own
                     .advisories
-                    .advise_of_address(self.store, self.pages, from, &record, true, turn);
+                    .advise_of_address(self.store, from, &record, true, turn);
             }
             Fact::QueueCreated { queue, from, .. } => {
                 self.notify_of_binding(&queue, true, turn);
                 self.cluster
-                    .announce_binding(self.store, self.pages, &queue, BINDING_ADDED, turn);
+                    .announce_binding(self.store, &queue, BINDING_ADDED, turn);
                 self.cluster.note_local_change(queue.record.id, false);
                 self.own
                     .advisories
-                    .advise_of_queue(self.store, self.pages, from, &queue, false, turn);
+                    .advise_of_queue(self.store, from, &queue, false, turn);
             }
             Fact::QueueChanged(id) => {
                 self.cluster.note_local_change(id, false);
                 self.cluster
-                    .announce_queue(self.store, self.pages, id, BINDING_UPDATED, turn);
+                    .announce_queue(self.store, id, BINDING_UPDATED, turn);
             }
             Fact::QueueDeleted { queue, from } => {
                 self.notify_of_binding(&queue, false, turn);
                 self.own
                     .advisories
-                    .advise_of_queue(self.store, self.pages, from, &queue, true, turn);
-                self.cluster
-                    .announce_removal(self.store, self.pages, &queue, turn);
+                    .advise_of_queue(self.store, from, &queue, true, turn);
+                self.cluster.announce_removal(self.store, &queue, turn);
                 self.cluster
                     .note_deleted_local_queue(self.store, &queue.record.name);
                 self.cluster.forget_member_of(queue.record.id);
@@ -97,14 +96,12 @@ impl Router<'_> {
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CREATED, turn);
                 }
-                self.own
-                    .advisories
-                    .replay(self.store, self.pages, queue, turn);
+                self.own.advisories.replay(self.store, queue, turn);
             }
             Fact::ConsumerClosed(key, subscriber) => {
                 self.own
                     .advisories
-                    .advise_of_closed_consumer(self.store, self.pages, key, turn);
+                    .advise_of_closed_consumer(self.store, key, turn);
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CLOSED, turn);
                 }
@@ -128,7 +125,7 @@ impl Router<'_> {
         self.cluster
             .note_local_change(queue, kind == CONSUMER_CLOSED);
         self.cluster
-            .announce_consumer(self.store, self.pages, subscriber, kind, turn);
+            .announce_consumer(self.store, subscriber, kind, turn);
         self.notify_of_consumer(key, subscriber, kind, turn);
     }
 }

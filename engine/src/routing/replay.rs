@@ -10,18 +10,19 @@ use hind_model::event::Refusal;
 use hind_model::id::AddressId;
 use hind_model::message::{Message, Value, properties};
 
+use super::Router;
 use super::address_stamps::stamp_copy;
 use super::origin::Origin;
-use super::plan::Arrival;
-use super::{Router, Target};
+use super::plan::{Arrival, Given, Hop};
 use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
 use crate::audit_log::messages::audit_sent;
 use crate::failure::Failure;
 use crate::keys::SessionKey;
-use crate::routed::address_of;
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::Change;
+use crate::store::duplicate_id::address_of;
+use crate::turn::Turn;
 
 /// Where the messages of a replay come from and go to.
 #[derive(Debug)]
@@ -92,7 +93,7 @@ impl ReplayRoute {
             upload: None,
             ticket: None,
         };
-        let target = match router.target(caller.connection, caller.session, &send, turn) {
+        let target = match router.usable_target(caller.connection, caller.session, &send, turn) {
             // The one queue that this message was sent to is gone, which says nothing about the others.
             Err(Refusal::QueueMissing(_)) if is_kept => return Ok(Replayed::Unrouted),
             target => target?,
@@ -100,39 +101,37 @@ impl ReplayRoute {
         if !was_bound && !is_bound(router) {
             return Err(no_queue(address));
         }
-        if let Some(full) = full_address(router, target, &send, turn) {
-            return Ok(Replayed::Full(full));
-        }
+
         // To another address, a replay is a send like any other.
         let origin = if is_own {
             Origin::Replay
         } else {
             Origin::Client
         };
-        let plan = router.plan(
-            send.message,
-            Arrival {
-                target,
-                routing,
-                from: None,
-                origin,
-            },
-            turn,
-        );
-        let (mut unit, is_queued) = (Unit::new(), plan.first.has_destination());
-        let routed = router.place(plan, turn);
-        routed.records(&mut unit);
-        router.store.write(None, &unit, true, turn);
+        let arrival = Arrival {
+            routing,
+            ..Arrival::of(target, origin)
+        };
+        let plan = router.plan_accepted(send.message, arrival, Given::default(), turn);
+        let store = &*router.store;
+        let mut full = |hop: &Hop| {
+            let address = store.address(hop.arrival.target.address)?;
+            is_full(store, address).then_some(address.record.id)
+        };
+        if let Some(full) = plan.first.find_map(&mut full) {
+            return Ok(Replayed::Full(full));
+        }
+        let is_queued = plan.is_placed();
         if router.store.settings().audit.message {
             audit_sent(
                 router.store,
                 router.clients,
                 caller.connection,
-                &routed.message,
+                &plan.first.message,
                 turn,
             );
         }
-        routed.enqueue(router.store, router.pages, None, turn);
+        router.commit(plan, Change::new(None, true), turn);
         Ok(match is_queued {
             true => Replayed::Queued,
             false => Replayed::Unrouted,
@@ -162,25 +161,6 @@ impl ReplayRoute {
             None => asked.filter(|_| *address == *self.source).or(Some(Anycast)),
         }
     }
-}
-
-/// The first full address among the target and those that diverts forward the message to.
-fn full_address(
-    router: &mut Router<'_>,
-    target: Target,
-    send: &Send,
-    turn: &mut Turn<'_>,
-) -> Option<AddressId> {
-    let judges = router.decide(turn, |view| {
-        view.judges(&send.message, target, send.routing)
-    });
-    let mut all = std::iter::once(target.address).chain(judges.unwrap_or_default().forwarding);
-    all.find(|id| {
-        router
-            .store
-            .address(*id)
-            .is_some_and(|it| is_full(router.store, it))
-    })
 }
 
 fn asked_routing(message: &Message) -> Option<RoutingType> {

@@ -8,12 +8,13 @@ use hind_model::id::MessageId;
 use hind_model::message::Message;
 
 use super::Router;
+use super::plan::Plan;
 use super::undelivered::{Undeliverable, copy_of};
 use crate::cluster::Cluster;
 use crate::cluster::retained::{date_will, remember_expiry, supersede};
 use crate::journal::record::{MessageRecord, Record};
-use crate::routed::Routed;
 use crate::store::Store;
+use crate::store::commit::Change;
 use crate::turn::{Turn, Unit};
 
 /// The maximum number of retained messages that one scan expires.
@@ -30,11 +31,6 @@ pub(crate) fn retain(store: &Store, cluster: &Cluster, mut message: Arc<Message>
         return;
     }
     if !cluster.members.is_empty() {
-        if let Some(made_at) = cluster.mqtt.will_made_at
-            && !date_will(store.state(), &mut message, made_at)
-        {
-            return;
-        }
         supersede(store.state(), &mut message, unit);
     }
     if message.body.is_empty() {
@@ -48,6 +44,19 @@ pub(crate) fn retain(store: &Store, cluster: &Cluster, mut message: Arc<Message>
     }));
 }
 
+/// [`retain`] for the will of a client that connected at `made_at`.
+pub(super) fn retain_will(
+    store: &Store,
+    cluster: &Cluster,
+    mut will: Arc<Message>,
+    made_at: u64,
+    unit: &mut Unit,
+) {
+    if cluster.members.is_empty() || date_will(store.state(), &mut will, made_at) {
+        retain(store, cluster, will, unit);
+    }
+}
+
 /// Moves one portion of expired retained messages to their expiry addresses, or drops them. Returns whether there may be more.
 pub(crate) fn expire_retained(router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
     let expired = router
@@ -56,23 +65,23 @@ pub(crate) fn expire_retained(router: &mut Router<'_>, turn: &mut Turn<'_>) -> b
         .expired(turn.now.wall, EXPIRY_PORTION);
     for id in &expired {
         let (copy, mut unit) = (expired_copy(router, *id, turn), Unit::new());
-        if let Some(copy) = &copy {
-            copy.records(&mut unit);
-        }
+
         unit.push(Record::RetainedRemoved(*id));
         if !router.cluster.members.is_empty() {
             remember_expiry(router.store, *id, &mut unit, turn);
         }
-        router.store.write(None, &unit, copy.is_some(), turn);
-        if let Some(copy) = copy {
-            copy.enqueue(router.store, router.pages, None, turn);
+        let mut change = Change::new(None, copy.is_some());
+        change.write_last(unit);
+        if let Some(plan) = copy {
+            router.place(plan, &mut change, turn);
         }
+        router.store.commit(change, turn);
     }
     expired.len() == EXPIRY_PORTION
 }
 
-/// Routes the copy for the expiry address. Other nodes and a mirror's standby leave that to the broker of the publisher.
-fn expired_copy(router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) -> Option<Routed> {
+/// Plans the copy for the expiry address. Other nodes and a mirror's standby leave that to the broker of the publisher.
+fn expired_copy(router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) -> Option<Plan> {
     let message = Arc::clone(router.store.retained().get(id)?);
     if message.published.as_ref().is_some_and(|it| it.stored)
         || router.store.mirrors().standby.is_some()
@@ -86,6 +95,5 @@ fn expired_copy(router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) -> 
     // Artemis keeps the message on this queue.
     let queue = format!("$sys.mqtt.retain.{address}");
     let copy = copy_of(&message, Some(&queue), Some(turn.now.wall));
-    let plan = router.plan_undelivered(copy, target, name, turn);
-    Some(router.place(plan, turn))
+    Some(router.plan_undelivered(copy, target, name, turn))
 }

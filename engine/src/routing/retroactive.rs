@@ -18,10 +18,10 @@ use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
 use crate::journal::record::Record;
 use crate::queue::QueueUpdate;
 use crate::queue_operation::update::update_queue;
-use crate::routing::origin::Origin;
-use crate::routing::plan::Arrival;
 use crate::state::State;
-use crate::turn::{Turn, Unit};
+use crate::store::causes::Cause;
+use crate::store::commit::Change;
+use crate::turn::Turn;
 
 /// The default of `internal-naming-prefix`. Up to 0.4.0, the internal resources had it whatever the setting was.
 const DEFAULT_PREFIX: &str = "$.artemis.internal.";
@@ -142,7 +142,7 @@ fn deploy_ring(
                 ..QueueUpdate::default()
             };
             // The queue has no consumers, so the update cannot be refused.
-            let _ = update_queue(router.store, id, update, turn);
+            let _ = update_queue(router.store, Cause::default(), id, update, turn);
             id
         }
         None => {
@@ -207,15 +207,8 @@ pub(crate) fn copy_retroactive(router: &mut Router<'_>, turn: &mut Turn<'_>) {
             continue;
         }
         let queue = Some(kept.queue);
-        let routed = router.route(
-            message.into(),
-            Arrival::of(Target { address, queue }, Origin::Broker),
-            turn,
-        );
-        let mut unit = Unit::new();
-        routed.records(&mut unit);
-        router.store.write(None, &unit, false, turn);
-        routed.enqueue(router.store, router.pages, None, turn);
+        let plan = router.plan_own(message, Target { address, queue }, turn);
+        router.commit(plan, Change::new(None, false), turn);
     }
     if !kept.messages.is_empty() {
         router.own.retroactive.push_back(kept);

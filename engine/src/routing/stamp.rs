@@ -12,6 +12,7 @@ use smallvec::SmallVec;
 
 use super::Target;
 use super::forwarded::has_headers;
+use super::sender::Sender;
 use crate::clients::Clients;
 use crate::store::Store;
 
@@ -34,11 +35,11 @@ pub(crate) fn stamp(
     store: &Store,
     clients: &Clients,
     mut message: Arc<Message>,
-    from: ConnectionId,
-    session: SessionId,
+    sender: &Sender<'_>,
     target: Target,
     wall: u64,
 ) -> Arc<Message> {
+    let Sender { from, session, .. } = *sender;
     if target.queue.is_some() && clients.role_of(from, session).moves_to_queues() {
         // The link has named the queue. Consumers must see the address that the producer has used.
         Arc::make_mut(&mut message).address = split_fqqn(&message.address).0.into();

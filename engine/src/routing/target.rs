@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The destination of a send: found or auto-created, and refused if an anycast message would find no queue there.
+//! The destination of a send: authorised, and found or auto-created.
+
+use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
@@ -8,6 +10,8 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, SessionId};
 use hind_model::security::permissions::Permission;
 
+use super::origin::{Custody, Origin};
+use super::plan::{Arrival, Given};
 use super::stamp::has_validated_user;
 use super::{Router, Target};
 use crate::clients::Clients;
@@ -19,11 +23,10 @@ use crate::store::Store;
 use crate::turn::Turn;
 
 impl Router<'_> {
-    /// Finds or creates the address and queue that a client sends to.
+    /// Authorises a send, and finds or creates its address and queue.
     ///
     /// # Errors
-    /// Those of [`Self::locate`]; or the destination is anycast and has neither a queue nor a divert, so that the message
-    /// would be confirmed and lost.
+    /// The user may not send there, or the destination is missing and may not be created.
     pub(crate) fn target(
         &mut self,
         from: ConnectionId,
@@ -42,9 +45,7 @@ impl Router<'_> {
             return Ok(Target { address, queue });
         }
         let target = self.find_or_create(from, session, send, turn)?;
-        if self.view().would_lose(target, send.routing) && self.own.diverts.of(name).is_empty() {
-            return Err(Refusal::AddressMissing(name.clone()));
-        }
+
         if target.queue.is_none()
             && let Some(client) = self.clients.get_mut(from)
         {
@@ -53,19 +54,40 @@ impl Router<'_> {
         Ok(target)
     }
 
-    /// Like [`Self::target`], for a message that cannot be refused any more. Without a queue it is counted as unrouted.
+    /// [`Router::target`] before the messages are known, for an upload or a replay.
     ///
     /// # Errors
-    /// The user may not send there, or the destination is missing and may not be created.
-    pub(crate) fn locate(
+    /// Also if every message would be refused for want of a queue.
+    pub(crate) fn usable_target(
         &mut self,
         from: ConnectionId,
         session: SessionId,
-        send: &Send,
+        probe: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<Target, Refusal> {
-        check_sender(self.store, self.clients, from, session, send)?;
-        self.find_or_create(from, session, send, turn)
+        let target = self.target(from, session, probe, turn)?;
+        if !self.view().has_diverts(target) {
+            self.check_queue(target, probe, turn)?;
+        }
+        Ok(target)
+    }
+
+    /// Refuses a send whose anycast queue is missing, unless its plan has another destination.
+    pub(crate) fn check_queue(
+        &mut self,
+        target: Target,
+        send: &Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        if self.view().lacks_queue(target, send.routing) {
+            let arrival = Arrival {
+                routing: send.routing,
+                custody: Custody::Admitted,
+                ..Arrival::of(target, Origin::Client)
+            };
+            self.plan(Arc::clone(&send.message), arrival, Given::default(), turn)?;
+        }
+        Ok(())
     }
 
     fn find_or_create(

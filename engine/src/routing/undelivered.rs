@@ -10,7 +10,7 @@ use hind_model::message::{BrokerValue, Message, properties};
 
 use super::address_stamps::stamp_copy;
 use super::origin::Origin;
-use super::plan::{Arrival, Plan};
+use super::plan::{Arrival, Given, Plan};
 use super::{Router, Target};
 use crate::fate::DeadReason;
 use crate::queue::Queue;
@@ -65,21 +65,25 @@ impl Router<'_> {
     /// Plans a copy for the dead-letter or expiry address of that name, without a routing type.
     pub(crate) fn plan_undelivered(
         &mut self,
-        mut copy: Message,
+        copy: Message,
         target: Target,
         name: Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Plan {
+        let copy = self.readdress(copy, name, turn.now.wall);
+        self.plan_accepted(
+            copy,
+            Arrival::of(target, Origin::DeadLetter),
+            Given::default(),
+            turn,
+        )
+    }
+
+    /// Gives a copy another address, and the stamps of that address.
+    pub(crate) fn readdress(&self, mut copy: Message, name: Arc<str>, wall: u64) -> Arc<Message> {
         let origin = std::mem::replace(&mut copy.address, name);
-        stamp_copy(
-            self.store,
-            self.clients,
-            &origin,
-            None,
-            &mut copy,
-            turn.now.wall,
-        );
-        self.plan(copy.into(), Arrival::of(target, Origin::DeadLetter), turn)
+        stamp_copy(self.store, self.clients, &origin, None, &mut copy, wall);
+        copy.into()
     }
 
     /// The dead-letter or expiry destination with its configured name. Creates what the settings ask for.
@@ -91,7 +95,7 @@ impl Router<'_> {
         cause: Undeliverable,
         turn: &mut Turn<'_>,
     ) -> Option<(Target, Arc<str>)> {
-        let target = self.decide(turn, |view| {
+        let target = self.decide(None, turn, |view| {
             view.undelivered_target(settings, message, from_address, cause)
         })?;
         Some((target, cause.address(settings)?.into()))

@@ -2,11 +2,53 @@
 //! What each connection has caused, and so must wait for: journal records, and the events of a synchronous mirror.
 
 use hind_model::id::{ConnectionId, MessageId};
+use hind_model::site::mirror::Traits;
 use hind_model::time::Instant;
 
 use super::Store;
 use crate::journal::Position;
 use crate::turn::Turn;
+
+/// What has caused a change of the store.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cause<'a> {
+    /// The connection whose next replies wait for the change.
+    pub client: Option<ConnectionId>,
+    /// The node whose mirror has sent the event. The effects of the event do not return there.
+    pub via: Option<&'a str>,
+    /// The traits of that event.
+    pub traits: Traits,
+    /// The address of an expired message, if each site makes its own copy for the expiry address.
+    pub expired_at: Option<&'a str>,
+}
+
+impl<'a> Cause<'a> {
+    /// An event from the mirror of this node.
+    pub fn mirror(node: &'a str) -> Self {
+        Self {
+            via: Some(node),
+            ..Self::default()
+        }
+    }
+
+    /// The same cause, with a connection that waits for the change.
+    pub const fn awaited_by(self, client: ConnectionId) -> Self {
+        Self {
+            client: Some(client),
+            ..self
+        }
+    }
+}
+
+impl From<Option<ConnectionId>> for Cause<'_> {
+    #[inline]
+    fn from(client: Option<ConnectionId>) -> Self {
+        Self {
+            client,
+            ..Self::default()
+        }
+    }
+}
 
 /// The latest record and the latest event that a connection has caused.
 #[derive(Clone, Copy, Debug, Default)]
@@ -68,15 +110,19 @@ impl Store {
         self.known_position(client).unwrap_or(Position(0))
     }
 
-    /// Makes a client's next replies wait for the event that its command has caused.
-    #[cold]
-    pub(super) fn claim_mirror_event(&mut self, client: ConnectionId, since: Instant) {
-        if self
-            .mirrors
-            .sources
-            .iter()
-            .all(|it| it.connection != Some(client))
-            && let Some(event) = self.mirrors.unclaimed.take()
+    /// Makes a client's next replies wait for the event that it has caused, if the mirror is synchronous. The mirror of another
+    /// broker never waits: two of them would wait for each other.
+    pub(super) fn await_event(
+        &mut self,
+        cause: &Cause<'_>,
+        source: usize,
+        event: MessageId,
+        since: Instant,
+    ) {
+        let sources = &self.mirrors.sources;
+        if let Some(client) = cause.client.filter(|_| cause.via.is_none())
+            && sources[source].is_sync
+            && sources.iter().all(|it| it.connection != Some(client))
             && let Some(caused) = self.causes.get_mut(&client)
         {
             caused.event = Some(MirrorWait { event, since });

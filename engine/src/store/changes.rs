@@ -4,10 +4,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use hind_model::event::Event;
 use hind_model::id::{
-    AddressId, ClientSessionId, ConnectionId, LargeId, MessageId, PacketId, PageId, PreparedId,
-    QueueId,
+    AddressId, ClientSessionId, LargeId, MessageId, PacketId, PageId, PreparedId, QueueId,
 };
 use hind_model::message::Message;
 use hind_model::settings::ClusterSettings;
@@ -16,15 +14,14 @@ use super::Store;
 use crate::address::histories::History;
 use crate::address::pages::{Page, Unwritten};
 use crate::address::registry::Address;
-use crate::fate::Fate;
 use crate::incident::Incident;
 use crate::journal::record::{
-    HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, Route, SubscriptionRecord,
+    HistoryId, HistoryPlace, Mark, PagePlace, QueueRecord, Record, SubscriptionRecord,
 };
 use crate::journal::{Liveness, Position};
 use crate::mqtt_state::sessions::ClientSession;
+use crate::queue::Queue;
 use crate::queue::dispatch::{Dispatched, RoundLimits};
-use crate::queue::{Entry, Queue};
 use crate::settings::reload::Reloadable;
 use crate::state::operation::Operation;
 use crate::turn::Turn;
@@ -40,22 +37,6 @@ impl Store {
         self.state.follow(record, live);
     }
 
-    /// See [`State::put_on`](super::state::State::put_on).
-    pub(crate) fn put_on(
-        &mut self,
-        queue: QueueId,
-        message: &Arc<Message>,
-        attempts: u32,
-        scheduled: u64,
-    ) {
-        self.state.put_on(queue, message, attempts, scheduled);
-    }
-
-    /// See [`State::take_off`](super::state::State::take_off).
-    pub(crate) fn take_off(&mut self, queue: QueueId, message: MessageId) -> Option<Entry> {
-        self.state.take_off(queue, message)
-    }
-
     /// See [`State::put_queue`](super::state::State::put_queue).
     pub(crate) fn put_queue(&mut self, record: QueueRecord, durable: bool) {
         self.state.put_queue(record, durable);
@@ -64,32 +45,6 @@ impl Store {
     /// See [`State::put_stream`](super::state::State::put_stream).
     pub(crate) fn put_stream(&mut self, queue: Queue) {
         self.state.put_stream(queue);
-    }
-
-    /// See [`State::remove_queue`](super::state::State::remove_queue).
-    pub(crate) fn remove_queue(&mut self, id: QueueId, live: &mut Liveness) {
-        self.state.remove_queue(id, live);
-    }
-
-    /// See [`State::acknowledge_paged`](super::state::State::acknowledge_paged).
-    pub(crate) fn acknowledge_paged(
-        &mut self,
-        queue: QueueId,
-        place: PagePlace,
-        message: MessageId,
-        live: &mut Liveness,
-    ) {
-        self.state.acknowledge_paged(queue, place, message, live);
-    }
-
-    /// See [`State::begin_arrival`](super::state::State::begin_arrival).
-    pub(crate) fn begin_arrival(&mut self, message: &Arc<Message>, scheduled: u64) {
-        self.state.begin_arrival(message, scheduled);
-    }
-
-    /// See [`State::end_arrival`](super::state::State::end_arrival).
-    pub(crate) fn end_arrival(&mut self, id: MessageId) {
-        self.state.end_arrival(id);
     }
 
     /// See [`State::clear_deleted_backlog`](super::state::State::clear_deleted_backlog).
@@ -166,11 +121,6 @@ impl Store {
         self.state.take_unneeded_bodies()
     }
 
-    /// See [`State::unlog`](super::state::State::unlog).
-    pub(crate) fn unlog(&mut self, queue: QueueId, message: MessageId, live: &mut Liveness) {
-        self.state.unlog(queue, message, live);
-    }
-
     /// See [`Queues::get_mut`](super::state::Queues::get_mut).
     #[inline]
     pub(crate) fn queue_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
@@ -181,20 +131,6 @@ impl Store {
     #[inline]
     pub(crate) fn stream_queue_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
         self.state.queues.stream_mut(id)
-    }
-
-    /// See [`Queues::count_fate`](super::state::Queues::count_fate).
-    pub(crate) fn count_fate(&mut self, id: QueueId, fate: Fate, count: u64, wall: u64) {
-        self.state.queues.count_fate(id, fate, count, wall);
-        // A purge of pages names none of its messages.
-        let mut sources = self
-            .mirrors
-            .sources
-            .iter_mut()
-            .filter(|_| count > 0 && fate != Fate::Acknowledged);
-        if let Some(source) = sources.find(|it| it.queue == id) {
-            source.has_lost_events = true;
-        }
     }
 
     /// See [`Queues::by_id_mut`](super::state::Queues::by_id_mut).
@@ -227,25 +163,6 @@ impl Store {
     /// See [`Pages::mark`](crate::address::pages::Pages::mark).
     pub(crate) fn mark_in_page(&mut self, queue: QueueId, place: PagePlace, mark: Mark) {
         self.state.pages.mark(queue, place, mark);
-    }
-
-    /// See [`Pages::purge`](crate::address::pages::Pages::purge).
-    pub(crate) fn purge_page(&mut self, queue: QueueId, id: PageId, live: &mut Liveness) {
-        self.state.pages.purge(queue, id, live);
-    }
-
-    /// See [`Pages::put`](crate::address::pages::Pages::put).
-    pub(crate) fn put_in_page(
-        &mut self,
-        place: PagePlace,
-        address: AddressId,
-        message: &Arc<Message>,
-        routes: &[Route],
-        logged: bool,
-    ) {
-        self.state
-            .pages
-            .put(place, address, message, routes, logged);
     }
 
     /// See [`Pages::take_done`](crate::address::pages::Pages::take_done).
@@ -403,17 +320,5 @@ impl Store {
             &mut self.state.client_sessions,
             turn.events,
         ))
-    }
-
-    /// See [`Queue::deliver_directly`].
-    #[inline]
-    pub(crate) fn deliver_directly(
-        &mut self,
-        id: QueueId,
-        message: &Arc<Message>,
-        wall: u64,
-    ) -> Option<(ConnectionId, Event)> {
-        let queue = self.state.queues.get_mut(id)?;
-        queue.deliver_directly(message, wall, &mut self.state.client_sessions)
     }
 }

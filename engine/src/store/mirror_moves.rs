@@ -18,7 +18,7 @@ use crate::state::State;
 const WAITING_MAX: usize = 100_000;
 
 #[derive(Debug)]
-pub(super) struct Removal {
+pub(super) struct DeferredRemoval {
     pub of: QueuedMessage,
     pub origin: Arc<str>,
     pub id: u64,
@@ -28,16 +28,14 @@ pub(super) struct Removal {
 
 #[derive(Debug, Default)]
 pub(crate) struct Moves {
-    /// The copy on a store-and-forward queue of the message that is being removed.
-    pub copy: Option<QueuedMessage>,
     /// By the message's copy.
-    waiting: OrderedMap<QueuedMessage, Removal>,
+    waiting: OrderedMap<QueuedMessage, DeferredRemoval>,
     /// For a queue and a store-and-forward queue, the last copy that has gone from one to the other.
     last: OrderedMap<(QueueId, QueueId), MessageId>,
 }
 
 impl Moves {
-    pub(super) fn defer(&mut self, copy: QueuedMessage, removal: Removal) {
+    pub(super) fn defer(&mut self, copy: QueuedMessage, removal: DeferredRemoval) {
         self.last
             .insert((removal.of.queue, copy.queue), copy.message);
         if self.waiting.len() < WAITING_MAX {
@@ -46,7 +44,7 @@ impl Moves {
     }
 
     /// A message leaves its queue. Returns the removal that has waited for that.
-    pub(super) fn depart(&mut self, copy: QueuedMessage) -> Option<Removal> {
+    pub(super) fn depart(&mut self, copy: QueuedMessage) -> Option<DeferredRemoval> {
         let removal = self.waiting.remove(&copy)?;
         let way = (removal.of.queue, copy.queue);
         if self.last.get(&way) == Some(&copy.message) {

@@ -38,22 +38,22 @@ pub(crate) struct MqttChange {
 
 impl Store {
     /// Notes what a record is about to change.
-    pub(super) fn note_mqtt_change(&mut self, record: &Record, wall: u64) {
+    pub(super) fn note_mqtt_change(&mut self, record: &Record, via: Option<&str>, wall: u64) {
         let sessions = self.state.client_sessions();
         match record {
             Record::ClientSession(it) if sessions.get(it.id).is_none() => {
-                self.change_of(MqttItem::Session(Arc::clone(&it.client_id)));
+                self.change_of(MqttItem::Session(Arc::clone(&it.client_id)), via);
             }
-            Record::ClientSession(it) => self.note_session_change(it.id),
+            Record::ClientSession(it) => self.note_session_change(it.id, via),
             Record::ClientSessionRemoved(session) | Record::ClientSessionLeft { session, .. } => {
-                self.note_session_change(*session)
+                self.note_session_change(*session, via)
             }
-            Record::Subscription(it) => self.note_session_change(it.session),
+            Record::Subscription(it) => self.note_session_change(it.session, via),
             Record::SubscriptionRemoved(id) if let Some(it) = sessions.subscription_record(*id) => {
-                self.note_session_change(it.session)
+                self.note_session_change(it.session, via)
             }
             Record::Retained(it) => {
-                self.change_of(MqttItem::retained(&it.message.address));
+                self.change_of(MqttItem::retained(&it.message.address), via);
             }
             Record::RetainedRemoved(id) => {
                 // Each site expires its own.
@@ -63,7 +63,7 @@ impl Store {
                     .get(*id)
                     .filter(|it| !it.is_expired(wall))
                 {
-                    self.change_of(MqttItem::retained(&it.address));
+                    self.change_of(MqttItem::retained(&it.address), via);
                 }
             }
             _ => {}
@@ -71,19 +71,19 @@ impl Store {
     }
 
     /// Notes that a session is about to change, if it is persistent.
-    pub(super) fn note_session_change(&mut self, id: ClientSessionId) {
+    pub(super) fn note_session_change(&mut self, id: ClientSessionId, via: Option<&str>) {
         let Some(session) = self.state.client_sessions().get(id).filter(|it| it.kept) else {
             return;
         };
         let (connected_at, owner) = (session.connected_at, self.owner(id.0).cloned());
-        let change = self.change_of(MqttItem::Session(Arc::clone(&session.client_id)));
+        let change = self.change_of(MqttItem::Session(Arc::clone(&session.client_id)), via);
         change.connected_at = change.connected_at.max(connected_at);
         change.former_owner = change.former_owner.take().or(owner);
     }
 
-    fn change_of(&mut self, item: MqttItem) -> &mut MqttChange {
+    fn change_of(&mut self, item: MqttItem, via: Option<&str>) -> &mut MqttChange {
         let change = self.mirrors.mqtt.entry(item).or_default();
-        change.via.clone_from(&self.mirrors.via);
+        change.via = via.map(Arc::from);
         change
     }
 }

@@ -7,30 +7,27 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::Mirror;
-use hind_model::site::mirror::{Action, Extension, MirrorEvent, MirrorId, Traits};
+use hind_model::site::mirror::{Extension, MirrorEvent, MirrorId, Traits};
 
 use super::Store;
+use super::causes::Cause;
 use super::facts::Subject;
-use super::mirror_moves::{Moves, Removal};
+use super::mirror_moves::Moves;
 use super::mirror_mqtt::{MqttChange, MqttItem};
 use super::mirror_spans::Spans;
 use super::mirror_transit::InTransit;
 use super::own_address::is_announced;
 use crate::address::registry::Address;
-use crate::fate::{Counter, Fate};
+use crate::fate::Fate;
 use crate::journal::Position;
-use crate::journal::record::{MessageRecord, Record, Route};
-use crate::keys::QueuedMessage;
 use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
 use crate::queue::standby::Standby;
 use crate::store::state::State;
-use crate::turn::{Turn, Unit};
 
 /// The mirrors, and the events that are on their way to the mirrors' queues.
 #[derive(Debug, Default)]
@@ -38,12 +35,7 @@ pub(crate) struct MirrorWatch {
     pub sources: Vec<Source>,
     /// The connections whose lock coordinator does not hold its lock.
     pub unlocked: Vec<Arc<str>>,
-    /// The node whose event is being applied. Its effects do not return there.
-    pub via: Option<Arc<str>>,
-    /// The address of the expired message whose copy is being routed.
-    pub expiring: Option<Arc<str>>,
-    /// The traits of the event that is being applied.
-    pub arriving: Traits,
+
     /// New addresses and queues. They are announced later in the turn, when it is known whether they are temporary.
     pub created: VecDeque<Announcement>,
     pub mqtt: OrderedMap<MqttItem, MqttChange>,
@@ -55,12 +47,10 @@ pub(crate) struct MirrorWatch {
     /// A message could not be read. The targets may have the only copy.
     pub has_lost_message: bool,
     /// Events that were written with their cause, and are held on the mirror's queue until they are released or paged.
-    pub staged: VecDeque<(QueueId, MessageId)>,
+    pub(super) staged: VecDeque<(QueueId, MessageId)>,
     /// The mirrored queues whose pages are being purged, each with the last message that is to be removed, and why.
     pub purges: OrderedMap<QueueId, (MessageId, Fate)>,
     pub spans: Spans,
-    /// The latest event for a synchronous mirror, until the commit of its cause names the client.
-    pub unclaimed: Option<MessageId>,
 }
 
 /// An address or a queue that the mirrors are to be told of.
@@ -237,6 +227,11 @@ impl MirrorWatch {
         !self.sources.is_empty()
     }
 
+    /// Whether events wait for [`release_events`](super::commit::mirror_command::release_events).
+    pub fn has_staged(&self) -> bool {
+        !self.staged.is_empty()
+    }
+
     /// Sets [`MirrorWatch::unlocked`].
     pub fn set_unlocked(&mut self, connections: Vec<Arc<str>>) {
         for source in &mut self.sources {
@@ -246,11 +241,11 @@ impl MirrorWatch {
     }
 
     /// Notes a new address or queue, or a changed queue.
-    pub fn announce(&mut self, subject: Subject, is_change: bool) {
+    pub fn announce(&mut self, subject: Subject, is_change: bool, via: Option<&str>) {
         if self.is_on() {
             self.created.push_back(Announcement {
                 subject,
-                via: self.via.clone(),
+                via: via.map(Arc::from),
                 is_change,
             });
         }
@@ -267,14 +262,6 @@ impl MirrorWatch {
         self.sources
             .iter()
             .find(|it| it.target.as_deref() == Some(node) && it.settings.acknowledgements)
-    }
-
-    /// Makes the client of the current command wait for this event of a mirror, if that is synchronous. The mirror of another
-    /// broker never waits: two of them would wait for each other.
-    pub fn await_event(&mut self, source: usize, event: MessageId) {
-        if self.sources[source].is_sync && self.via.is_none() {
-            self.unclaimed = Some(event);
-        }
     }
 }
 
@@ -324,7 +311,7 @@ impl Store {
 
     /// Whether each site makes its own copy of an expired message of this origin, as Artemis does. Between Hinds the source
     /// mirrors its copy instead, because load balancing would send each site's to another node.
-    pub(crate) fn expires_at_each_site(&self, origin: &str) -> bool {
+    pub(crate) fn expires_at_each_site(&self, origin: &str, cause: &Cause<'_>) -> bool {
         let is_of_hind = origin.is_empty()
             || *origin == *self.node_id
             || self
@@ -332,7 +319,7 @@ impl Store {
                 .is_some_and(|it| it.standing(origin).is_some());
         let mut sources = self.mirrors.sources.iter();
         !is_of_hind
-            || self.mirrors.via.is_some()
+            || cause.via.is_some()
             || sources.any(|it| !it.is_extended || !it.settings.acknowledgements)
     }
 
@@ -375,169 +362,4 @@ pub(crate) fn highest_received(state: &State, origin: &str) -> Option<u64> {
         .first_chunk()
         .copied()
         .map(u64::from_be_bytes)
-}
-
-/// Adds to `unit` the events for a message that is about to leave a queue, where it is in memory.
-#[inline]
-pub(crate) fn mirror_removal(
-    store: &mut Store,
-    queued: QueuedMessage,
-    fate: Fate,
-    unit: &mut Unit,
-    turn: &mut Turn<'_>,
-) {
-    if store.mirrors.is_on()
-        && let Some(entry) = store
-            .state
-            .queues
-            .get(queued.queue)
-            .and_then(|it| it.entry(queued.message))
-    {
-        let message = Arc::clone(&entry.message);
-        mirror_removal_of(store, queued.queue, &message, fate, unit, turn);
-    }
-}
-
-/// Likewise for a message that may be in a page.
-pub(crate) fn mirror_removal_of(
-    store: &mut Store,
-    queue: QueueId,
-    message: &Message,
-    fate: Fate,
-    unit: &mut Unit,
-    turn: &mut Turn<'_>,
-) {
-    if let Some(source) = store
-        .mirrors
-        .sources
-        .iter_mut()
-        .find(|it| it.queue == queue)
-    {
-        source.confirmed = source.confirmed.max(message.id);
-        let time = MirrorEvent::of(message).map(|it| it.time);
-        source.confirmed_time = time.unwrap_or(turn.now.wall);
-        match fate {
-            Fate::Acknowledged => (source.heard_at, source.is_loss_logged) = (turn.now.wall, false),
-            _ => source.has_lost_events = true,
-        }
-        return;
-    }
-    store.mirrors.in_transit.depart((queue, message.id));
-    let queued = QueuedMessage::new(queue, message.id);
-    if let Some(it) = store.mirrors.moves.depart(queued) {
-        let identity = MirrorId {
-            origin: &it.origin,
-            id: it.id,
-        };
-        mirror_departure(store, it.of, identity, it.is_durable, it.fate, unit, turn);
-    }
-    let (origin, id) = (MirrorId::of(message), message.id);
-    let identity = origin.unwrap_or(MirrorId {
-        origin: "",
-        id: id.0,
-    });
-    mirror_departure(store, queued, identity, message.durable, fate, unit, turn);
-}
-
-/// Likewise for a message of which only the identity is known, and whether it is durable.
-pub(crate) fn mirror_departure(
-    store: &mut Store,
-    queued: QueuedMessage,
-    identity: MirrorId<'_>,
-    is_durable: bool,
-    fate: Fate,
-    unit: &mut Unit,
-    turn: &mut Turn<'_>,
-) {
-    let Some(of) = store
-        .state
-        .queues
-        .get(queued.queue)
-        .filter(|it| store.is_mirrored(it))
-    else {
-        return;
-    };
-    let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
-    let is_durable = is_durable && of.is_durable();
-    if let Some(copy) = store.mirrors.moves.copy {
-        let removal = Removal {
-            of: queued,
-            origin: identity.origin.into(),
-            id: identity.id,
-            is_durable,
-            fate,
-        };
-        return store.mirrors.moves.defer(copy, removal);
-    }
-    let via = store.mirrors.via.clone();
-    for index in 0..store.mirrors.sources.len() {
-        let source = &store.mirrors.sources[index];
-        let action = match fate.counter() {
-            // The target keeps its copy, which may be the only one.
-            _ if fate == Fate::Damaged && source.is_extended => continue,
-            Counter::Acknowledged => Action::Acknowledge,
-            // Otherwise the backlog of the expiry address could bring a second copy.
-            Counter::Expired
-                if source.backlog.is_none() && store.expires_at_each_site(identity.origin) =>
-            {
-                Action::Expire
-            }
-            Counter::Expired | Counter::Killed => Action::Kill,
-            Counter::Replaced if fate == Fate::Replaced && source.is_extended => Action::Kill,
-            // Any other target replaces its own messages.
-            Counter::Replaced => continue,
-        };
-        if source.settings.acknowledgements
-            && store
-                .queue(queued.queue)
-                .is_some_and(|it| source.has_passed(it, queued.message))
-            && source.takes(&store.state, &address, via.as_deref())
-        {
-            let event = MirrorEvent {
-                origin: identity.origin,
-                id: identity.id,
-                via: via.as_deref().unwrap_or_default(),
-                queues: [&*name].into(),
-                extension: source
-                    .extension(Traits::default().with(Traits::CHANGED, fate == Fate::Replaced)),
-                ..MirrorEvent::new(action, turn.now.wall)
-            };
-            let mut command = event.command(&address, Bytes::new());
-            command.durable = is_durable;
-            if let Some(id) = stage_event(store, index, command, unit, turn) {
-                store.mirrors.await_event(index, id);
-            }
-        }
-    }
-}
-
-/// Puts a command on a mirror's queue, with a record in `unit` if it is journalled. It is held there until
-/// [`release_events`].
-pub(crate) fn stage_event(
-    store: &mut Store,
-    source: usize,
-    mut command: Message,
-    unit: &mut Unit,
-    turn: &mut Turn<'_>,
-) -> Option<MessageId> {
-    let (queue, id) = (
-        store.mirrors.sources[source].queue,
-        MessageId(store.new_id(turn)),
-    );
-    command.id = id;
-    let message = Arc::new(command);
-    match store.state.queues.get(queue)?.logs(&message) {
-        true => unit.push(Record::Message(MessageRecord {
-            message,
-            routes: [Route {
-                queue,
-                count: 0,
-                scheduled: 0,
-            }]
-            .into(),
-        })),
-        false => store.state.put_on(queue, &message, 0, 0),
-    }
-    store.mirrors.staged.push_back((queue, id));
-    Some(id)
 }

@@ -4,9 +4,13 @@
 mod access;
 pub(crate) mod causes;
 mod changes;
+pub(crate) mod chosen;
+pub(crate) mod commit;
+pub(crate) mod duplicate_id;
 pub(crate) mod facts;
 mod ids;
 mod memory;
+pub(crate) mod message_log;
 mod mirror_moves;
 pub(crate) mod mirror_mqtt;
 mod mirror_record;
@@ -18,9 +22,11 @@ mod ownership;
 mod page_limit;
 pub(crate) mod paged;
 mod pending;
+pub(crate) mod queue_json;
 mod schedule;
 pub mod state;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
@@ -40,13 +46,14 @@ use crate::settings::ClusteredSettings;
 use crate::tracer::Tracer;
 use crate::turn::Turn;
 use causes::Caused;
-use facts::{Fact, Facts, Subject};
+use commit::fan_out::FanOut;
+use facts::{Fact, Facts};
 use mirrors::MirrorWatch;
 use pending::Pending;
 use state::State;
 
-/// Owns the [`State`], whose durable part changes only by [`Store::write`]. Other modules read the state, and borrow one queue,
-/// address, page or session at a time to change what is volatile.
+/// Owns the [`State`], whose durable part changes only by [`Store::commit`] and [`Store::write`]. Other modules read the state,
+/// and borrow one queue, address, page or session at a time to change what is volatile.
 ///
 /// It knows a connection only by its id, and by what that must wait for.
 #[derive(Debug)]
@@ -67,6 +74,8 @@ pub(crate) struct Store {
     mirrors: MirrorWatch,
     facts: Facts,
     pending: Pending,
+    /// The stored messages that are not on all their queues yet, oldest first.
+    fan_outs: VecDeque<FanOut>,
     /// The pages that have received a message in this turn.
     grown_pages: OrderedSet<PageId>,
     /// The addresses that have reached `page-limit-bytes` or `page-limit-messages`.
@@ -109,6 +118,7 @@ impl Store {
             mirrors: MirrorWatch::default(),
             facts: Facts::default(),
             pending: Pending::default(),
+            fan_outs: VecDeque::new(),
             grown_pages: OrderedSet::new(),
             at_page_limit: OrderedSet::new(),
             upload_buffers: 0,
@@ -136,35 +146,6 @@ impl Store {
         }
     }
 
-    /// Appends records as one unit and applies them. With `sync`, they are durable only after a disk sync. The next replies to
-    /// `from` wait for them.
-    pub(crate) fn write(
-        &mut self,
-        from: Option<ConnectionId>,
-        unit: &[Record],
-        sync: bool,
-        turn: &mut Turn<'_>,
-    ) {
-        for (index, record) in unit.iter().enumerate() {
-            let more = index + 1 < unit.len();
-            turn.storage.append(record, more, sync);
-        }
-        for record in unit {
-            if self.mirrors.is_on() {
-                self.note_mqtt_change(record, turn.now.wall);
-            }
-            self.state.apply(record, turn.storage.live());
-        }
-        if let Some(client) = from {
-            if self.mirrors.unclaimed.is_some() {
-                self.claim_mirror_event(client, turn.now.monotonic);
-            }
-            if self.gate.delays(unit) {
-                self.wait_for_everything(client, turn);
-            }
-        }
-    }
-
     /// The record that stores a row, and replaces any with its key.
     pub(crate) fn row_record(&mut self, row: Row, time: u64, turn: &mut Turn<'_>) -> Record {
         Record::ClusterEntry(ClusterEntry::new(SettingId(self.new_id(turn)), time, row))
@@ -172,17 +153,6 @@ impl Store {
 
     /// Appends a fact, which the engine passes on after the present command or task.
     pub(crate) fn note(&mut self, fact: Fact) {
-        match &fact {
-            Fact::AddressPut {
-                record,
-                before: None,
-                ..
-            } => self.mirrors.announce(Subject::Address(record.id), false),
-            Fact::QueueCreated { queue, .. } => self
-                .mirrors
-                .announce(Subject::Queue(queue.record.id), false),
-            _ => {}
-        }
         self.facts.push(fact);
     }
 
@@ -303,7 +273,7 @@ impl Store {
     }
 
     /// Forgets the timer and the transacted messages of a queue that is about to be deleted.
-    pub(crate) fn forget_queue(&mut self, id: QueueId) {
+    fn forget_queue(&mut self, id: QueueId) {
         self.clear_alarm(id);
         let transacted = (id, MessageId(0))..=(id, MessageId(u64::MAX));
         while let Some((&key, _)) = self.transacted.range(transacted.clone()).next() {

@@ -33,7 +33,7 @@ impl Store {
             return;
         };
         if self.mirrors.is_on() {
-            self.note_session_change(ClientSessionId(of));
+            self.note_session_change(ClientSessionId(of), None);
         }
         if turn.storage.allows(Level::FIFTH) {
             self.write(

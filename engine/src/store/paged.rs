@@ -19,7 +19,7 @@ use crate::turn::Turn;
 
 impl Store {
     /// Accounts for a message whose record was appended. Unless `is_visible`, queues cannot read the message before the gate releases it.
-    pub(crate) fn add_to_page(&mut self, place: PagePlace, is_visible: bool, turn: &mut Turn<'_>) {
+    pub(super) fn add_to_page(&mut self, place: PagePlace, is_visible: bool, turn: &mut Turn<'_>) {
         self.state.pages.filled(place, turn.storage.live());
         self.grown_pages.insert(place.page);
         let Some(page) = self.page_mut(place.page) else {
@@ -71,7 +71,7 @@ impl Store {
 
 /// Reserves a place in a page for the address's next message, if the address is paging or has to start.
 /// A message that `is_moved` from another node is paged by a full address of any policy.
-pub(crate) fn page_for(
+pub(super) fn page_for(
     store: &mut Store,
     id: AddressId,
     is_moved: bool,

@@ -3,14 +3,12 @@
 
 use std::collections::VecDeque;
 
-use hind_model::id::{ConnectionId, MessageId, QueueId};
+use hind_model::id::{MessageId, QueueId};
 use hind_model::ordered::OrderedSet;
 use hind_model::time::Now;
 
 use super::Store;
 use crate::capacity::release_capacity;
-use crate::gate::Held;
-use crate::journal::Position;
 
 #[derive(Debug, Default)]
 pub(super) struct Pending {
@@ -59,25 +57,6 @@ impl Marked {
 }
 
 impl Store {
-    /// Makes a message deliverable once `position` is durable. Later messages of its producer stay behind it.
-    pub(crate) fn enqueue(
-        &mut self,
-        from: Option<ConnectionId>,
-        queue: QueueId,
-        message: MessageId,
-        position: Position,
-        now: Now,
-    ) {
-        if self.gate.is_open(position) {
-            self.make_ready(queue, message, now);
-            return;
-        }
-        let until = self.gate.hold(position, Held::Enqueue(queue, message));
-        if let Some(from) = from {
-            self.wait_for(from, until);
-        }
-    }
-
     /// Makes a message deliverable, now or at its scheduled time.
     pub(crate) fn make_ready(&mut self, id: QueueId, message: MessageId, now: Now) {
         self.spend(1);
@@ -133,7 +112,7 @@ impl Store {
 
     /// Marks a queue that loses a depaged message. That frees capacity for depaging, and for a consumer whose share of the
     /// read-ahead messages is full.
-    pub(crate) fn mark_window_freed(&mut self, id: QueueId) {
+    pub(super) fn mark_window_freed(&mut self, id: QueueId) {
         self.mark_to_depage(id);
         if (self.queue(id)).is_some_and(|it| !it.cursor().ahead.is_empty()) {
             self.mark_dirty(id);

@@ -403,7 +403,7 @@ impl State {
     }
 
     /// Acknowledges a paged message on a queue, and removes it from memory if it was depaged from that place.
-    pub(crate) fn acknowledge_paged(
+    pub(in crate::store) fn acknowledge_paged(
         &mut self,
         queue: QueueId,
         place: PagePlace,
@@ -453,7 +453,12 @@ impl State {
         self.unlog(queue, message, live);
     }
 
-    pub(crate) fn unlog(&mut self, queue: QueueId, message: MessageId, live: &mut Liveness) {
+    pub(in crate::store) fn unlog(
+        &mut self,
+        queue: QueueId,
+        message: MessageId,
+        live: &mut Liveness,
+    ) {
         if self.logged.remove(message, queue) {
             live.dead(Key::Message(message));
         }
@@ -527,7 +532,7 @@ impl State {
     }
 
     /// Removes a queue and everything on it.
-    pub(crate) fn remove_queue(&mut self, id: QueueId, live: &mut Liveness) {
+    pub(in crate::store) fn remove_queue(&mut self, id: QueueId, live: &mut Liveness) {
         let Some(queue) = self.queues.remove(id) else {
             return;
         };

@@ -6,21 +6,19 @@ use std::time::Duration;
 
 use hind_model::command::{Send, Settle};
 use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, SessionId, Ticket, TransactionId};
+use hind_model::id::{ConnectionId, Ticket, TransactionId};
 
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use super::large_commit::Requester;
 use super::{Transactions, keep};
-use crate::address::full_policy::Verdict;
 use crate::audit_log::messages::{TransactionStep, audit_operation};
 use crate::clients::Clients;
 use crate::clients::session::transaction::Transaction;
 use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};
-use crate::flow_control::FlowControl;
 use crate::keys::{ConsumerKey, SessionKey};
 use crate::notice::Notice;
 use crate::routing::Router;
-use crate::routing::stamp::stamp;
+use crate::routing::sender::Sender;
 use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
@@ -60,35 +58,27 @@ impl Transactions {
         clients.answer(store, from, None, Err(refusal), turn);
     }
 
-    /// Adds a send to a transaction. It is checked now and routed at commit.
-    pub(crate) fn send_in_transaction(
+    /// Adds a send to a transaction. The send is admitted now and routed at commit.
+    pub(crate) fn send(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
-        from: ConnectionId,
-        session: SessionId,
+        sender: &Sender<'_>,
         mut send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         let Some(transaction) = send.transaction else {
             return Err(Refusal::Unknown("transaction"));
         };
-        let checked = router.target(from, session, &send, turn);
-        let checked =
-            checked.and_then(|to| Ok((to, router.admit_send(flow, from, &send, to, turn)?)));
+        let from = sender.from;
         self.open_transaction(router.clients, from, transaction)?;
-        let (target, Verdict::Accept) = checked? else {
+        if sender.has_headers
+            && !self.take_acknowledged(router, sender, transaction, &mut send, turn)?
+        {
+            return Ok(());
+        }
+        let Some(send) = router.admit_ahead(sender, send, turn)? else {
             return Ok(());
         };
-        send.message = stamp(
-            router.store,
-            router.clients,
-            send.message,
-            from,
-            session,
-            target,
-            turn.now.wall,
-        );
         let audited = router.store.settings().audit.message;
         let audited = audited.then(|| Operation::Send(send.clone()));
         let size = send.message.size();
@@ -168,7 +158,6 @@ impl Transactions {
     pub(crate) fn commit_transaction(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         from: ConnectionId,
         id: TransactionId,
         ticket: Option<Ticket>,
@@ -189,12 +178,12 @@ impl Transactions {
             let requester = Requester::local(from, transaction.session, ticket);
             return self
                 .large_commits
-                .begin(router, flow, requester, transaction, None, turn);
+                .begin(router, requester, transaction, None, turn);
         }
         // Addresses that were deleted since the sends are created again; if that fails, the transaction is rolled back.
         let targets = match commit_refusal(
             router.store.state(),
-            flow,
+            router.flow,
             &transaction,
             super::COPIES_AT_COMMIT,
             turn,

@@ -11,14 +11,13 @@ use super::large_branch::Decision;
 use super::large_commit::Requester;
 use crate::clients::Clients;
 use crate::clients::session::Session;
-use crate::flow_control::FlowControl;
 use crate::journal::record::{Heuristic, PreparedRecord, Record};
 use crate::keys::SessionKey;
-use crate::routed::is_duplicate;
 use crate::routing::{Router, Target};
 use crate::state::State;
 use crate::state::operation::Operation;
 use crate::store::Store;
+use crate::store::duplicate_id::is_duplicate;
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
@@ -40,7 +39,6 @@ impl Transactions {
     pub(super) fn commit_branch(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         caller: SessionKey,
         xid: &Xid,
         one_phase: bool,
@@ -70,7 +68,7 @@ impl Transactions {
         let transaction = transaction.ok_or(XaError::Unknown)?;
         let refusal = commit_refusal(
             router.store.state(),
-            flow,
+            router.flow,
             &transaction,
             super::COPIES_AT_COMMIT,
             turn,
@@ -247,7 +245,7 @@ fn locate_prepared(
                 if is_duplicate(router.store.state(), &send.message) {
                     continue;
                 }
-                let Ok(target) = router.locate(from, session, send, turn) else {
+                let Ok(target) = router.target(from, session, send, turn) else {
                     continue;
                 };
                 targets.push(target);

@@ -12,18 +12,21 @@ use hind_model::ordered::OrderedSet;
 
 use super::keep;
 use crate::audit_log::messages::{audit_acknowledged, audit_sent};
+use crate::clients::session::role::Role;
 use crate::clients::session::transaction::Transaction;
 use crate::clients::settlements::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
 use crate::fate::Fate;
 use crate::flow_control::FlowControl;
-use crate::queue_operation::remove::remove_message;
-use crate::routed::{Routed, duplicate_id, is_duplicate};
+use crate::keys::QueuedMessage;
 use crate::routing::origin::Origin;
-use crate::routing::plan::Arrival;
+use crate::routing::plan::{Arrival, Given};
 use crate::routing::{Router, Target};
 use crate::state::State;
 use crate::state::operation::Operation;
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
+use crate::store::duplicate_id::{duplicate_id, is_duplicate};
 use crate::turn::{Turn, Unit};
 
 /// Why a transaction cannot be committed, if it cannot: it has already failed, the disk lacks space for `copies` copies of
@@ -84,21 +87,29 @@ pub(super) fn targets_of(
         Operation::Settle { .. } => None,
     });
     sends
-        .map(|send| router.target(from, session, send, turn))
+        .map(|send| {
+            let target = router.target(from, session, send, turn)?;
+            router.check_queue(target, send, turn).map(|()| target)
+        })
         .collect()
 }
 
-/// Applies the operations, atomically with the records already in `unit`. `targets` has one entry for each send.
+/// Commits the operations and the records in `unit` as one change. `targets` has one entry for each send.
 pub(super) fn apply_operations(
     router: &mut Router<'_>,
     from: Option<ConnectionId>,
     operations: Vec<Operation>,
     targets: Vec<Target>,
-    mut unit: Unit,
+    unit: Unit,
     turn: &mut Turn<'_>,
 ) {
     let mut targets = targets.into_iter();
-    let mut routed: Vec<Routed> = Vec::new();
+    let mut change = Change::new(from, router.store.settings().sync_transactional);
+    change.write_first(unit);
+    let origin = match from.map(|it| router.clients.role(it)) {
+        Some(Role::Node) => Origin::Node,
+        _ => Origin::Client,
+    };
     let mut other = Vec::new();
     for mut operation in operations {
         if let Operation::Settle {
@@ -118,17 +129,21 @@ pub(super) fn apply_operations(
             Operation::Send(send) => {
                 let target = targets.next().expect("one for each send");
                 let arrival = Arrival {
-                    target,
                     routing: send.routing,
                     from,
-                    origin: Origin::Client,
+                    ..Arrival::of(target, origin)
                 };
-                let one = router.route(send.message, arrival, turn);
-                one.records(&mut unit);
+                let plan = router.plan_accepted(send.message, arrival, Given::default(), turn);
                 if let Some(from) = from.filter(|_| router.store.settings().audit.message) {
-                    audit_sent(router.store, router.clients, from, &one.message, turn);
+                    audit_sent(
+                        router.store,
+                        router.clients,
+                        from,
+                        &plan.first.message,
+                        turn,
+                    );
                 }
-                routed.push(one);
+                router.place(plan, &mut change, turn);
             }
             Operation::Settle {
                 queue,
@@ -140,7 +155,7 @@ pub(super) fn apply_operations(
                 }
                 let fate = Fate::Acknowledged;
                 for message in messages {
-                    remove_message(router.store, queue, message, fate, &mut unit, turn);
+                    change.remove(Removal::Message(QueuedMessage::new(queue, message), fate));
                 }
             }
             Operation::Settle {
@@ -150,11 +165,7 @@ pub(super) fn apply_operations(
             } => other.push((queue, messages, outcome)),
         }
     }
-    let sync = router.store.settings().sync_transactional;
-    router.store.write(from, &unit, sync, turn);
-    for one in routed {
-        one.enqueue(router.store, router.pages, from, turn);
-    }
+    router.store.commit(change, turn);
     for (queue, messages, outcome) in other {
         settle_messages(router, from, queue, &messages, outcome, true, turn);
     }

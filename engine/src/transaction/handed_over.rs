@@ -5,47 +5,44 @@ use std::sync::Arc;
 
 use hind_model::command::Send;
 use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId, Xid};
+use hind_model::id::{ConnectionId, MessageId, QueueId, TransactionId, Xid};
 use hind_model::message::properties::{ACKNOWLEDGE_ON, ROUTE_TO};
 use hind_model::message::{Message, Value};
 
 use super::{Operation, Transactions};
-use crate::flow_control::FlowControl;
-use crate::routed::Routed;
+use crate::routing::sender::Sender;
 use crate::routing::{Router, forwarded};
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::Change;
+use crate::store::commit::placement::Placement;
+use crate::turn::Turn;
 
 impl Transactions {
-    /// Adds a message that [has forwarding headers](forwarded::has_headers) to its transaction.
+    /// Reads the [forwarding headers](forwarded::has_headers) of a message in a transaction. Returns whether it is still to be sent.
     ///
     /// If the other node's branch had acknowledged the message on a queue, the prepare stores it on that queue as
     /// acknowledged in this branch: a rollback then makes it deliverable, and a commit removes it. A branch that ends before
     /// its prepare leaves nothing, because the other node still has the message and sends it again.
-    pub(crate) fn send_forwarded(
+    pub(super) fn take_acknowledged(
         &mut self,
         router: &mut Router<'_>,
-        flow: &mut FlowControl,
-        from: ConnectionId,
-        session: SessionId,
-        mut send: Send,
+        sender: &Sender<'_>,
+        transaction: TransactionId,
+        send: &mut Send,
         turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        let transaction = send.transaction.ok_or(Refusal::Unknown("transaction"))?;
+    ) -> Result<bool, Refusal> {
+        let Sender { from, session, .. } = *sender;
         let (acknowledged, is_sent) =
-            forwarded::prepare_for_transaction(router, from, session, &mut send, turn);
+            forwarded::prepare_for_transaction(router, from, session, send, turn);
         for queue in acknowledged {
             let open =
                 self.reserve_operation(router.store, router.clients, from, transaction, 0)?;
-            open.operations.push(pending_acknowledgement(&send, queue));
+            open.operations.push(pending_acknowledgement(send, queue));
             if let Some(large) = send.message.body.large() {
                 router.store.acquire_body(large.id);
             }
         }
-        match is_sent {
-            true => self.send_in_transaction(router, flow, from, session, send, turn),
-            false => Ok(()),
-        }
+        Ok(is_sent)
     }
 
     /// Before a member's prepare: stores the messages that the branch acknowledges, and adds their acknowledgements.
@@ -90,20 +87,15 @@ fn store_reserved(
     turn: &mut Turn<'_>,
 ) -> MessageId {
     let copy = Message {
-        id: MessageId(store.new_id(turn)),
         properties: message.properties.without_forwarding_headers(),
         ..message.clone()
     };
-    let logs = store.queue(queue).is_some_and(|it| it.logs(&copy));
-    let routed = Routed::in_memory(copy, queue, logs);
-    let mut unit = Unit::new();
-    routed.records(&mut unit);
-    store.write(Some(from), &unit, true, turn);
-    if !logs {
-        store.put_on(queue, &routed.message, 0, 0);
-    }
+    let copy = Placement::onto(store, copy, &[queue], turn).held();
+    let (id, mut change) = (copy.message.id, Change::new(Some(from), true));
+    change.place(copy);
+    store.commit(change, turn);
     if let Some(queue) = store.queue_mut(queue) {
-        queue.reserve(routed.message.id);
+        queue.reserve(id);
     }
-    routed.message.id
+    id
 }

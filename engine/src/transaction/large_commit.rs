@@ -21,7 +21,6 @@ use super::large_branch::{join_all, write_link};
 use super::prepare::write_prepared;
 use crate::clients::Clients;
 use crate::clients::session::transaction::Transaction;
-use crate::flow_control::FlowControl;
 use crate::journal::record::{CommitPart, PartKind, Record};
 use crate::journal::{Level, Position};
 use crate::routing::Router;
@@ -145,7 +144,6 @@ impl LargeCommits {
     pub(super) fn begin(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         requester: Requester,
         transaction: Transaction,
         prepares: Option<(Xid, Option<Arc<str>>)>,
@@ -153,8 +151,13 @@ impl LargeCommits {
     ) {
         // A part stores its messages once more.
         let copies = 1 + super::COPIES_AT_COMMIT;
-        if let Some(refusal) = early_refusal(router.store.state(), flow, &transaction, copies, turn)
-        {
+        if let Some(refusal) = early_refusal(
+            router.store.state(),
+            router.flow,
+            &transaction,
+            copies,
+            turn,
+        ) {
             undo_operations(router, Some(requester.from), transaction.operations, turn);
             return requester.answer(router.store, router.clients, Some(refusal), turn);
         }

@@ -7,21 +7,20 @@ use std::sync::Arc;
 use hind_model::command::{Outcome, Send};
 use hind_model::event::Prepared;
 use hind_model::id::{ConnectionId, MessageId, PreparedId, QueueId, SessionId, Xid};
-use hind_model::ordered::OrderedMap;
 use hind_model::xa::XaError;
 
 use super::Transactions;
 use super::conclude::{prepared_id, targets_of_branch};
 use super::end::{commit_refusal, undo_operations};
 use crate::clients::session::transaction::Transaction;
-use crate::flow_control::FlowControl;
-use crate::journal::record::{MessageRecord, PreparedSendRecord, Record, Route};
-use crate::queue::Entry;
+use crate::journal::record::{MessageRecord, PreparedSendRecord, Record};
+use crate::keys::QueuedMessage;
 use crate::routing::Router;
 use crate::state::State;
 use crate::state::commit_part::BranchName;
 use crate::state::operation::Operation;
 use crate::store::Store;
+use crate::store::commit::Change;
 use crate::turn::{Turn, Unit};
 
 /// The records and operations collected during a prepare.
@@ -33,9 +32,7 @@ struct Preparation {
     /// The settlements that are not: those of non-durable messages, and outcomes other than acceptance.
     volatile: Vec<Operation>,
     /// Messages that move from pages to the journal, so that the branch keeps no page alive.
-    unpaged: OrderedMap<MessageId, MessageRecord>,
-    /// The queue and the producer's connection of each moved message.
-    moved: Vec<(QueueId, MessageId, ConnectionId)>,
+    unpaged: Vec<QueuedMessage>,
 }
 
 impl Preparation {
@@ -51,23 +48,6 @@ impl Preparation {
             },
         }));
     }
-
-    /// Moves a paged message to the journal. If it already has a record there (`known`), adds this queue to it.
-    fn unpage(&mut self, queue: QueueId, entry: &Entry, known: Option<MessageRecord>) {
-        let id = entry.message.id;
-        let record = self.unpaged.entry(id).or_insert_with(|| {
-            known.unwrap_or_else(|| MessageRecord {
-                message: entry.message.clone(),
-                routes: Default::default(),
-            })
-        });
-        record.routes.push(Route {
-            queue,
-            count: entry.attempts,
-            scheduled: entry.scheduled,
-        });
-        self.moved.push((queue, id, entry.origin));
-    }
 }
 
 impl Transactions {
@@ -75,7 +55,6 @@ impl Transactions {
     pub(super) fn prepare_branch(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
@@ -90,9 +69,7 @@ impl Transactions {
         else {
             return prepared_id(router.store.state(), xid).map(|_| Prepared::Ready);
         };
-        if !self.can_hold(router.store, &transaction)
-            || !can_commit(router, flow, &transaction, turn)
-        {
+        if !self.can_hold(router.store, &transaction) || !can_commit(router, &transaction, turn) {
             undo_operations(router, Some(from), transaction.operations, turn);
             return Err(XaError::RolledBack);
         }
@@ -117,15 +94,10 @@ impl Transactions {
 }
 
 /// Whether a commit of the branch would succeed now.
-fn can_commit(
-    router: &mut Router<'_>,
-    flow: &FlowControl,
-    transaction: &Transaction,
-    turn: &mut Turn<'_>,
-) -> bool {
+fn can_commit(router: &mut Router<'_>, transaction: &Transaction, turn: &mut Turn<'_>) -> bool {
     // The prepare itself writes the messages once.
     let copies = 1 + super::COPIES_AT_COMMIT;
-    commit_refusal(router.store.state(), flow, transaction, copies, turn).is_none()
+    commit_refusal(router.store.state(), router.flow, transaction, copies, turn).is_none()
         && targets_of_branch(router, &transaction.operations, turn).is_some()
 }
 
@@ -160,20 +132,17 @@ pub(super) fn write_prepared(
         }
     }
     let Preparation {
-        mut unit,
+        unit,
         acknowledged,
         volatile,
         unpaged,
-        moved,
     } = preparation;
-    unit.extend(unpaged.into_values().map(Record::Message));
-    unit.push(name.record(id, turn.now.wall, acknowledged));
-    let sync = store.settings().sync_transactional;
-    store.write(Some(from), &unit, sync, turn);
+    let mut change = Change::new(Some(from), store.settings().sync_transactional);
+    change.write_first(unit);
+    change.write_last([name.record(id, turn.now.wall, acknowledged)]);
+    store.commit_unpaging(change, &unpaged, turn);
     store.keep_volatile_operations(id, volatile);
-    for (queue, message, origin) in moved {
-        reserve_unpaged(store, queue, message, origin);
-    }
+
     id
 }
 
@@ -203,24 +172,9 @@ fn prepare_acknowledgement(
         return;
     }
     preparation.acknowledged.push((queue_id, message));
-    if let Some(place) = place {
-        preparation.unit.push(Record::PageAcknowledge {
-            queue: queue_id,
-            place,
-            message,
-        });
-        let known = state.message_record(message);
-        preparation.unpage(queue_id, entry, known);
+    if place.is_some() {
+        preparation
+            .unpaged
+            .push(QueuedMessage::new(queue_id, message));
     }
-}
-
-/// Reserves a message for the branch again after it has moved from its page to the journal.
-fn reserve_unpaged(store: &mut Store, id: QueueId, message: MessageId, origin: ConnectionId) {
-    store.mark_window_freed(id);
-    let Some(queue) = store.queue_mut(id) else {
-        return;
-    };
-    queue.reserve(message);
-    queue.uncount_added();
-    queue.set_origin(message, origin);
 }

@@ -11,7 +11,6 @@ use super::large_branch::Decision;
 use super::large_commit::Requester;
 use super::owner::recoverable;
 use crate::clients::Clients;
-use crate::flow_control::FlowControl;
 use crate::journal::record::Record;
 use crate::keys::SessionKey;
 use crate::routing::Router;
@@ -35,7 +34,6 @@ impl Transactions {
     pub(crate) fn xa(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         caller: SessionKey,
         command: XaCommand,
         ticket: Ticket,
@@ -75,14 +73,13 @@ impl Transactions {
         {
             self.store_acknowledged(router.store, caller.connection, xid, turn);
         }
-        if self.begin_storing(router, flow, &request, turn)
+        if self.begin_storing(router, &request, turn)
             || self.begin_ending(router.store, router.clients, &request, turn)
         {
             return;
         }
         let result = self.try_xa(
             router,
-            flow,
             caller.connection,
             caller.session,
             request.command,
@@ -111,18 +108,12 @@ impl Transactions {
     }
 
     /// Takes one step of a large commit, and handles the commands that have waited for it.
-    pub(crate) fn continue_large_commit(
-        &mut self,
-        router: &mut Router<'_>,
-        flow: &FlowControl,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(crate) fn continue_large_commit(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         self.large_commits.step(router, turn);
         for it in std::mem::take(&mut self.postponed) {
             if router.clients.contains(it.from) {
                 self.xa(
                     router,
-                    flow,
                     SessionKey::new(it.from, it.session),
                     it.command,
                     it.ticket,
@@ -137,7 +128,6 @@ impl Transactions {
     fn begin_storing(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         request: &Request,
         turn: &mut Turn<'_>,
     ) -> bool {
@@ -169,7 +159,7 @@ impl Transactions {
             let requester = Requester::of_branch(request.from, request.ticket);
             let prepares = prepares.then(|| (xid.clone(), owner));
             self.large_commits
-                .begin(router, flow, requester, transaction, prepares, turn);
+                .begin(router, requester, transaction, prepares, turn);
         }
         is_large
     }
@@ -214,7 +204,6 @@ impl Transactions {
     fn try_xa(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         from: ConnectionId,
         session: SessionId,
         command: XaCommand,
@@ -245,13 +234,12 @@ impl Transactions {
                 self.end_branch(router.store, router.clients, from, session, &xid, failed)?
             }
             XaCommand::Prepare(xid) => {
-                let prepared = self.prepare_branch(router, flow, from, session, &xid, turn);
+                let prepared = self.prepare_branch(router, from, session, &xid, turn);
                 return prepared.map(Answer::Xa).map(Some).map_err(Refusal::Xa);
             }
             XaCommand::Commit { xid, one_phase } => {
                 let result = self.commit_branch(
                     router,
-                    flow,
                     SessionKey::new(from, session),
                     &xid,
                     one_phase,

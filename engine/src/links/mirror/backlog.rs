@@ -17,12 +17,13 @@ use crate::address::pages::Page;
 use crate::links::mirror::source::progress_record;
 use crate::paging::Depager;
 use crate::queue::Queue;
-use crate::routed::Routed;
 use crate::routing::Router;
-use crate::routing::mirror::{To, repetition, send_event};
 use crate::store::Store;
+use crate::store::commit::Change;
+use crate::store::commit::mirror_send::{To, repetition, send_event};
+use crate::store::commit::placement::Placement;
 use crate::store::mirrors::Source;
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// The pass pauses while this many events wait for the target.
 pub(super) const WINDOW: u64 = 4_096;
@@ -81,7 +82,7 @@ impl Backlog {
                     join_other_addresses(router.store, index, address, &message, &mut queues);
                     let event = event_of(router.store, index, &message, &queues, turn);
                     events.extend(
-                        event.and_then(|it| Routed::moved(router.store, it, queue, 0, turn)),
+                        event.and_then(|it| Placement::moved(router.store, it, queue, 0, turn)),
                     );
                     router.store.spend(4);
                 }
@@ -93,13 +94,10 @@ impl Backlog {
             source.sent_ahead.clear();
         }
         if sent != before || !events.is_empty() {
-            let mut unit = Unit::new();
-            events.iter().for_each(|it| it.records(&mut unit));
-            unit.push(progress_record(router.store, index, turn));
-            router.store.write(None, &unit, true, turn);
-            events
-                .into_iter()
-                .for_each(|it| it.enqueue(router.store, router.pages, None, turn));
+            let mut change = Change::new(None, true);
+            change.place_all(events);
+            change.write_last([progress_record(router.store, index, turn)]);
+            router.store.commit(change, turn);
         }
     }
 
@@ -264,6 +262,7 @@ fn event_of(
         message,
         To::Queues(queues),
         extension,
+        None,
         turn.now.wall,
     ))
 }

@@ -52,7 +52,7 @@ impl Applied<'_> {
                 self.deletions.delete_address_and_queues(
                     self.router.store,
                     self.router.clients,
-                    from,
+                    self.cause.awaited_by(from),
                     id,
                     turn,
                 );
@@ -70,7 +70,7 @@ impl Applied<'_> {
                 });
                 ensure_address(
                     self.router.store,
-                    None,
+                    self.cause,
                     &name.into(),
                     &Vec::from_iter(routing),
                     flag("auto-created"),
@@ -122,7 +122,7 @@ impl Applied<'_> {
             .unwrap_or(settings.default_queue_routing_type);
         let new = NewQueue {
             name: config.name.as_str().into(),
-            address: ensure_address(self.router.store, None, &name, &[routing], true, turn),
+            address: ensure_address(self.router.store, self.cause, &name, &[routing], true, turn),
             routing,
             filter: filter.into(),
             user: config.user.as_deref().unwrap_or_default().into(),
@@ -130,7 +130,7 @@ impl Applied<'_> {
             durable: config.durable.unwrap_or(true),
             auto_created: config.auto_created,
         };
-        create_queue(self.router.store, None, new, turn);
+        create_queue(self.router.store, self.cause, new, turn);
         Ok(())
     }
 
@@ -139,7 +139,7 @@ impl Applied<'_> {
         let store = &mut *self.router.store;
         ensure_address(
             store,
-            None,
+            self.cause,
             &config.address(),
             config.routing.as_slice(),
             true,
@@ -158,7 +158,7 @@ impl Applied<'_> {
             user: text(config.user),
             options,
         };
-        if update_queue(store, id, update, turn).is_ok() {
+        if update_queue(store, self.cause, id, update, turn).is_ok() {
             store.note(Fact::QueueChanged(id));
         }
     }
@@ -191,9 +191,13 @@ impl Applied<'_> {
                 {
                     return Err(Refusal::QueueInUse((*name).into()));
                 }
-                Some(queue) => {
-                    delete_queue(store, self.router.clients, Some(from), queue.id(), turn)
-                }
+                Some(queue) => delete_queue(
+                    store,
+                    self.router.clients,
+                    self.cause.awaited_by(from),
+                    queue.id(),
+                    turn,
+                ),
                 None if !is_announced(store.settings(), name)
                     || !is_announced(store.settings(), address) =>
                 {
@@ -211,14 +215,14 @@ impl Applied<'_> {
             let new = NewQueue {
                 name: (*name).into(),
                 options: QueueOptionsOverrides::default().resolve(&store.settings_for(address)),
-                address: ensure_address(store, None, &address.into(), &[routing], true, turn),
+                address: ensure_address(store, self.cause, &address.into(), &[routing], true, turn),
                 routing,
                 filter: Arc::default(),
                 user: Arc::default(),
                 durable: hint.is_durable,
                 auto_created: false,
             };
-            create_queue(store, None, new, turn);
+            create_queue(store, self.cause, new, turn);
             has_created = true;
         }
         Ok(has_created)

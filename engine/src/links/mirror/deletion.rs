@@ -12,13 +12,14 @@ use super::reader::Read;
 use super::removal::{Location, is_held, remove_at};
 use super::scan::{Portion, Scan};
 use crate::bindings::delete_queue;
-use crate::bindings::queue_json::is_auto_delete;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
 use crate::store::Store;
+use crate::store::commit::Change;
 use crate::store::facts::Subject;
 use crate::store::mirrors::Announcement;
-use crate::turn::{Turn, Unit};
+use crate::store::queue_json::is_auto_delete;
+use crate::turn::Turn;
 
 /// A deletion that takes several turns.
 #[derive(Debug)]
@@ -94,7 +95,13 @@ impl Applied<'_> {
                 return true;
             }
         }
-        delete_queue(self.router.store, self.router.clients, Some(from), id, turn);
+        delete_queue(
+            self.router.store,
+            self.router.clients,
+            self.cause.awaited_by(from),
+            id,
+            turn,
+        );
         true
     }
 
@@ -112,7 +119,7 @@ impl Applied<'_> {
                 Portion::End => return true,
                 Portion::Waiting => return false,
                 Portion::Messages(found) if deletion.is_kept => {
-                    let mut unit = Unit::new();
+                    let mut change = Change::new(self.cause, false);
                     for (message, place) in found.iter().filter(|it| !is_newer(&it.0)) {
                         let identity = MirrorId::of(message).unwrap_or(MirrorId {
                             origin: "",
@@ -128,12 +135,11 @@ impl Applied<'_> {
                                 },
                                 identity,
                                 Fate::Mirrored(Counter::Killed),
-                                &mut unit,
-                                turn,
+                                &mut change,
                             );
                         }
                     }
-                    store.write(None, &unit, false, turn);
+                    store.commit(change, turn);
                 }
                 Portion::Messages(found) if found.iter().any(|it| is_newer(&it.0)) => {
                     *deletion = Deletion {

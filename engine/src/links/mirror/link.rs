@@ -144,21 +144,21 @@ impl Mirrors {
     }
 
     /// The first step of an admitted event, which may be repeated. `None`: its connection waits for a page.
-    pub(crate) fn prepare(
+    pub(crate) fn prepare<'e>(
         &mut self,
         mut to: Applied<'_>,
         from: ConnectionId,
-        send: &Send,
+        event: MirrorEvent<'e>,
         turn: &mut Turn<'_>,
-    ) -> Option<Prepared> {
-        let event = MirrorEvent::of(&send.message).filter(|it| it.action == Action::Send);
-        let holders = event.map_or(Some(Holders::new()), |it| {
-            to.find_holders(&mut self.removals.locator, &it, turn)
-        });
+    ) -> Option<Prepared<'e>> {
+        let holders = match event.action {
+            Action::Send => to.find_holders(&mut self.removals.locator, &event, turn),
+            _ => Some(Holders::new()),
+        };
         if holders.is_none() {
             self.await_page(to.router.clients, from);
         }
-        holders.map(Prepared)
+        holders.map(|holders| Prepared { event, holders })
     }
 
     /// Applies a prepared event, whose large body is `upload`. Returns false if it must be repeated.
@@ -171,10 +171,9 @@ impl Mirrors {
         from: ConnectionId,
         send: &Send,
         upload: Option<Body>,
-        prepared: Prepared,
+        Prepared { event, holders }: Prepared<'_>,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
-        let event = MirrorEvent::of(&send.message).ok_or(Refusal::Unknown("mirror event"))?;
         let link = self
             .links
             .get_mut(&from)
@@ -188,23 +187,13 @@ impl Mirrors {
                 turn,
             );
         }
-        let watch = to.router.store.mirrors_mut();
-        if watch.is_on() {
-            (watch.via, watch.arriving) = (
-                Some(event.via.into()),
-                event
-                    .extension
-                    .as_ref()
-                    .map(|it| it.traits)
-                    .unwrap_or_default(),
-            );
-        }
+
         let body = send.message.body.inline().map_or(&[][..], |it| it);
-        let result = match event.action {
+        match event.action {
             Action::Send => {
                 let mut message = MirrorEvent::unwrap(&send.message);
                 message.body = upload.unwrap_or(message.body);
-                let has_created = to.store(from, &event, message, prepared.0, turn);
+                let has_created = to.store(from, &event, message, holders, turn);
                 if has_created == Ok(true) {
                     ask_for_comparison(to.router.store, to.router.clients, from, turn);
                 }
@@ -223,10 +212,7 @@ impl Mirrors {
             )
             .map(|()| true),
             _ => self.command(&mut to, from, &event, &send.message, turn),
-        };
-        let watch = to.router.store.mirrors_mut();
-        (watch.via, watch.arriving) = (None, Traits::default());
-        result
+        }
     }
 
     /// Applies a command about an address, a queue or a session.
@@ -255,7 +241,7 @@ impl Mirrors {
                     }
                     return Ok(false);
                 }
-                Action::Session => mqtt::apply_session(&mut to.router, message, turn)?,
+                Action::Session => mqtt::apply_session(&mut to.router, to.cause, message, turn)?,
                 action => to.change_address(from, action, text, turn)?,
             }
             to.router.store.write(Some(from), &unit, true, turn);
@@ -301,4 +287,7 @@ impl Mirrors {
 }
 
 /// The result of [`Mirrors::prepare`].
-pub(crate) struct Prepared(Holders);
+pub(crate) struct Prepared<'e> {
+    event: MirrorEvent<'e>,
+    holders: Holders,
+}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Mirrors: the background work of a source, and all that a target does; see [`hind_model::site::mirror`].
 //!
-//! At the source, [routing](crate::routing::mirror) and [the store](crate::store::mirrors) write each event in the same
+//! At the source, [routing](crate::store::commit::mirror_send) and [the store](crate::store::mirrors) write each event in the same
 //! unit of the journal as its cause. Nothing here depends on a connection.
 
 mod backlog;
@@ -23,12 +23,10 @@ mod target;
 use std::sync::Arc;
 use std::time::Duration;
 
-use compare::{Parts, Verified};
 use hind_model::id::ConnectionId;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::{Mirror, SiteSettings};
 use hind_model::time::{Instant, Now};
-use link::Link;
 
 use crate::bindings::delete_address::AddressDeletions;
 use crate::clients::Clients;
@@ -38,14 +36,18 @@ use crate::notice::Notice;
 use crate::notice::site::{MirrorNotice, SiteEvent};
 use crate::paging::Depager;
 use crate::routing::Router;
-use crate::routing::mirror::release_events;
 use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::commit::mirror_command::release_events;
 use crate::store::mirror_spans::restore_spans;
 use crate::turn::Turn;
+use compare::{Parts, Verified};
+use link::Link;
 use purge::Purge;
-pub(crate) use reader::Read;
 use removal::Removals;
 use source::Jobs;
+
+pub(crate) use reader::Read;
 
 /// How often held messages are looked at if nothing else happens.
 const HELD_POLL: Duration = Duration::from_secs(1);
@@ -73,6 +75,8 @@ pub(crate) struct Applied<'a> {
     pub router: Router<'a>,
     pub depager: &'a mut Depager,
     pub deletions: &'a mut AddressDeletions,
+    /// The event that is being applied.
+    pub cause: Cause<'a>,
 }
 
 /// Tells the mirrors of changed MQTT sessions and retained messages.
@@ -119,7 +123,7 @@ impl Mirrors {
         sites: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        release_events(router.store, router.pages, turn);
+        release_events(router.store, turn);
         let all = sites.connections.iter();
         self.postponed =
             Vec::from_iter(all.filter_map(|it| Some((Arc::clone(&it.name), it.mirror.clone()?))));
@@ -218,7 +222,7 @@ impl Mirrors {
         }
         let watch = store.mirrors();
         let mut jobs = self.jobs.iter().zip(&watch.sources);
-        if !watch.staged.is_empty()
+        if watch.has_staged()
             || !watch.created.is_empty()
             || !watch.mqtt.is_empty()
             || self.links.values().any(|it| it.is_ready(store))
@@ -275,12 +279,12 @@ impl Mirrors {
         self.purge.advance(router.store, depager, turn);
         for (index, jobs) in self.jobs.iter_mut().enumerate() {
             jobs.announce(router.store, index, turn);
-            release_events(router.store, router.pages, turn);
+            release_events(router.store, turn);
             let source = &router.store.mirrors().sources[index];
             // A message that is on its way to thousands of queues would be seen on only some.
             if jobs.announced.is_none()
                 && jobs.backlog.is_ready(router.store, source)
-                && !router.own.fan_outs.is_enqueuing()
+                && !router.store.has_fan_out()
             {
                 jobs.backlog.advance(router, index, depager, turn);
                 let source = &router.store.mirrors().sources[index];
@@ -290,14 +294,12 @@ impl Mirrors {
             }
         }
         announce_mqtt(router.store, turn);
-        if !router.own.fan_outs.is_enqueuing() {
+        if !router.store.has_fan_out() {
             self.compare(router, depager, turn);
         }
-        release_events(router.store, router.pages, turn);
+        release_events(router.store, turn);
         release_forwarders(router.store, router.clients, turn);
-        // Every unit is committed by now, so these have been removed already.
-        router.store.mirrors_mut().staged.pop_front();
-        router.store.mirrors_mut().unclaimed = None;
+
         review_sync(router.store, router.clients, turn);
         router.clients.release_mirrored(router.store, turn);
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crc32c::{crc32c, crc32c_append};
 use hind_model::client_session::SessionExpiry;
 use hind_model::event::Refusal;
-use hind_model::id::{ClientSessionId, ConnectionId, MessageId, SubscriptionId};
+use hind_model::id::{ClientSessionId, MessageId, SubscriptionId};
 use hind_model::message::{Kind, Message};
 use hind_model::ordered::OrderedSet;
 use hind_model::security::rights::OwnershipPolicy;
@@ -25,11 +25,12 @@ use crate::mqtt::unsubscribe::drop_subscription;
 use crate::mqtt_state::ClientSession;
 use crate::queue::Queue;
 use crate::routing::Router;
-use crate::routing::mirror::{To, repetition, send_event};
 use crate::routing::retain::retain;
 use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::commit::mirror_command::send_command;
+use crate::store::commit::mirror_send::{To, repetition, send_event};
 use crate::store::mirror_mqtt::{MqttChange, MqttItem};
-use crate::store::mirrors::stage_event;
 use crate::store::own_address::is_announced;
 use crate::turn::{Turn, Unit};
 
@@ -166,17 +167,14 @@ pub(super) fn announce(
     {
         return;
     }
-    store.mirrors_mut().via.clone_from(&change.via);
 
     let event = match item {
         MqttItem::Session(client_id) => session_event(store, index, client_id, change, turn),
-        MqttItem::Retained(address) => retained_event(store, index, address, turn),
+        MqttItem::Retained(address) => retained_event(store, index, address, via, turn),
     };
-    store.mirrors_mut().via = None;
+
     if let Some(event) = event {
-        let mut unit = Unit::new();
-        stage_event(store, index, event, &mut unit, turn);
-        store.write(None, &unit, false, turn);
+        send_command(store, index, event, turn);
     }
 }
 
@@ -214,6 +212,7 @@ fn retained_event(
     store: &mut Store,
     index: usize,
     address: &Arc<str>,
+    via: Option<&str>,
     turn: &mut Turn<'_>,
 ) -> Option<Message> {
     if !is_mirrored(
@@ -243,6 +242,7 @@ fn retained_event(
         &message,
         To::Address,
         extension,
+        via,
         turn.now.wall,
     ))
 }
@@ -253,7 +253,7 @@ fn retained_event(
 /// The retained messages have reached their limit.
 pub(super) fn apply_retained(
     router: &mut Router<'_>,
-    from: ConnectionId,
+    cause: Cause<'_>,
     mut message: Message,
     mut unit: Unit,
     turn: &mut Turn<'_>,
@@ -276,7 +276,7 @@ pub(super) fn apply_retained(
             .finish();
         retain(store, router.cluster, Arc::new(message), &mut unit);
     }
-    store.write(Some(from), &unit, true, turn);
+    store.write(cause, &unit, true, turn);
     Ok(())
 }
 
@@ -336,12 +336,14 @@ fn is_newer(own: &ClientSession, offered: &SessionState) -> bool {
 }
 
 /// In a dual mirror, the other half may offer its copy of this one's session. A copy is no newer, and lasts longer.
-fn is_copy_of(store: &Store, own: &ClientSession, offered: &SessionState) -> bool {
+fn is_copy_of(
+    store: &Store,
+    cause: Cause<'_>,
+    own: &ClientSession,
+    offered: &SessionState,
+) -> bool {
     let watch = store.mirrors();
-    let is_dual = watch
-        .via
-        .as_deref()
-        .is_some_and(|it| watch.back_to(it).is_some());
+    let is_dual = cause.via.is_some_and(|it| watch.back_to(it).is_some());
     let lifetime = offered
         .lifetime
         .filter(|it| is_dual && offered.connected_at == 0 && it.0 != 0);
@@ -356,6 +358,7 @@ fn is_copy_of(store: &Store, own: &ClientSession, offered: &SessionState) -> boo
 /// The body is malformed, or the sessions have reached their memory limit.
 pub(super) fn apply_session(
     router: &mut Router<'_>,
+    cause: Cause<'_>,
     event: &Message,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
@@ -367,7 +370,7 @@ pub(super) fn apply_session(
     let own = router.store.client_sessions().of_client(&state.client_id);
     if own.is_some_and(|it| {
         is_newer(it, &state)
-            || is_copy_of(router.store, it, &state)
+            || is_copy_of(router.store, cause, it, &state)
             || is_of_other_user(router.store, it, event)
     }) {
         return Ok(());
@@ -390,14 +393,14 @@ pub(super) fn apply_session(
         {
             true => router
                 .store
-                .write(None, &[Record::SubscriptionRemoved(ended.id)], true, turn),
-            false => drop_subscription(router, None, &ended, turn),
+                .write(cause, &[Record::SubscriptionRemoved(ended.id)], true, turn),
+            false => drop_subscription(router, cause, &ended, turn),
         }
     }
     let store = &mut *router.store;
     let Some((left, expiry)) = state.lifetime else {
         store.write(
-            None,
+            cause,
             before.map(Record::ClientSessionRemoved).as_slice(),
             true,
             turn,
@@ -433,7 +436,7 @@ pub(super) fn apply_session(
         store.spend(1);
     }
     store.set_owner(session.0, owners_in(event)[0].map(Arc::from), turn);
-    store.write(None, &unit, true, turn);
+    store.write(cause, &unit, true, turn);
     store
         .client_session_mut(session)
         .into_iter()

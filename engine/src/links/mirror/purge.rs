@@ -5,12 +5,11 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
-use crate::keys::QueuedMessage;
+use super::removal::{Location, is_held, remove_at};
 use crate::paging::Depager;
-use crate::queue::Place;
-use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::store::commit::Change;
+use crate::turn::Turn;
 
 /// The purge that is under way, of those in [`MirrorWatch::purges`](crate::store::mirrors::MirrorWatch::purges): its
 /// queue, its last message and its position.
@@ -36,31 +35,27 @@ impl Purge {
         let Some(&(_, fate)) = store.mirrors().purges.get(&queue) else {
             return;
         };
-        let mut unit = Unit::new();
-        for Found { place, message, .. } in found {
-            let entry = store.queue(queue).and_then(|it| it.entry(message.id));
-            match entry.map(|it| it.place) {
-                Some(Place::Delivering) => {}
-                Some(_) => remove_message(store, queue, message.id, fate, &mut unit, turn),
-                None => {
-                    let own = MirrorId {
-                        origin: "",
-                        id: message.id.0,
-                    };
-                    let identity = Some((MirrorId::of(message).unwrap_or(own), message.durable));
-                    remove_paged(
-                        store,
-                        QueuedMessage::new(queue, message.id),
-                        *place,
-                        identity,
-                        fate,
-                        &mut unit,
-                        turn,
-                    );
-                }
-            }
+        let mut change = Change::new(None, false);
+        for Found { place, message, .. } in found.filter(|it| !is_held(store, queue, it.message.id))
+        {
+            let own = MirrorId {
+                origin: "",
+                id: message.id.0,
+            };
+            let at = Location {
+                queue,
+                message: message.id,
+                place: Some(*place),
+            };
+            remove_at(
+                store,
+                at,
+                MirrorId::of(message).unwrap_or(own),
+                fate,
+                &mut change,
+            );
         }
-        store.write(None, &unit, false, turn);
+        store.commit(change, turn);
     }
 
     pub fn advance(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Applies the acknowledgements of a mirror. One whose message has not arrived, or is with a consumer, is stored until it can be.
 
-use std::sync::Arc;
-
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId, Traits};
@@ -11,18 +9,20 @@ use super::duplicates::has_seen;
 use super::locator::{Located, Locator, Purpose};
 use super::log;
 use super::reader::is_pending;
-use crate::delivery::redelivery::expire_message;
 use crate::fate::{Counter, Fate};
 use crate::journal::record::{PagePlace, PendingAcknowledgement, Record, Row, RowKey, Table};
 use crate::keys::QueuedMessage;
+use crate::lifetime::dead_letter::expire_message;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::paging::paged_message::load_paged;
 use crate::queue::Place;
-use crate::queue_operation::remove::{remove_message, remove_paged};
-use crate::routed::Chosen;
 use crate::routing::Router;
 use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::chosen::Chosen;
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
 use crate::turn::{Turn, Unit};
 
 /// The most acknowledgements that are stored. A further one replaces the oldest.
@@ -134,7 +134,7 @@ impl Removals {
                 },
                 wanted,
                 fate,
-                Unit::new(),
+                Change::new(Cause::mirror(event.via), true),
                 turn,
             );
         } else {
@@ -167,13 +167,13 @@ impl Removals {
         store.write(None, &unit, true, turn);
     }
 
-    /// Removes a message from memory or from its page, if it is still there, and commits `unit`.
-    fn remove(
+    /// Removes a message from memory or from its page, if it is still there, and commits the change.
+    fn remove<'a>(
         router: &mut Router<'_>,
         at: Location,
-        identity: MirrorId<'_>,
+        identity: MirrorId<'a>,
         fate: Fate,
-        mut unit: Unit,
+        mut change: Change<'a>,
         turn: &mut Turn<'_>,
     ) {
         let is_in_memory = router
@@ -182,11 +182,11 @@ impl Removals {
             .is_some_and(|it| it.entry(at.message).is_some());
         match fate {
             Fate::Mirrored(Counter::Expired) if is_in_memory => {
-                expire_message(router, at.queue, at.message, turn)
+                expire_message(router, change.cause(), at.queue, at.message, turn)
             }
-            _ => remove_at(router.store, at, identity, fate, &mut unit, turn),
+            _ => remove_at(router.store, at, identity, fate, &mut change),
         }
-        router.store.write(None, &unit, true, turn);
+        router.store.commit(change, turn);
     }
 
     /// Removes the messages that their consumers have returned, and forgets those that they have acknowledged.
@@ -214,8 +214,8 @@ impl Removals {
             let Some(removal) = router.store.cluster_entries().removal(key) else {
                 continue;
             };
-            let unit = Unit::from_iter([removal]);
-            router.store.mirrors_mut().via = Some(Arc::clone(&pending.via));
+            let mut change = Change::new(Cause::mirror(&pending.via), true);
+            change.write_last([removal]);
             Self::remove(
                 router,
                 Location {
@@ -225,10 +225,9 @@ impl Removals {
                 },
                 pending.identity(),
                 fate_of(pending.action),
-                unit,
+                change,
                 turn,
             );
-            router.store.mirrors_mut().via = None;
         }
     }
 }
@@ -289,39 +288,32 @@ pub(super) struct Location {
     pub place: Option<PagePlace>,
 }
 
-/// Removes a message from memory or from its page, if it is still there.
-pub(super) fn remove_at(
-    store: &mut Store,
+/// Adds the removal of a message from memory or from its page to a change, if the message is still there.
+pub(super) fn remove_at<'a>(
+    store: &Store,
     at: Location,
-    identity: MirrorId<'_>,
+    identity: MirrorId<'a>,
     fate: Fate,
-    unit: &mut Unit,
-    turn: &mut Turn<'_>,
+    change: &mut Change<'a>,
 ) {
-    let Location {
-        queue,
-        message,
-        place,
-    } = at;
-    let page = place.and_then(|it| Some((it, store.page(it.page)?)));
+    let queued = QueuedMessage::new(at.queue, at.message);
+    let is_in_page = |place: &PagePlace| {
+        store
+            .page(place.page)
+            .is_some_and(|it| is_pending(it, at.queue, place.index))
+    };
     if store
-        .queue(queue)
-        .is_some_and(|it| it.entry(message).is_some())
+        .queue(at.queue)
+        .is_some_and(|it| it.entry(at.message).is_some())
     {
-        remove_message(store, queue, message, fate, unit, turn);
-    } else if let Some((place, page)) =
-        page.filter(|(place, page)| is_pending(page, queue, place.index))
-    {
-        let identity = Some((identity, page.is_durable(place.index)));
-        remove_paged(
-            store,
-            QueuedMessage::new(queue, message),
+        change.remove(Removal::Message(queued, fate));
+    } else if let Some(place) = at.place.filter(is_in_page) {
+        change.remove(Removal::Paged {
+            queued,
             place,
-            identity,
+            identity: Some(identity),
             fate,
-            unit,
-            turn,
-        );
+        });
     }
 }
 

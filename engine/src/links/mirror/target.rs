@@ -20,12 +20,13 @@ use crate::fate::Fate;
 use crate::links::mirror::duplicates::remember_event;
 use crate::paging::history::history_settings;
 use crate::queue::Queue;
-use crate::routed::{duplicate_record, is_duplicate};
 use crate::routing::Target;
-use crate::routing::named::Named;
-use crate::routing::origin::Origin;
-use crate::routing::plan::{Arrival, is_read_as_stream};
-use crate::store::mirrors::mirror_removal_of;
+use crate::routing::origin::{Duplicates, Origin};
+use crate::routing::plan::{Arrival, Given, is_read_as_stream};
+use crate::store::chosen::Named;
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
+use crate::store::duplicate_id::is_duplicate;
 use crate::store::own_address::is_announced;
 use crate::turn::{Turn, Unit};
 
@@ -99,7 +100,7 @@ impl Applied<'_> {
         let name = split_fqqn(event.address).0;
         let is_wanted = (**self.router.store.node_id() != *event.origin || event.is_given_back())
             && is_announced(self.router.store.settings(), name);
-        let Some(mut unit) = is_wanted
+        let Some(unit) = is_wanted
             .then(|| remember_event(self.router.store, event, turn))
             .flatten()
         else {
@@ -110,7 +111,14 @@ impl Applied<'_> {
         message.address =
             known.map_or_else(|| event.address.into(), |it| Arc::clone(&it.record.name));
         if event.has(Traits::RETAINED) {
-            return apply_retained(&mut self.router, from, message, unit, turn).map(|()| false);
+            return apply_retained(
+                &mut self.router,
+                self.cause.awaited_by(from),
+                message,
+                unit,
+                turn,
+            )
+            .map(|()| false);
         }
         let is_moved = event.has(Traits::MOVED);
         let has_created = !is_moved && self.provide_queues(from, event, turn)?;
@@ -132,6 +140,8 @@ impl Applied<'_> {
             self.router.store.wait_for_everything(from, turn);
             return Ok(has_created);
         };
+        let mut change = Change::new(self.cause.awaited_by(from), message.durable);
+        change.write_first(unit);
         for holder in holders.into_iter().filter(|_| is_moved) {
             let identity = MirrorId {
                 origin: event.origin,
@@ -142,8 +152,7 @@ impl Applied<'_> {
                 holder,
                 identity,
                 Fate::Reprioritised,
-                &mut unit,
-                turn,
+                &mut change,
             );
         }
         let copy = AddressedCopy {
@@ -151,7 +160,7 @@ impl Applied<'_> {
             address,
             named,
         };
-        self.place(from, event, copy, unit, turn);
+        self.place(from, event, copy, change, turn);
         Ok(has_created)
     }
 
@@ -178,7 +187,7 @@ impl Applied<'_> {
         from: ConnectionId,
         event: &MirrorEvent<'_>,
         copy: AddressedCopy,
-        mut unit: Unit,
+        mut change: Change<'_>,
         turn: &mut Turn<'_>,
     ) {
         let AddressedCopy {
@@ -192,52 +201,38 @@ impl Applied<'_> {
         };
         message.properties = identity.on(&message.properties.without_forwarding_headers());
         let routing = self.routing_of(&message, address);
-        let arrival = Arrival {
-            target: Target::address(address),
+        let origin = if event.has(Traits::UNRECORDED) {
+            Origin::MirrorCopy
+        } else {
+            Origin::Mirror
+        };
+        let mut arrival = Arrival {
             routing,
             from: Some(from),
-            origin: if event.has(Traits::UNRECORDED) {
-                Origin::MirrorCopy
-            } else {
-                Origin::Mirror
-            },
+            ..Arrival::of(Target::address(address), origin)
+        };
+        if event.has(Traits::DUPLICATE_ID) && !is_duplicate(self.router.store.state(), &message) {
+            arrival.duplicates = Duplicates::Remember;
+        }
+        let given = Given {
+            queues: named.as_deref(),
+            ..Given::default()
         };
         let mut plan = self
             .router
-            .plan_onto(message.into(), arrival, named.as_deref(), turn);
-        if event.has(Traits::DUPLICATE_ID)
-            && !is_duplicate(self.router.store.state(), &plan.first.message)
-        {
-            plan.duplicate = duplicate_record(self.router.store.settings(), &plan.first.message);
-        }
-        let early = take_early(
+            .plan_accepted(message.into(), arrival, given, turn);
+        let mut unit = Unit::new();
+        for (queue, fate) in take_early(
             self.router.store,
             identity,
             &mut plan.first.queues,
             &mut unit,
-        );
-        let routed = self.router.place(plan, turn);
-        for (queue, why) in early {
-            mirror_removal_of(
-                self.router.store,
-                queue,
-                &routed.message,
-                why,
-                &mut unit,
-                turn,
-            );
+        ) {
+            change.remove(Removal::Early(queue, Arc::clone(&plan.first.message), fate));
         }
-        routed.records(&mut unit);
-        self.router
-            .store
-            .write(Some(from), &unit, routed.message.durable, turn);
-        let paging = routed.paged.first().map(|it| it.address);
-        routed.enqueue(self.router.store, self.router.pages, Some(from), turn);
-        paging.into_iter().for_each(|it| {
-            self.router
-                .pages
-                .wait_for_pages(self.router.store, self.router.clients, from, it, turn)
-        });
+        change.write_first(unit);
+        self.router.wait_for_pages(from, &plan.first.queues, turn);
+        self.router.commit(plan, change, turn);
     }
 
     /// The address of a message. A missing one is created for the queues of wildcard addresses, or for its stream.
@@ -255,7 +250,7 @@ impl Applied<'_> {
             check_new_binding(self.router.store, name)?;
             ensure_address(
                 self.router.store,
-                None,
+                self.cause,
                 &name.into(),
                 &[RoutingType::Multicast],
                 true,

@@ -11,15 +11,18 @@ use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
 use crate::cluster::member::MemberId;
+use crate::fate::Fate;
 use crate::keys::QueuedMessage;
 use crate::mqtt::roaming::unwrap_message;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
-use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::cluster::members::name_prefix;
 use crate::routing::cluster::reroute::Rerouting;
+use crate::store::commit::Change;
+use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
+use crate::work;
 
 /// The longest wait for the next paged messages.
 const TICK: Duration = Duration::from_millis(10);
@@ -112,14 +115,19 @@ impl Forgetting {
         };
         // What has no destination is the cluster's own traffic.
         self.moved += u64::from(destinations.is_some());
-        let copies = destinations.map(|all| self.rerouting.copies(router, &message, &all, turn));
-        Routed::replace(
-            router.store,
-            router.pages,
+        let mut change = Change::new(None, true);
+        if let Some(all) = destinations {
+            self.rerouting
+                .place_copies(router, &message, &all, &mut change, turn);
+        }
+        change.remove(Removal::Message(
             QueuedMessage::new(self.queue, stored.id),
-            copies.unwrap_or_default(),
-            turn,
-        );
+            Fate::Forwarded,
+        ));
+        router
+            .store
+            .spend(work::COPY * change.placements().len().max(1) as u64);
+        router.store.commit(change, turn);
         Some(())
     }
 }

@@ -91,7 +91,7 @@ impl Call<'_, '_> {
         self.deletions.delete_address_and_queues(
             self.router.store,
             self.router.clients,
-            self.from,
+            Some(self.from).into(),
             id,
             self.turn,
         );

@@ -50,9 +50,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let queue = call.router.store.queues().named(&name);
         let queue = queue.ok_or_else(|| Failure::new(format!("Cannot find queue {name}")))?;
         let (queue, router) = (queue.id(), &mut call.router);
-        router
-            .cluster
-            .begin_list(router.store, router.pages, queue, call.turn);
+        router.cluster.begin_list(router.store, queue, call.turn);
         Ok(Json::Null)
     }),
     // Page counters are always exact.

@@ -10,7 +10,6 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 
 use crate::bindings::queue_configuration::{QueueConfiguration, describe};
-use crate::bindings::queue_json::to_json;
 use crate::bindings::{
     NewQueue, check_new_binding, create_queue, delete_address, delete_queue, ensure_address,
 };
@@ -21,7 +20,9 @@ use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
 use crate::state::State;
+use crate::store::causes::Cause;
 use crate::store::facts::Fact;
+use crate::store::queue_json::to_json;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.
 const ALL: [&str; 21] = [
@@ -255,7 +256,7 @@ impl Call<'_, '_> {
             options: config.options,
         };
         let count = update.options.max_consumers.flatten().unwrap_or(0);
-        let updated = update_queue(self.router.store, id, update, self.turn);
+        let updated = update_queue(self.router.store, Cause::default(), id, update, self.turn);
         self.router.store.note(Fact::QueueChanged(id));
         let queue = self.router.store.queue(id).ok_or_else(missing)?;
         match (updated, config.routing) {

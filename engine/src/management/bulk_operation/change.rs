@@ -1,24 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The operations that change a queue's messages, by id or by filter, with the scopes and results of Artemis's `QueueControl`.
 
+use hind_model::event::Refusal;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
-use crate::delivery::redelivery::{dead_letter, expire_message};
 use crate::failure::Failure;
 use crate::fate::{DeadReason, Fate};
-use crate::flow_control::FlowControl;
 use crate::keys::QueuedMessage;
+use crate::lifetime::dead_letter::{admit_undelivered, dead_letter, expire_message};
 use crate::management::operation::Outcome;
-use crate::management::relocate::{Subject, deliver_now, is_duplicate_on};
+use crate::management::relocate::{Subject, deliver_now};
 use crate::notice::Notice;
-use crate::queue_operation::remove::remove_messages;
-use crate::routing::Router;
-use crate::routing::undelivered::Undeliverable;
+use crate::routing::origin::Duplicates;
+use crate::routing::plan::admission::{Obstacle, Refused};
+use crate::routing::{Router, plan};
 use crate::state::State;
 use crate::store::Store;
+use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
 
 /// What is done to each selected message.
@@ -115,7 +116,7 @@ impl Change {
     pub(super) fn apply(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
+
         subject: Subject,
         is_scheduled: bool,
         turn: &mut Turn<'_>,
@@ -123,7 +124,7 @@ impl Change {
         if is_scheduled && !self.includes_scheduled() {
             return;
         }
-        match subject.apply(router, flow, self.action, self.id().is_some(), turn) {
+        match subject.apply(router, self.action, self.id().is_some(), turn) {
             Ok(true) => self.changed += 1,
             Ok(false) => self.kept += 1,
             Err(failure) => self.failure = Some(failure),
@@ -136,60 +137,78 @@ impl Subject {
     fn apply(
         self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         action: Action,
         is_by_id: bool,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Failure> {
-        let (by, queue, message) = (Some(self.from), self.queue, self.message);
+        match self.attempt(router, action, is_by_id, turn) {
+            Ok(plan::Outcome::Duplicate) if is_by_id => Err(Failure::new(format!(
+                "Duplicate message detected - message will not be routed. Message information: messageID={}",
+                self.message
+            ))),
+            Ok(plan::Outcome::Duplicate) => {
+                self.remove(router.store, Fate::Deleted, turn);
+                Ok(true)
+            }
+            Ok(outcome) => Ok(outcome == plan::Outcome::Placed),
+            Err(refused) if matches!(refused.obstacle, Obstacle::Full | Obstacle::DiskFull) => {
+                Err(Refusal::from(refused).into())
+            }
+            Err(_) => Ok(false),
+        }
+    }
+
+    /// The message is unchanged unless the result is [`plan::Outcome::Placed`].
+    fn attempt(
+        self,
+        router: &mut Router<'_>,
+        action: Action,
+        is_by_id: bool,
+        turn: &mut Turn<'_>,
+    ) -> Result<plan::Outcome, Refused> {
+        let queued @ QueuedMessage { queue, message } =
+            QueuedMessage::new(self.queue, self.message);
         match action {
             Action::Remove if is_by_id => self.remove(router.store, Fate::Deleted, turn),
             Action::Remove => self.remove(router.store, Fate::Removed, turn),
             Action::Expire => {
-                self.has_undelivered_target(router, flow, Undeliverable::Expired, turn)?;
-                expire_message(router, queue, message, turn);
+                admit_undelivered(router, queued, None, turn)?;
+                expire_message(router, Some(self.from).into(), queue, message, turn);
             }
             Action::DeadLetter => {
+                let reason = DeadReason::Operator;
                 // Without a dead-letter queue Artemis discards a message that is named by its id, and keeps those of a filter.
-                if !self.has_undelivered_target(router, flow, Undeliverable::Dead, turn)?
-                    && !is_by_id
-                {
-                    return Ok(false);
+                if !admit_undelivered(router, queued, Some(reason), turn)? && !is_by_id {
+                    return Ok(plan::Outcome::Unrouted);
                 }
-                dead_letter(
-                    router,
-                    by,
-                    QueuedMessage::new(queue, message),
-                    DeadReason::Operator,
-                    None,
-                    turn,
-                );
+                dead_letter(router, Some(self.from), queued, reason, None, turn);
             }
             Action::Move {
                 to,
-                reject_duplicates: true,
-            } if is_duplicate_on(router.store.state(), self, to) => {
-                if is_by_id {
-                    return Err(Failure::new(format!(
-                        "Duplicate message detected - message will not be routed. Message information: messageID={message}"
-                    )));
-                }
-                self.remove(router.store, Fate::Deleted, turn);
+                reject_duplicates,
+            } => {
+                let duplicates = match reject_duplicates {
+                    true => Duplicates::Discard,
+                    false => Duplicates::Remember,
+                };
+                return self.move_to(router, to, duplicates, turn);
             }
-            Action::Move { to, .. } => return Ok(self.move_to(router, flow, to, turn)?),
-            Action::Copy(to) => return Ok(self.copy_to(router, flow, to, turn)?),
-            Action::Retry => return Ok(self.retry(router, flow, turn)?),
-            Action::Prioritize(priority) => {
-                self.change_priority(router.store, router.pages, priority, turn)
-            }
+            Action::Copy(to) => return self.copy_to(router, to, turn),
+            Action::Retry => return self.retry(router, turn),
+            Action::Prioritize(priority) => self.change_priority(router.store, priority, turn),
             Action::Deliver => deliver_now(router.store, queue, message, turn),
         }
-        Ok(true)
+        Ok(plan::Outcome::Placed)
     }
 
     fn remove(self, store: &mut Store, fate: Fate, turn: &mut Turn<'_>) {
         let (by, message) = (Some(self.from), [self.message]);
-        remove_messages(store, by, self.queue, &message, fate, true, turn);
+        store.commit_removal(
+            by,
+            Removal::Messages(self.queue, &message, fate),
+            true,
+            turn,
+        );
     }
 }
 

@@ -9,7 +9,6 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
 use super::{BulkOperation, PORTION, ScanPosition, Step, Task};
-use crate::flow_control::FlowControl;
 use crate::journal::page::Entries;
 use crate::journal::record::{LastAddress, PagePlace};
 use crate::management::Management;
@@ -31,7 +30,6 @@ impl Management {
     pub(crate) fn scan_chunk(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         chunk: PageChunk,
         bytes: &Bytes,
         turn: &mut Turn<'_>,
@@ -51,7 +49,7 @@ impl Management {
                     chunk.is_cut_short,
                     bytes,
                 );
-                bulk.visit_paged(router, flow, chunk.page, &found, turn);
+                bulk.visit_paged(router, chunk.page, &found, turn);
             }
             self.bulk_operations.push_back(pending);
         }
@@ -85,7 +83,6 @@ impl BulkOperation {
     pub(super) fn scan_pages(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         depager: &mut Depager,
         place: Place,
         at_least: u64,
@@ -120,7 +117,7 @@ impl BulkOperation {
             .collect();
         let index = kept.last().map_or(visible, |(last, _)| last + 1);
         self.step = Step::Pages(Place { index, ..place }, 0);
-        self.visit_paged(router, flow, place.page, &kept, turn);
+        self.visit_paged(router, place.page, &kept, turn);
         None
     }
 
@@ -128,7 +125,6 @@ impl BulkOperation {
     fn visit_paged(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         page: PageId,
         found: &[(u32, Arc<Message>)],
         turn: &mut Turn<'_>,
@@ -155,7 +151,7 @@ impl BulkOperation {
                 let of = router.store.queue(queue);
                 let entry = of.and_then(|queue| queue.entry(id));
                 if entry.is_some_and(|entry| entry.paged.is_some()) {
-                    self.visit(router, flow, id, turn);
+                    self.visit(router, id, turn);
                 }
                 continue;
             };
@@ -168,7 +164,7 @@ impl BulkOperation {
                 }
                 Task::Change(_) => {
                     if load_paged(router.store, queue, place, message) {
-                        self.visit(router, flow, id, turn);
+                        self.visit(router, id, turn);
                         unload_paged(router.store, queue, id);
                     }
                 }
@@ -180,7 +176,6 @@ impl BulkOperation {
     pub(super) fn scan_after_pages(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         after: MessageId,
         turn: &mut Turn<'_>,
     ) {
@@ -191,7 +186,7 @@ impl BulkOperation {
         let behind: Vec<MessageId> = behind.take(PORTION).collect();
         self.step = behind.last().copied().map_or(Step::Done, Step::AfterPages);
         for id in behind {
-            self.visit(router, flow, id, turn);
+            self.visit(router, id, turn);
         }
     }
 }

@@ -265,6 +265,12 @@ pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mu
         let is_fault = !names.is_empty() && 2 * it.count > routed_since(it);
         report.add_if(is_fault, "diverted", text, of.shell.route(name));
     }
+    if let Some(it) = recent(Incident::Left(Fate::QueueDeleted)) {
+        report.notes.push(format!(
+            "{} with a queue of {name}.",
+            of.tell(it, "deleted")
+        ));
+    }
     if let Some(it) = recent(Incident::Unrouted) {
         unrouted(of, address, it, it.count > routed_since(it), report);
     }

@@ -186,7 +186,7 @@ fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
 
 /// Without an address, the policy is not named.
 pub(super) fn check_disk(of: Scene<'_>, address: Option<&Address>, report: &mut Report) {
-    let Some(limit) = of.flow.reached_disk_limit() else {
+    let Some(limit) = of.router.flow.reached_disk_limit() else {
         return;
     };
     let (what, or) = match limit {

@@ -15,7 +15,6 @@ use super::purge::Purge;
 use super::replay::Replay;
 use super::scan::Scan;
 use super::search::Search;
-use crate::flow_control::FlowControl;
 use crate::management::request::Reply;
 use crate::management::send_reply;
 use crate::paging::Depager;
@@ -101,13 +100,7 @@ impl HistoryJobs {
     }
 
     /// Lets each job go on, as far as the work budget goes, and replies for those that end.
-    pub fn run(
-        &mut self,
-        router: &mut Router<'_>,
-        flow: &FlowControl,
-        depager: &mut Depager,
-        turn: &mut Turn<'_>,
-    ) {
+    pub fn run(&mut self, router: &mut Router<'_>, depager: &mut Depager, turn: &mut Turn<'_>) {
         for _ in 0..self.running.len() {
             let Some((mut task, waiter)) =
                 self.running.pop_front_if(|_| !router.store.is_exhausted())
@@ -115,7 +108,7 @@ impl HistoryJobs {
                 return;
             };
             let outcome = match &mut task {
-                Task::Replay(replay) => replay.run(router, flow, depager, turn),
+                Task::Replay(replay) => replay.run(router, depager, turn),
                 Task::Search(search) => search.run(router.store, depager, turn).map(Ok),
                 Task::Purge(purge) => purge.run(router.store, turn).map(Ok),
             };

@@ -15,7 +15,6 @@ use hind_model::time::Instant;
 use super::scan::{Progress, Scan};
 use crate::clients::session::Session;
 use crate::failure::Failure;
-use crate::flow_control::FlowControl;
 use crate::journal::Position;
 use crate::keys::SessionKey;
 use crate::management::operation::Outcome;
@@ -125,12 +124,11 @@ impl Replay {
     pub(super) fn run(
         &mut self,
         router: &mut Router<'_>,
-        flow: &FlowControl,
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> Option<Outcome> {
         if self.end.is_none() && !self.awaits_storage(router.store) {
-            self.obstacle = self.lasting_obstacle(router, flow);
+            self.obstacle = self.lasting_obstacle(router);
             if self.obstacle.is_none() {
                 let (session, before) = (Session::new(self.identity.clone(), None), self.messages);
                 router.on_behalf(session, |router, from, session| {
@@ -165,13 +163,13 @@ impl Replay {
         ))))
     }
 
-    fn lasting_obstacle(&self, router: &Router<'_>, flow: &FlowControl) -> Option<Obstacle> {
+    fn lasting_obstacle(&self, router: &Router<'_>) -> Option<Obstacle> {
         let pages = &*router.pages;
         let is_still_full =
             |id| (router.store.address(id)).is_some_and(|it| is_full(router.store, it));
         match self.obstacle {
             _ if self.is_dry_run => None,
-            _ if flow.is_disk_full() => Some(Obstacle::FullDisk),
+            _ if router.flow.is_disk_full() => Some(Obstacle::FullDisk),
             Some(Obstacle::FullAddress(id)) if is_still_full(id) => self.obstacle,
             _ => pages
                 .is_backlogged(router.store)

@@ -6,10 +6,10 @@ use std::time::Duration;
 use hind_model::json::Json;
 use hind_model::message::properties::LAST_VALUE;
 
-use crate::bindings::queue_json::is_auto_delete;
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
 use crate::routing::retroactive::is_retroactive;
+use crate::store::queue_json::is_auto_delete;
 
 /// The attributes of Artemis's `QueueControl`, except [`super::GETTERS`].
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[

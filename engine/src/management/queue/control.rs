@@ -15,6 +15,7 @@ use crate::management::view::clients::{ALL, consumer_rows};
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::pause::{pause_queue, resume_queue};
 use crate::queue_operation::update::update_queue;
+use crate::store::causes::Cause;
 
 pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     overload("pause", 0, |call, id, _| {
@@ -137,7 +138,7 @@ impl Call<'_, '_> {
             },
             ..QueueUpdate::default()
         };
-        update_queue(self.router.store, id, update, self.turn)?;
+        update_queue(self.router.store, Cause::default(), id, update, self.turn)?;
         Ok(Json::Null)
     }
 

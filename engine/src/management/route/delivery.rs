@@ -11,16 +11,17 @@ use hind_model::selector::Selector;
 
 use super::DryRun;
 use crate::address::divert::Divert;
+use crate::address::full_policy::Admission;
+use crate::address::registry::Address;
 use crate::cluster::binding::RemoteBinding;
 use crate::links::bridge::Control;
 use crate::management::explain::EXAMINED_MAX;
 use crate::management::explain::wording::{counted, excerpt};
 use crate::queue::Queue;
 use crate::queue::admission::Exclusion;
-use crate::routing::origin::WhenFull;
 use crate::routing::plan::balance::Candidate;
 use crate::routing::plan::view::View;
-use crate::routing::plan::{Copied, Hop, InHistory, NotCopied, Sent};
+use crate::routing::plan::{Copied, Hop, InHistory, NotCopied, Outcome, Sent};
 
 /// Whether a message goes somewhere, `None` if it does at another turn of a round robin; and the reason.
 type Verdict = (Option<bool>, String);
@@ -44,6 +45,10 @@ impl DryRun<'_> {
         let Some(address) = view.address(hop.arrival.target.address) else {
             return;
         };
+        self.describe_limits(address, hop);
+        if hop.is_ignored() && hop.copies.is_empty() {
+            return;
+        }
         let (name, decisions) = (&address.record.name, Decisions::of(view, hop));
         for divert in view.diverts.of(name) {
             if self.may_examine() {
@@ -97,6 +102,42 @@ impl DryRun<'_> {
         self.describe_mirrors(view, hop, address);
         for copy in hop.copies.iter().filter(|it| it.divert.is_none()) {
             self.describe_dead_letter(view, copy, path);
+        }
+    }
+
+    /// Lists what discards a message at an address, or blocks its producer.
+    fn describe_limits(&mut self, address: &Address, hop: &Hop) {
+        let name = &address.record.name;
+        if hop.outcome == Outcome::Duplicate {
+            self.step(
+                "duplicate",
+                name,
+                false,
+                "The address has already seen this _AMQ_DUPL_ID.",
+            );
+        }
+        let own = if address.shut {
+            "An operator has blocked it"
+        } else {
+            "It is full"
+        };
+        for (condition, admission) in [
+            ("The disk is full", hop.limits.disk),
+            (own, hop.limits.address),
+        ] {
+            let (passes, effect) = match admission {
+                Admission::Block => (None, "the producer would be blocked"),
+                Admission::Drop if hop.is_ignored() => {
+                    (Some(false), "the message would be dropped")
+                }
+                Admission::Accept | Admission::Drop | Admission::Refuse => continue,
+            };
+            self.step(
+                "address",
+                name,
+                passes,
+                format!("{condition}, so {effect}."),
+            );
         }
     }
 
@@ -160,10 +201,6 @@ impl DryRun<'_> {
                 }
                 Err(NotCopied::Missing(_)) => "It does not exist, and is not created.",
                 Err(NotCopied::Passed) => "Its queues have already had the message.",
-                Err(NotCopied::Full(_)) => {
-                    self.has_dropped = true;
-                    "It is full, so the copy would be dropped."
-                }
             };
             self.step("address", &copy.to, false, obstacle);
         }
@@ -221,7 +258,6 @@ impl DryRun<'_> {
             return no(&describe(queue, exclusion));
         }
         if !sent.fits(view, queue) {
-            self.has_dropped = true;
             return no("Its address is full, so the message would be dropped.");
         }
         let is_consumed = is_wanted(queue, sent.message);
@@ -262,7 +298,6 @@ impl DryRun<'_> {
         }
         let text = match decisions.candidates.contains(&binding.id) {
             true if sent.is_dropped_by(cluster, binding) => {
-                self.has_dropped = true;
                 "Its address is full, and drops messages.".to_owned()
             }
             true if binding.consumers.take(sent.message) => {
@@ -360,22 +395,8 @@ impl DryRun<'_> {
 impl<'a> Decisions<'a> {
     fn of(view: &'a View<'_>, hop: &'a Hop) -> Self {
         let (arrival, exclusive) = (hop.arrival, exclusive_divert(hop));
-        let is_judged = arrival.origin.when_full() == WhenFull::Policy;
-        let sent = Sent {
-            message: &hop.message,
-            target: arrival.target,
-            routing: arrival.routing,
-            from: None,
-            overflows: is_judged && view.drops(arrival.target.address),
-            is_judged,
-        };
-        let chosen = OrderedSet::from_iter(
-            hop.queues
-                .logged
-                .iter()
-                .chain(&hop.queues.volatile)
-                .copied(),
-        );
+        let sent = Sent::of(&hop.message, arrival, hop.limits);
+        let chosen = OrderedSet::from_iter(hop.queues.iter());
         let anycast = chosen
             .iter()
             .filter_map(|id| view.queue(*id))

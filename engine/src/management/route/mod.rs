@@ -3,13 +3,14 @@
 //!
 //! It prints the [plan](crate::routing::plan) that a send would carry out. Only the reasons are worked out here.
 
-mod admission;
 mod delivery;
 mod probe;
 mod sites;
+mod target;
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::id::MessageId;
 use hind_model::json::Json;
 
@@ -20,9 +21,11 @@ use super::explain::{EXAMINED_MAX, Scene, similar};
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Look, Outcome};
 use crate::management::explain::permissions::Asker;
-use crate::routing::origin::Origin;
+use crate::routing::origin::{Custody, Duplicates, Origin};
+use crate::routing::plan::admission::Obstacle;
 use crate::routing::plan::naming::Requester;
-use crate::routing::plan::{Arrival, Planner, prepare};
+use crate::routing::plan::{self, Arrival, Given, Planner, prepare};
+use crate::store::duplicate_id::duplicate_record;
 use probe::Probe;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[operation("explainRoute", explain)];
@@ -51,8 +54,7 @@ struct DryRun<'a> {
     queues: Vec<Arc<str>>,
     /// How many queues on other nodes get it.
     remote: usize,
-    /// A full address would drop a copy.
-    has_dropped: bool,
+
     /// The queues and diverts that were examined.
     examined: usize,
     notes: Vec<String>,
@@ -69,7 +71,7 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
         depth: 0,
         queues: Vec::new(),
         remote: 0,
-        has_dropped: false,
+
         examined: 0,
         notes: Vec::new(),
     };
@@ -88,12 +90,14 @@ impl DryRun<'_> {
         let mut planner = Planner::new(self.look.router.view(), self.look.now);
         planner.view.requester = session.as_ref().map(Requester::Assumed);
         planner.view.reach_max = EXAMINED_MAX + 1;
-        let target = match self.admit(&mut planner.view, probe) {
+        let target = match self.locate(&mut planner.view, probe) {
             Ok(target) => target,
             Err(end) => return end,
         };
         let arrival = Arrival {
             routing: probe.routing,
+            custody: Custody::Producer,
+            duplicates: Duplicates::Discard,
             ..Arrival::of(target, Origin::Client)
         };
         let (mut message, view) = (probe.message.clone(), &planner.view);
@@ -105,21 +109,31 @@ impl DryRun<'_> {
             arrival,
             self.look.now.wall,
         );
+        let id = duplicate_record(self.look.store.settings(), &probe.message);
         let message = Arc::new(message);
         // As for a send, what a plan creates can change that plan.
         let hop = loop {
             let drafted = planner.view.creations().len();
-            let hop = planner.route(Arc::clone(&message), arrival, None, None);
+            let hop = planner.plan(Arc::clone(&message), arrival, id.as_ref(), Given::default());
             if planner.view.creations().len() == drafted {
                 break hop;
             }
             planner = Planner::new(planner.view, self.look.now);
         };
+        if let Err(refused) = planner.view.admit(&hop) {
+            self.step(
+                "address",
+                split_fqqn(&refused.at).0,
+                false,
+                describe_obstacle(&refused.obstacle),
+            );
+            return End::Refused;
+        }
         self.describe(&planner.view, &hop, &mut Vec::new());
-        match hop.has_destination() {
-            true => End::Routed,
-            false if self.has_dropped => End::Dropped,
-            false => End::Unrouted,
+        match hop.outcome {
+            plan::Outcome::Placed => End::Routed,
+            plan::Outcome::Duplicate | plan::Outcome::Dropped => End::Dropped,
+            plan::Outcome::Unrouted => End::Unrouted,
         }
     }
 
@@ -212,4 +226,14 @@ impl DryRun<'_> {
             ("notes", self.notes.into()),
         ])
     }
+}
+
+fn describe_obstacle(obstacle: &Obstacle) -> String {
+    match obstacle {
+Obstacle::NoQueue => "It has no anycast queue, and none is created (auto-create-queues). No divert takes the message.".to_owned(),
+Obstacle::NoForwardingQueue(divert) => format!("The divert {divert} forwards to it, but it has no queue and none is created."),
+Obstacle::DiskFull => "The disk is full, so the message would be refused.".to_owned(),
+Obstacle::Full | Obstacle::Dropping => "It is full, so the message would be refused.".to_owned(),
+Obstacle::NotAccepted => "None of its queues accepts the message.".to_owned(),
+}
 }

@@ -18,10 +18,10 @@ use crate::keys::QueuedMessage;
 use crate::mqtt::takeover::WaitingConnect;
 use crate::mqtt_state::sessions::ClientSession;
 use crate::queue::Queue;
-use crate::routed::Routed;
 use crate::routing::Router;
+use crate::store::commit::placement::Placement;
 use crate::store::facts::Fact;
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// A connected member that has not answered for this long is treated as one that is down.
 pub(super) const STALL: Duration = Duration::from_secs(60);
@@ -180,9 +180,9 @@ impl<'a, 't> Exchange<'a, 't> {
     }
 
     /// Routes a message to a member's store-and-forward queue.
-    pub fn route(&mut self, to: &str, message: Message) -> Option<Routed> {
+    pub fn route(&mut self, to: &str, message: Message) -> Option<Placement> {
         let queue = self.member(to)?.queue;
-        Routed::moved(self.router.store, message, queue, 0, self.turn)
+        Placement::moved(self.router.store, message, queue, 0, self.turn)
     }
 
     /// Sends behind all earlier messages for the member, once everything that this node has written is durable.
@@ -199,11 +199,10 @@ impl<'a, 't> Exchange<'a, 't> {
     }
 
     fn send_envelope(&mut self, envelope: &Envelope) {
-        if let Some(routed) = self.route(&envelope.to, envelope.to_message()) {
-            let mut unit = Unit::new();
-            routed.records(&mut unit);
-            self.router.store.write(None, &unit, true, self.turn);
-            routed.enqueue(self.router.store, self.router.pages, None, self.turn);
+        if let Some(placement) = self.route(&envelope.to, envelope.to_message()) {
+            self.router
+                .store
+                .commit_placement(placement, true, self.turn);
         }
     }
 
@@ -254,28 +253,23 @@ impl<'a, 't> Exchange<'a, 't> {
     pub fn drain(
         &mut self,
         id: QueueId,
-        mut route: impl FnMut(&mut Self, &Message) -> Option<Routed>,
+        mut route: impl FnMut(&mut Self, &Message) -> Option<Placement>,
     ) -> bool {
         /// The wait for paged messages, or for the member to take more.
         const PAUSE: Duration = Duration::from_millis(5);
         while let Some(message) = self.queue(id).and_then(Queue::oldest)
             && let Some(copy) = route(self, &message)
         {
-            Routed::replace(
-                self.router.store,
-                self.router.pages,
-                QueuedMessage::new(id, message.id),
-                [copy].into(),
-                self.turn,
-            );
+            self.router
+                .store
+                .commit_move(QueuedMessage::new(id, message.id), copy, self.turn);
             if self.router.store.is_exhausted() {
                 self.wake_at(self.now());
                 break;
             }
         }
         // A message for thousands of queues may not have reached this one yet.
-        let is_empty =
-            self.router.store.message_count(id) == 0 && !self.router.own.fan_outs.is_enqueuing();
+        let is_empty = self.router.store.message_count(id) == 0 && !self.router.store.has_fan_out();
         if !is_empty {
             self.router.store.mark_to_depage(id);
             self.wake_at(self.now().after(PAUSE));

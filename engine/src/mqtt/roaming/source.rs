@@ -21,7 +21,7 @@ use crate::journal::record::Record;
 use crate::keys::QueuedMessage;
 use crate::mqtt::attach::set_session_timers;
 use crate::queue_operation::packet_id::is_reserved;
-use crate::routed::Routed;
+use crate::store::commit::placement::Placement;
 
 /// How long the source still reports a session that has left as present. A lookup may have asked the target before it arrived.
 const LINGER: Duration = Duration::from_secs(2);
@@ -353,11 +353,9 @@ impl Source {
                 && let Some(copy) = self.route(flight.queue, &message, exchange)
             {
                 let router = &mut exchange.router;
-                Routed::replace(
-                    router.store,
-                    router.pages,
+                router.store.commit_move(
                     QueuedMessage::new(flight.queue, message.id),
-                    [copy].into(),
+                    copy,
                     exchange.turn,
                 );
             }
@@ -388,7 +386,7 @@ impl Source {
         id: QueueId,
         message: &Message,
         exchange: &mut Exchange<'_, '_>,
-    ) -> Option<Routed> {
+    ) -> Option<Placement> {
         let sent = exchange
             .router
             .store
@@ -426,7 +424,7 @@ impl Source {
             let is_over = match self.successor(&names, exchange) {
                 Some(next) => {
                     exchange.drain(id, |it, message| {
-                        Routed::to_binding(&mut it.router, message, next, it.turn)
+                        it.router.plan_move(message, next, it.turn)
                     }) && is_fenced
                 }
                 None => is_current,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
-use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId};
+use hind_model::id::{ClientSessionId, ConnectionId, QueueId};
 use hind_model::message::Message;
 use hind_model::time::Instant;
 
@@ -20,9 +20,9 @@ use crate::mqtt::attach::set_session_timers;
 use crate::mqtt::ending::mark_expired;
 use crate::mqtt_state::STAGING;
 use crate::queue_operation::packet_id::is_reserved;
-use crate::routed::Routed;
 use crate::routing::cluster::forward::scheduled_time;
-use crate::routing::mirror::mirror_moved;
+use crate::store::commit::Change;
+use crate::store::commit::placement::Placement;
 use crate::turn::Unit;
 
 /// How far the source has come. After a restart the target asks again.
@@ -258,7 +258,7 @@ impl Target {
                 let mut copy = message.clone();
                 it.router.store.keep_identity(message, &mut copy);
                 let scheduled = scheduled_time(message).filter(|at| *at > it.turn.now.wall);
-                Routed::moved(
+                Placement::moved(
                     it.router.store,
                     copy,
                     queue,
@@ -298,10 +298,12 @@ impl Queued {
         target: Option<&Target>,
         from: ConnectionId,
         wrapped: &Message,
-        mut unit: Unit,
+        unit: Unit,
         exchange: &mut Exchange<'_, '_>,
     ) {
-        let (mut message, destination) = self.restore(wrapped);
+        let (message, destination) = self.restore(wrapped);
+        let mut change = Change::new(Some(from), true);
+        change.write_first(unit);
         let has_ended = target.is_some_and(|it| !exchange.has_session(it.stored.session));
         let session = target.filter(|it| {
             it.is_incomplete() && exchange.session().is_some_and(|it| it.connection.is_none())
@@ -329,45 +331,41 @@ impl Queued {
         let (Some(queue), Some(target), Some((packet, qos))) =
             (local, session.filter(|_| !has_ended), self.packet)
         else {
-            let routed = local
+            let copy = local
                 .or_else(remote)
-                .and_then(|id| Routed::to_binding(router, &message, id, turn));
-            routed.iter().for_each(|it| it.records(&mut unit));
-            router.store.write(Some(from), &unit, true, turn);
-            return routed
-                .into_iter()
-                .for_each(|it| it.enqueue(router.store, router.pages, Some(from), turn));
+                .and_then(|id| router.plan_move(&message, id, turn));
+            change.place_all(copy);
+            return router.store.commit(change, turn);
         };
-        message.id = MessageId(router.store.new_id(turn));
         let (session, is_logged) = (target.stored.session, message.durable);
+        let copy = Placement::onto(router.store, message, &[queue], turn).mirrored_as_moved();
         let flight = Flight {
             queue,
-            message: message.id,
+            message: copy.message.id,
             qos,
             place: None,
         };
-        let mut routed = Routed::in_memory(message, queue, is_logged);
-        mirror_moved(router.store, router.pages, &mut routed, queue, turn);
-        routed.records(&mut unit);
-        unit.push(Record::PacketSent {
+        let is_held = is_logged
+            && router
+                .store
+                .queue(queue)
+                .is_some_and(|it| is_reserved(it, flight));
+        change.place(if is_held {
+            copy.held()
+        } else {
+            copy.in_memory()
+        });
+        change.write_last([Record::PacketSent {
             session,
             packet,
             flight,
-        });
-        router.store.write(Some(from), &unit, true, turn);
+        }]);
+        router.store.commit(change, turn);
         router
             .store
             .set_away((queue, flight.message), (session, packet));
-        for event in std::mem::take(&mut routed.diverted) {
-            event.enqueue(router.store, router.pages, Some(from), turn);
-        }
-        match router
-            .store
-            .queue_mut(queue)
-            .filter(|it| is_logged && is_reserved(it, flight))
-        {
-            Some(queue) => queue.reserve(flight.message),
-            None => routed.enqueue(router.store, router.pages, Some(from), turn),
+        if let Some(queue) = router.store.queue_mut(queue).filter(|_| is_held) {
+            queue.reserve(flight.message);
         }
     }
 }

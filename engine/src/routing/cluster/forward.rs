@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Puts copies of a message on store-and-forward queues: one for each member, with the ids of its queues there.
 
+use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::QueueId;
+use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::properties::{
     FEDERATED_FROM, MOVED, REDISTRIBUTED_COUNT, ROUTED_ANYCAST, SCHEDULED_DELIVERY,
 };
@@ -10,16 +11,18 @@ use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
 
 use super::members::ensure_queue;
+use crate::clients::Clients;
+use crate::clients::session::role::Role;
 use crate::cluster::Cluster;
 use crate::cluster::binding::{RemoteBinding, without_routes};
 use crate::cluster::member::MemberId;
 use crate::cluster::registry::RoutingKey;
-use crate::routed::Routed;
 use crate::routing::Router;
-use crate::routing::mirror::await_forwarded;
-use crate::routing::mirror::mirror_moved;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
+use crate::store::Store;
+use crate::store::commit::Change;
+use crate::store::commit::placement::Placement;
 use crate::turn::Turn;
 
 /// The remote queues that were selected for a message.
@@ -101,14 +104,14 @@ impl Cluster {
     }
 }
 
-/// Appends the copies for the members to `copies`. As in Artemis, a scheduled message waits on this node.
+/// Adds the copies for the members to a change. As in Artemis, a scheduled message waits on this node.
 pub(crate) fn route_forwards(
     router: &mut Router<'_>,
     message: &Message,
     Arrival { from, origin, .. }: Arrival,
     forwards: Forwards,
     scheduled: u64,
-    copies: &mut Vec<Routed>,
+    change: &mut Change<'_>,
     turn: &mut Turn<'_>,
 ) {
     let site = from
@@ -119,43 +122,40 @@ pub(crate) fn route_forwards(
         let Some(copy) = route_copy(router, message, member, &ids, scheduled, turn) else {
             continue;
         };
-        if let Some((from, paged)) = from.zip(copy.paged.first()) {
-            router
-                .pages
-                .wait_for_pages(router.store, router.clients, from, paged.address, turn);
+        if let Some(from) = from {
+            router.wait_for_pages(from, &copy.queues, turn);
         }
         if let Some(from) = from.filter(|_| router.store.mirrors().is_on()) {
             await_forwarded(router.store, router.clients, from, &copy, turn);
         }
-        copies.push(copy);
+        change.place(copy);
     }
 }
 
-impl Routed {
-    /// Routes a copy of a waiting message to one local queue or remote binding; `None` if that is gone. The caller commits
-    /// its records, and then calls [`Routed::enqueue`].
-    pub(crate) fn to_binding(
-        router: &mut Router<'_>,
+impl Router<'_> {
+    /// Plans the move of a waiting message to one local queue or remote binding; `None` if that is gone. The cluster has confirmed
+    /// the message, so no filter, divert or policy applies.
+    pub(crate) fn plan_move(
+        &mut self,
         message: &Message,
         id: QueueId,
         turn: &mut Turn<'_>,
-    ) -> Option<Self> {
+    ) -> Option<Placement> {
         let scheduled = scheduled_time(message).filter(|at| *at > turn.now.wall);
         let scheduled = scheduled.unwrap_or(0);
-        let Some(binding) = router.cluster.bindings.get(id) else {
+        let Some(binding) = self.cluster.bindings.get(id) else {
             let copy = Message {
                 properties: without_routes(&message.properties, 0).finish(),
                 ..message.clone()
             };
-            let mut routed = Self::moved(router.store, copy, id, scheduled, turn)?;
-            mirror_moved(router.store, router.pages, &mut routed, id, turn);
-            return Some(routed);
+            return Placement::moved(self.store, copy, id, scheduled, turn)
+                .map(Placement::mirrored_as_moved);
         };
         let ids = RemoteIds {
             is_moved: true,
             ..RemoteIds::of(binding)
         };
-        route_copy(router, message, binding.member, &ids, scheduled, turn)
+        route_copy(self, message, binding.member, &ids, scheduled, turn)
     }
 }
 
@@ -171,7 +171,7 @@ fn route_copy(
     remote: &RemoteIds,
     scheduled: u64,
     turn: &mut Turn<'_>,
-) -> Option<Routed> {
+) -> Option<Placement> {
     let member = router.cluster.members.get(&id)?;
     let extra = member.route_to.len() + remote.ids.len() + ROUTED_ANYCAST.len() + 12;
     let mut properties = without_routes(&message.properties, extra);
@@ -207,5 +207,36 @@ fn route_copy(
         properties: properties.finish(),
         ..message.clone()
     };
-    Routed::moved(router.store, copy, queue, scheduled, turn)
+    Placement::moved(router.store, copy, queue, scheduled, turn)
+}
+
+/// Makes the producer of a durable message wait until another node has this copy, if a synchronous mirror takes its address.
+fn await_forwarded(
+    store: &mut Store,
+    clients: &mut Clients,
+    from: ConnectionId,
+    copy: &Placement,
+    turn: &Turn<'_>,
+) {
+    let (watch, address) = (store.mirrors(), split_fqqn(&copy.message.address).0);
+    let is_sync = watch
+        .sources
+        .iter()
+        .any(|it| it.is_sync && it.settings.selects(address));
+    // Nodes could wait for each other in a ring, and the connection of a mirror could not attach its link again.
+    let may_wait = clients.role(from) != Role::Node
+        && watch.sources.iter().all(|it| it.connection != Some(from));
+
+    if let Some(queue) = copy
+        .queues
+        .logged
+        .first()
+        .filter(|_| is_sync && may_wait && copy.scheduled <= turn.now.wall)
+        && store
+            .mirrors_mut()
+            .in_transit
+            .add((*queue, copy.message.id), from, turn.now.monotonic)
+    {
+        clients.begin_job(Some(from));
+    }
 }

@@ -12,11 +12,10 @@ use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::grouping_handler::REPEAT;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
-use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::routing::origin::Origin;
-use crate::routing::plan::Arrival;
 use crate::routing::plan::groups::{Assignment, Status, is_grouped};
+use crate::routing::plan::{Arrival, Given};
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -24,7 +23,7 @@ const TIMED_OUT: Refusal = Refusal::LimitReached("time to wait for the LOCAL gro
 
 /// What happens to a send before it is carried out.
 #[derive(Debug)]
-pub(crate) enum Admission {
+pub(crate) enum GroupWait {
     Proceed,
     /// Its connection waits for a decision. The caller repeats the command afterwards.
     Wait,
@@ -39,16 +38,16 @@ impl Cluster {
         from: ConnectionId,
         undecided: Option<Arc<str>>,
         turn: &mut Turn<'_>,
-    ) -> Admission {
+    ) -> GroupWait {
         let grouping = &mut self.grouping;
         let (Some(handler), Some(client)) =
             (&store.settings().cluster.grouping, clients.get_mut(from))
         else {
-            return Admission::Proceed;
+            return GroupWait::Proceed;
         };
         let (now, before) = (turn.now.monotonic, client.group_deadline.take());
         let Some(key) = undecided else {
-            return Admission::Proceed;
+            return GroupWait::Proceed;
         };
         // After a timeout the sends behind it are refused at once, or each would block the connection for as long again.
         let has_answered_since = |at| grouping.decider.is_some_and(|(_, _, last)| last > at);
@@ -57,34 +56,31 @@ impl Cluster {
         let deadline = before.unwrap_or_else(|| now.after(handler.timeout));
         client.group_deadline = Some(deadline);
         if deadline <= now {
-            return Admission::Refuse(TIMED_OUT);
+            return GroupWait::Refuse(TIMED_OUT);
         }
         grouping
             .waiting
             .insert(from, key, deadline.min(now.after(REPEAT)));
         clients.begin_job(Some(from));
-        Admission::Wait
+        GroupWait::Wait
     }
 
     /// Uses or proposes the queues that a plan has chosen for a group.
     pub(in crate::routing) fn assign_groups(
         &mut self,
         store: &mut Store,
-        pages: &mut PageStore,
         groups: &[Assignment],
         turn: &mut Turn<'_>,
     ) {
         for Assignment { key, status, .. } in groups {
             match status {
-                Status::Assigned => self.use_assignment(store, pages, key, turn),
-                Status::Unassigned(queue) => self.propose(store, pages, key, queue.clone(), turn),
+                Status::Assigned => self.use_assignment(store, key, turn),
+                Status::Unassigned(queue) => self.propose(store, key, queue.clone(), turn),
                 Status::Orphaned(queue) => {
-                    self.withdraw_assignment(store, pages, key, turn);
-                    self.propose(store, pages, key, queue.clone(), turn);
+                    self.withdraw_assignment(store, key, turn);
+                    self.propose(store, key, queue.clone(), turn);
                 }
-                Status::Unannounced(queue) => {
-                    self.propose_replacement(store, pages, key, queue, turn)
-                }
+                Status::Unannounced(queue) => self.propose_replacement(store, key, queue, turn),
                 Status::Exempt => {}
             }
         }
@@ -98,33 +94,32 @@ pub(crate) fn await_decision(
     session: SessionId,
     send: &Send,
     turn: &mut Turn<'_>,
-) -> Admission {
+) -> GroupWait {
     // A forwarded message has its queues already, and so has one that moves with its MQTT session.
     if !is_grouped(router.store.settings(), &send.message)
         || send.message.properties.get(ROUTE_TO).is_some()
         || is_shared_mqtt(router.store, router.clients, from, session, &send.message)
     {
-        return Admission::Proceed;
+        return GroupWait::Proceed;
     }
     let target = match router.target(from, session, send, turn) {
         Ok(target) => target,
         // A second check would audit the denial twice.
-        Err(denied @ Refusal::NotAuthorized { .. }) => return Admission::Refuse(denied),
-        Err(_) => return Admission::Proceed,
+        Err(denied @ Refusal::NotAuthorized { .. }) => return GroupWait::Refuse(denied),
+        Err(_) => return GroupWait::Proceed,
     };
     let arrival = Arrival {
-        target,
         routing: send.routing,
         from: Some(from),
-        origin: Origin::Client,
+        ..Arrival::of(target, Origin::Client)
     };
     let advances = router
-        .plan(Arc::clone(&send.message), arrival, turn)
+        .plan_accepted(Arc::clone(&send.message), arrival, Given::default(), turn)
         .advances;
     let cluster = &mut *router.cluster;
     router.store.spend_each(advances.work);
     cluster.advance_namesakes(&advances.namesakes);
-    cluster.assign_groups(router.store, router.pages, &advances.groups, turn);
+    cluster.assign_groups(router.store, &advances.groups, turn);
     let grouping = &cluster.grouping;
     let is_open = |it: &Assignment| match (&it.status, grouping.assignments.get(&it.key)) {
         (Status::Exempt, _) => false,

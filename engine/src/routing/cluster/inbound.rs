@@ -75,7 +75,6 @@ fn apply(
                 router.cluster.handle_proposal(
                     router.store,
                     router.clients,
-                    router.pages,
                     member,
                     proposal,
                     turn,

@@ -118,7 +118,7 @@ impl Cluster {
         if !is_connected && self.feeds.iter().any(|feed| feed.max_hops > 1) {
             self.begin_review(false);
         }
-        self.note_link(store, id);
+        self.note_link(store, id, turn);
     }
 
     /// Records that a member is stopping in order, or has left the topology. Its non-durable queues end with it, so nothing is kept for them.

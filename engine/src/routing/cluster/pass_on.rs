@@ -37,7 +37,7 @@ pub(super) fn pass_on(
     };
     router
         .cluster
-        .send_to_feeds(router.store, router.pages, &to, kind, properties(), turn);
+        .send_to_feeds(router.store, &to, kind, properties(), turn);
     if let Some(address) = observed {
         router.store.spend(NOTIFICATION);
         router.notify(address, kind, properties(), turn);
@@ -77,7 +77,6 @@ pub(super) fn pass_on_path_change(
     to.retain(|queue| !replaced.contains(queue));
     router.cluster.send_to_feeds(
         router.store,
-        router.pages,
         &to,
         BINDING_REMOVED,
         former.binding_properties(),

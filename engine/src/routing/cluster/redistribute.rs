@@ -23,7 +23,6 @@ use crate::keys::QueuedMessage;
 use crate::paging::search::forget_left_behind;
 use crate::queue::Queue;
 use crate::queue::redistributor::Demand;
-use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
 use crate::routing::plan::balance::routing_of;
@@ -311,16 +310,12 @@ fn move_message(
     let copy = router
         .cluster
         .next_target(router.store.state(), id, &wanted_by, turn.now.monotonic)
-        .and_then(|binding| Routed::to_binding(router, &original, binding, turn));
+        .and_then(|binding| router.plan_move(&original, binding, turn));
     let Some(copy) = copy else {
         return false;
     };
-    Routed::replace(
-        router.store,
-        router.pages,
-        QueuedMessage::new(id, message),
-        [copy].into(),
-        turn,
-    );
+    router
+        .store
+        .commit_move(QueuedMessage::new(id, message), copy, turn);
     true
 }

@@ -10,10 +10,11 @@ use hind_model::message::{Message, PropertiesBuilder};
 
 use super::forward::scheduled_time;
 use super::members::name_prefix;
-use crate::routed::Routed;
 use crate::routing::Router;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
+use crate::store::commit::Change;
+use crate::store::commit::placement::Placement;
 use crate::turn::{Turn, Unit};
 
 /// The sender's store-and-forward queue that a member's message comes from, if the message is to be relayed.
@@ -35,7 +36,7 @@ pub(crate) fn relay(
     from: ConnectionId,
     message: &Message,
     source: &str,
-    mut unit: Unit,
+    unit: Unit,
     turn: &mut Turn<'_>,
 ) {
     let settings = router.store.settings();
@@ -59,15 +60,12 @@ pub(crate) fn relay(
     };
     let scheduled = scheduled_time(message).unwrap_or(0);
     let queue = router.store.queues().named(&name).map(|it| it.id());
-    let routed = queue
-        .and_then(|it| Routed::moved(router.store, copy, it, scheduled, turn))
+    let copy = queue
+        .and_then(|it| Placement::moved(router.store, copy, it, scheduled, turn))
         .expect("a member's queue exists after `add_member`");
-    if let Some(paged) = routed.paged.first() {
-        router
-            .pages
-            .wait_for_pages(router.store, router.clients, from, paged.address, turn);
-    }
-    routed.records(&mut unit);
-    router.store.write(Some(from), &unit, true, turn);
-    routed.enqueue(router.store, router.pages, Some(from), turn);
+    router.wait_for_pages(from, &copy.queues, turn);
+    let mut change = Change::new(Some(from), true);
+    change.write_first(unit);
+    change.place(copy);
+    router.store.commit(change, turn);
 }

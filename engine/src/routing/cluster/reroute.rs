@@ -6,17 +6,15 @@ use std::sync::Arc;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
+use hind_model::id::QueueId;
 use hind_model::message::Message;
-use smallvec::SmallVec;
 
 use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::cluster::destination::Destination;
 use crate::fate::DeadReason;
-use crate::routed::Routed;
 use crate::routing::Router;
-use crate::routing::origin::Origin;
-use crate::routing::plan::Arrival;
 use crate::routing::undelivered::{Undeliverable, dead_copy_of};
+use crate::store::commit::Change;
 use crate::turn::Turn;
 
 /// Finds other queues for such messages.
@@ -27,35 +25,40 @@ pub(crate) struct Rerouting {
 }
 
 impl Rerouting {
-    /// A copy for each destination, or a dead letter if none is known. The caller commits and enqueues them.
-    pub fn copies(
+    /// Adds a copy for each destination to a change, or a dead letter if no destination is known.
+    pub fn place_copies(
         &mut self,
         router: &mut Router<'_>,
         message: &Message,
         destinations: &[Destination],
+        change: &mut Change<'_>,
         turn: &mut Turn<'_>,
-    ) -> SmallVec<[Routed; 1]> {
+    ) {
         if destinations.is_empty() {
-            return SmallVec::from_iter(self.dead_letter(router, message, None, turn));
+            self.dead_letter(router, message, None, change, turn);
         }
-        let route = |gone| self.route(router, message, gone, turn);
-        destinations.iter().filter_map(route).collect()
+        for gone in destinations {
+            let queue = self.route(router, message, gone, change, turn);
+            change.place_all(queue.and_then(|it| router.plan_move(message, it, turn)));
+        }
     }
 
-    /// Routes a copy to a queue that can take the place of `gone`. A subscription is created only as a last resort, because it
+    /// The queue that takes the place of `gone`; `None` if the message is dead-lettered or not needed.
+    /// A subscription is created only as a last resort, because it
     /// would go on collecting messages for a client that may never return.
     fn route(
         &mut self,
         router: &mut Router<'_>,
         message: &Message,
         gone: &Destination,
+        change: &mut Change<'_>,
         turn: &mut Turn<'_>,
-    ) -> Option<Routed> {
+    ) -> Option<QueueId> {
         if let Some(other) = router
             .cluster
             .substitute(router.store.state(), gone, message)
         {
-            return Routed::to_binding(router, message, other, turn);
+            return Some(other);
         }
         if gone.is_volatile {
             return None;
@@ -63,9 +66,11 @@ impl Rerouting {
         let is_anycast = gone.routing == RoutingType::Anycast;
         let is_taken = router.store.queues().named(&gone.queue).is_some();
         if (!is_anycast || is_taken)
-            && let Some(dead) = self.dead_letter(router, message, Some(&gone.queue), turn)
+            && self
+                .dead_letter(router, message, Some(&gone.queue), change, turn)
+                .is_some()
         {
-            return Some(dead);
+            return None;
         }
         let name: Arc<str> = match is_taken {
             true => format!("{}.{}", gone.queue, gone.address).into(),
@@ -96,7 +101,7 @@ impl Rerouting {
             };
             create_queue(router.store, None, new, turn)
         });
-        Routed::to_binding(router, message, queue, turn)
+        Some(queue)
     }
 
     /// Routes a copy to the queues of the dead-letter address on this node, if there are any. Load balancing could choose the
@@ -106,8 +111,9 @@ impl Rerouting {
         router: &mut Router<'_>,
         message: &Message,
         queue: Option<&str>,
+        change: &mut Change<'_>,
         turn: &mut Turn<'_>,
-    ) -> Option<Routed> {
+    ) -> Option<()> {
         let sent_to = split_fqqn(&message.address).0;
         let settings = router.store.settings_for(sent_to);
         let (target, address) =
@@ -117,12 +123,8 @@ impl Rerouting {
             ..dead_copy_of(message, queue, DeadReason::Unroutable, turn.now.wall)
         };
         // It stays on this node, because the one that it was waiting for may be a candidate.
-        let plan = router.plan(copy.into(), Arrival::of(target, Origin::Broker), turn);
-        let routed = plan
-            .first
-            .has_destination()
-            .then(|| router.place(plan, turn));
-        self.dead_letters += u64::from(routed.is_some());
-        routed
+        let plan = router.plan_own(copy, target, turn);
+        self.dead_letters += u64::from(plan.is_placed());
+        plan.is_placed().then(|| router.place(plan, change, turn))
     }
 }

@@ -17,10 +17,10 @@ use crate::cluster::binding::RemoteBinding;
 use crate::cluster::outbound::{is_announced, routing_name};
 use crate::cluster::registry::{Namesakes, RoutingKey};
 use crate::queue::{Queue, WithPublisher};
-use crate::routed::Chosen;
 use crate::routing::cluster::forward::Forwards;
 use crate::routing::cluster::remote_address::takes_anycast;
 use crate::state::State;
+use crate::store::chosen::Chosen;
 
 /// A queue that accepts a message.
 #[derive(Clone, Copy, Debug)]
@@ -83,7 +83,7 @@ impl Planner<'_> {
 impl Sent<'_> {
     /// Whether the address of a remote queue is full, and would drop the message.
     pub fn is_dropped_by(self, cluster: &Cluster, binding: &RemoteBinding) -> bool {
-        binding.announced.is_dropping && self.is_judged && cluster.is_reachable(binding)
+        binding.announced.is_dropping && self.may_be_dropped && cluster.is_reachable(binding)
     }
 }
 

@@ -7,20 +7,17 @@ use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use super::view::View;
-use super::{Planner, Sent};
+use super::{Arrival, Planner, Sent};
 use crate::address::full_policy::Admission;
 use crate::clients::Clients;
-use crate::queue::Queue;
-use crate::queue::WithPublisher;
 use crate::queue::admission::Exclusion;
-use crate::routed::Chosen;
-use crate::routing::Target;
+use crate::queue::{Queue, WithPublisher};
 use crate::routing::cluster::forward::Forwards;
-use crate::routing::cluster::remote_address::reaches_remote_queues;
 use crate::routing::fan_out::Matches;
 use crate::routing::named::reaches;
-use crate::routing::origin::Origin;
+use crate::routing::origin::Custody;
 use crate::selector_index::INDEXED_MIN;
+use crate::store::chosen::Chosen;
 
 /// Whether a queue of the message's address, or of a wildcard address that matches it, takes the message.
 #[inline]
@@ -71,11 +68,19 @@ impl Planner<'_> {
             return self.choose_among(&[queue], sent, chosen);
         }
         let reach = self.view.reach(sent.target.address);
+        // The queues of the full address come first.
+        let full = sent
+            .overflows
+            .then(|| self.view.address(sent.target.address))
+            .flatten();
+        let reach = reach
+            .get(full.map_or(0, |it| it.queues.len())..)
+            .unwrap_or_default();
         match matches.filter(|_| !sent.overflows) {
-            Some(matches) => self.choose_among(&matches.choose(&reach, chosen), sent, chosen),
+            Some(matches) => self.choose_among(&matches.choose(reach, chosen), sent, chosen),
             None => {
-                let candidates = self.candidates(&reach, sent);
-                self.choose_among(candidates.as_deref().unwrap_or(&reach), sent, chosen);
+                let candidates = self.candidates(reach, sent);
+                self.choose_among(candidates.as_deref().unwrap_or(reach), sent, chosen);
             }
         }
     }
@@ -138,16 +143,18 @@ impl Planner<'_> {
         &mut self,
         sent: Sent<'_>,
         named: &[QueueId],
-        origin: Origin,
+        arrival: Arrival,
         chosen: &mut Chosen,
         nodes: &mut Forwards,
     ) {
         let (view, message) = (&self.view, sent.message);
-        let is_reached =
-            |address| origin.is_replica() || reaches(view.store.settings(), message, address);
+        let is_reached = |address| {
+            arrival.origin.is_replica() || reaches(view.store.settings(), message, address)
+        };
         for id in named {
             if let Some(queue) = view.queue(*id) {
                 if !sent.overflows
+                    && (arrival.custody != Custody::Operator || queue.is_open())
                     && (queue.address_id() == sent.target.address
                         || is_reached(queue.address_name()))
                 {
@@ -188,21 +195,4 @@ fn next_anycast<'q>(
         .unwrap_or(0);
     positions.push((address.record.id, position.wrapping_add(skipped + 1)));
     in_turn(skipped)
-}
-
-impl View<'_> {
-    /// Whether the target's address is full and drops messages, while diverts, other nodes or the queues of wildcard addresses
-    /// may still take this one. The policy `DROP` discards only what the full address would hold.
-    #[inline]
-    pub fn overflows(&self, target: Target, is_diverted: bool) -> bool {
-        let full = self
-            .address(target.address)
-            .filter(|_| self.drops(target.address));
-        full.is_some_and(|address| {
-            is_diverted
-                || reaches_remote_queues(self.cluster, &address.record.name)
-                || target.queue.is_none()
-                    && self.reach(target.address).len() > self.queues_on(address).count()
-        })
-    }
 }

@@ -3,20 +3,15 @@
 
 use std::sync::Arc;
 
-use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::event::Refusal;
 use hind_model::id::AddressId;
 use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
-use smallvec::{SmallVec, smallvec};
 
 use super::view::View;
 use super::{Arrival, Copied, Hop, NotCopied, Planner};
 use crate::address::divert::{Divert, DivertRouting, round_robin};
-use crate::routing::Target;
 use crate::routing::address_stamps::stamp_copy;
-use crate::routing::origin::WhenFull;
 
 /// The maximum number of copies that diverts make of one message. Beyond it, a copy stays on the queues of the address that
 /// it has reached.
@@ -30,13 +25,12 @@ pub(super) struct Path {
     addresses: Vec<AddressId>,
 }
 
-/// The addresses whose policies judge a send.
-#[derive(Debug, Default)]
-pub(crate) struct Judges {
-    /// Those that diverts may forward it to, with any position of their round robin.
-    pub forwarding: SmallVec<[AddressId; 4]>,
-    /// A divert accepts it.
-    pub is_diverted: bool,
+impl Path {
+    /// Whether the message has passed no divert.
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.diverts.is_empty()
+    }
 }
 
 impl Planner<'_> {
@@ -100,12 +94,7 @@ impl Planner<'_> {
         if self.path.addresses.contains(&target.address) {
             return Err(NotCopied::Passed);
         }
-        if origin.when_full() == WhenFull::Policy
-            && self.view.drops(target.address)
-            && !self.view.overflows(target, false)
-        {
-            return Err(NotCopied::Full(target.address));
-        }
+
         // Artemis passes on only the type that an AMQP message names itself. That of its link must not keep the copy from all queues.
         let is_of_link = divert.deployment.routing == DivertRouting::Pass
             && message.original.is_some()
@@ -156,49 +145,6 @@ impl View<'_> {
         let is_exclusive = diverts.iter().any(|it| it.deployment.exclusive);
         diverts.retain(|it| it.deployment.exclusive == is_exclusive);
         (diverts, is_exclusive)
-    }
-
-    /// Follows the diverts of a message before it is admitted: a full forwarding address blocks or refuses its sender.
-    ///
-    /// # Errors
-    /// The message would be lost for want of a queue. As in Artemis, that includes a copy that has a routing type and whose
-    /// destination cannot be created.
-    pub fn judges(
-        &mut self,
-        message: &Message,
-        target: Target,
-        routing: Option<RoutingType>,
-    ) -> Result<Judges, Refusal> {
-        let mut seen: SmallVec<[_; 4]> = smallvec![(target.address, routing)];
-        let (mut next, mut is_diverted) = (0, false);
-        while let Some((id, routing)) = seen.get(next).copied() {
-            next += 1;
-            let diverts = self
-                .address(id)
-                .map(|it| self.diverts_for(&it.record.name, message, &[]).0);
-            for divert in diverts.into_iter().flatten() {
-                is_diverted = true;
-                let routing = routing_after(&divert, routing);
-                for name in &divert.deployment.forwarding {
-                    let to = self.forwarding_target(name, routing);
-                    let is_missing =
-                        routing.is_some() && to.is_none_or(|it| self.lacks_queue(it, routing));
-                    if is_missing && !self.has_bindings(split_fqqn(name).0) {
-                        return Err(Refusal::AddressMissing(Arc::clone(name)));
-                    }
-                    let new = to.filter(|to| seen.iter().all(|it| it.0 != to.address));
-                    seen.extend(new.map(|it| (it.address, routing)));
-                }
-            }
-        }
-        if !is_diverted && self.would_lose(target, routing) {
-            return Err(Refusal::AddressMissing(Arc::clone(&message.address)));
-        }
-        let forwarding = seen[1..].iter().map(|it| it.0).collect();
-        Ok(Judges {
-            forwarding,
-            is_diverted,
-        })
     }
 }
 

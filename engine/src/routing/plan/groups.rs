@@ -19,10 +19,10 @@ use crate::cluster::notification::Lifetime;
 use crate::cluster::outbound::{cluster_name, is_announced, routing_name};
 use crate::queue::Queue;
 use crate::queue::group::group_of;
-use crate::routed::Chosen;
 use crate::routing::cluster::forward::Forwards;
 use crate::settings::ClusteredSettings;
 use crate::store::Store;
+use crate::store::chosen::Chosen;
 
 /// The queue that gets a message under one routing name.
 #[derive(Debug)]

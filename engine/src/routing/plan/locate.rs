@@ -288,13 +288,4 @@ impl View<'_> {
         let mut queues = reach.iter().filter_map(|id| self.queue(*id));
         !queues.any(|queue| routing.is_none_or(|routing| routing == queue.routing()))
     }
-
-    /// Whether a message that is not diverted would be lost for want of a queue. As in Artemis, `send-to-dla-on-no-route` takes
-    /// only those without a routing type.
-    pub fn would_lose(&self, target: Target, routing: Option<RoutingType>) -> bool {
-        let settings = self.address(target.address).map(|it| &it.settings);
-        let is_dead_lettered = settings
-            .is_some_and(|it| it.send_to_dla_on_no_route && it.dead_letter_address.is_some());
-        !(is_dead_lettered && routing.is_none()) && self.lacks_queue(target, routing)
-    }
 }

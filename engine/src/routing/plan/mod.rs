@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Decides where a message goes. Nothing here changes the broker: [`place`](super::place) carries a [`Plan`] out, and
-//! `hind route` prints it.
+//! Decides where a message goes, and whether it is [admitted](admission). Nothing here changes the broker:
+//! [`place`](super::place) adds a [`Plan`] to a change, and `hind route` prints it.
 
+pub(crate) mod admission;
 pub(crate) mod balance;
 pub(crate) mod choose;
 pub(crate) mod diverts;
@@ -24,25 +25,29 @@ use super::Target;
 use super::address_stamps::stamp_copy;
 use super::cluster::forward::{Forwards, scheduled_time};
 use super::fan_out::Matches;
-use super::named::{Named, take_named};
-use super::origin::{Origin, Recorded, WhenFull};
+use super::named::take_named;
+use super::origin::{Custody, Duplicates, Origin, Recorded, WhenFull};
 use super::undelivered::{Undeliverable, dead_copy_of};
 use crate::address::divert::Divert;
+use crate::address::full_policy::Admission;
 use crate::cluster::registry::RoutingKey;
 use crate::fate::DeadReason;
-use crate::queue::Queue;
-use crate::routed::{Chosen, SeenId};
 use crate::state::filters::Lookup;
 use crate::store::Store;
+use crate::store::chosen::{Chosen, Named};
+use crate::store::duplicate_id::SeenId;
+use admission::Limits;
 use diverts::Path;
 use groups::{Assignment, is_grouped};
 use view::View;
 
-/// All destinations of a message and of its copies. It holds only until the broker next changes.
+/// All destinations of a message and of its copies. The plan holds only until the broker next changes.
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub first: Hop,
     pub duplicate: Option<SeenId>,
+    /// The failed deliveries of the message at another site or node.
+    pub attempts: u32,
     pub advances: Advances,
 }
 
@@ -54,6 +59,8 @@ pub(crate) struct Arrival {
     /// The connection that is sending it now.
     pub from: Option<ConnectionId>,
     pub origin: Origin,
+    pub custody: Custody,
+    pub duplicates: Duplicates,
 }
 
 /// What becomes of a message at one address.
@@ -63,6 +70,9 @@ pub(crate) struct Hop {
     pub message: Arc<Message>,
     pub arrival: Arrival,
     pub outcome: Outcome,
+    pub limits: Limits,
+    /// The policy `DROP` keeps the message from queues of this address, here or on another node.
+    pub is_dropped: bool,
     /// The queues of this node.
     pub queues: Chosen,
     /// The queues of other nodes.
@@ -75,24 +85,56 @@ pub(crate) struct Hop {
     pub is_exact: bool,
     /// An exclusive divert has taken it from the queues of the address.
     pub is_taken: bool,
+    /// The producer waits for a [fan-out](super::fan_out), so the queues may get the message over several turns.
+    pub is_gradual: bool,
 }
 
+/// What becomes of a message at an address and behind its diverts. All but the first are discards that the configuration asks for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Outcome {
-    /// A queue or a stream takes it, or a divert has copied it.
+    /// A queue on some node, or a stream, takes the message or a copy of it.
     Placed,
-    NoDestination,
-    /// A full address with the policy `DROP` does not take it, here or on another node. Other destinations still do.
+    /// The address has seen the message's duplicate id.
+    Duplicate,
+    /// An address or the disk is full, and has the policy `DROP`.
     Dropped,
+    /// No queue accepts the message.
+    Unrouted,
+}
+
+/// What is known of a message before it is planned.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Given<'a> {
+    /// The queues that its sender, another broker or an operator has chosen.
+    pub queues: Option<&'a [QueueId]>,
+    /// The results of the filters that were evaluated in earlier turns.
+    pub matches: Option<&'a Matches>,
+    /// See [`Cause::via`](crate::store::causes::Cause::via). It applies to the addresses and queues that the plan needs.
+    pub via: Option<&'a str>,
+}
+
+impl<'a> Given<'a> {
+    pub fn queues(queues: &'a [QueueId]) -> Self {
+        Self {
+            queues: Some(queues),
+            ..Self::default()
+        }
+    }
+}
+
+impl Plan {
+    pub fn is_placed(&self) -> bool {
+        self.first.outcome == Outcome::Placed
+    }
 }
 
 /// What the history of an address is to a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum InHistory {
     No,
-    /// It keeps a copy for replays, whether or not the message has a destination.
+    /// The history keeps a copy for replays, whether or not the message has a destination.
     Archived,
-    /// It is a destination, because the address is read only as a stream.
+    /// The history is a destination, because the address is read only as a stream.
     Stream,
 }
 
@@ -113,8 +155,6 @@ pub(crate) enum NotCopied {
     Missing(Option<RoutingType>),
     /// The queues of that address get the message itself.
     Passed,
-    /// That address is full and drops messages.
-    Full(AddressId),
 }
 
 /// What changes beside the destinations when a plan is carried out.
@@ -144,7 +184,22 @@ pub(crate) struct Sent<'a> {
     /// The local queues of full addresses are left out.
     pub overflows: bool,
     /// The policy `DROP` of another node's full address applies.
-    pub is_judged: bool,
+    pub may_be_dropped: bool,
+}
+
+impl<'a> Sent<'a> {
+    #[inline]
+    pub fn of(message: &'a Message, arrival: Arrival, limits: Limits) -> Self {
+        let may_be_dropped = arrival.origin.when_full() == WhenFull::Policy;
+        Self {
+            message,
+            target: arrival.target,
+            routing: arrival.routing,
+            from: arrival.from,
+            overflows: may_be_dropped && limits.is_dropping,
+            may_be_dropped,
+        }
+    }
 }
 
 /// Makes one [`Plan`].
@@ -157,39 +212,67 @@ pub(crate) struct Planner<'a> {
 }
 
 impl Hop {
-    /// That of a message for exactly this queue.
-    pub fn onto(queue: &Queue, message: Arc<Message>, origin: Origin) -> Self {
-        let mut queues = Chosen::default();
-        queues.add(queue, &message);
+    /// A hop without a destination.
+    #[inline]
+    fn new(message: Arc<Message>, arrival: Arrival, outcome: Outcome) -> Self {
         Self {
-            scheduled: scheduled_time(&message).unwrap_or(0),
             message,
-            arrival: Arrival::of(Target::address(queue.address_id()), origin),
-            outcome: Outcome::Placed,
-            queues,
+            arrival,
+            outcome,
+            limits: Limits::NONE,
+            is_dropped: false,
+            queues: Chosen::default(),
             nodes: Forwards::default(),
             history: InHistory::No,
             copies: Vec::new(),
-            is_exact: true,
+            scheduled: 0,
+            is_exact: false,
             is_taken: false,
+            is_gradual: false,
         }
     }
 
-    /// Whether only the copies of diverts that are not exclusive have a destination, if anything has.
-    pub fn misses_address(&self) -> bool {
-        self.queues.is_empty()
-            && self.nodes.is_empty()
-            && self.history != InHistory::Stream
-            && !self.is_taken
+    /// Whether the message is a leaf of its plan: a queue or the stream of this address takes it.
+    #[inline]
+    fn is_leaf(&self) -> bool {
+        !self.queues.is_empty() || !self.nodes.is_empty() || self.history == InHistory::Stream
     }
 
-    /// Whether anything takes the message or a copy of it.
-    pub fn has_destination(&self) -> bool {
-        let mut copies = self.copies.iter().filter_map(|it| it.hop.as_ref().ok());
-        !self.queues.is_empty()
-            || !self.nodes.is_empty()
-            || self.history == InHistory::Stream
-            || copies.any(Self::has_destination)
+    /// The outcome that follows from the leaves so far.
+    #[inline]
+    fn outcome_of_leaves(&self) -> Outcome {
+        let has = |outcome| self.next_hops().any(|it| it.outcome == outcome);
+        if self.is_leaf() || has(Outcome::Placed) {
+            Outcome::Placed
+        } else if self.is_dropped || has(Outcome::Dropped) {
+            Outcome::Dropped
+        } else {
+            Outcome::Unrouted
+        }
+    }
+
+    /// The hops of the copies that are made here.
+    #[inline]
+    pub fn next_hops(&self) -> impl Iterator<Item = &Self> {
+        self.copies.iter().filter_map(|it| it.hop.as_ref().ok())
+    }
+
+    /// The first result of `find` for this hop and all that follow it.
+    pub fn find_map<T>(&self, find: &mut impl FnMut(&Self) -> Option<T>) -> Option<T> {
+        find(self).or_else(|| self.next_hops().find_map(|it| it.find_map(find)))
+    }
+
+    /// The copy that `send-to-dla-on-no-route` asks for.
+    #[inline]
+    pub fn dead_letter(&self) -> Option<&Copied> {
+        self.copies.last().filter(|it| it.divert.is_none())
+    }
+
+    /// Whether the address treats the message as if it had not been sent: it is not retained or audited, and leaves no duplicate id.
+    #[inline]
+    pub fn is_ignored(&self) -> bool {
+        self.outcome == Outcome::Duplicate
+            || self.outcome == Outcome::Dropped && self.limits.has(Admission::Drop)
     }
 }
 
@@ -207,79 +290,86 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Plans a message that has been [prepared](prepare). `named` are the queues that its sender has chosen, and `matches` the
-    /// results of the filters that were evaluated in earlier turns.
-    pub fn route(
+    /// Plans a message that has been [prepared](prepare), and has this duplicate id.
+    #[inline]
+    pub fn plan(
         &mut self,
         message: Arc<Message>,
         arrival: Arrival,
-        named: Option<&[QueueId]>,
-        matches: Option<&Matches>,
+        id: Option<&SeenId>,
+        given: Given<'_>,
     ) -> Hop {
-        let Arrival {
-            target,
-            routing,
-            from,
-            origin,
-        } = arrival;
-        let (mut copies, mut is_taken) = (Vec::new(), false);
+        let is_known = |it: &SeenId| {
+            self.view
+                .store
+                .state()
+                .duplicates()
+                .contains(&it.record.address, &it.record.id)
+        };
+        match arrival.duplicates == Duplicates::Discard && id.is_some_and(is_known) {
+            true => Hop::new(message, arrival, Outcome::Duplicate),
+            false => self.route(message, arrival, given),
+        }
+    }
+
+    /// Plans a message at one address: the disk, the diverts, the queues, the history, and last the dead-letter address.
+    fn route(&mut self, message: Arc<Message>, arrival: Arrival, given: Given<'_>) -> Hop {
+        let Arrival { target, origin, .. } = arrival;
+        let mut hop = Hop::new(message, arrival, Outcome::Dropped);
+        hop.limits = self
+            .view
+            .limits(&hop.message, arrival, self.path.is_empty());
+        if matches!(hop.limits.disk, Admission::Drop | Admission::Refuse) {
+            hop.is_dropped = true;
+            return hop;
+        }
+        hop.scheduled = scheduled_time(&hop.message).unwrap_or(0);
+        hop.is_gradual = given.matches.is_some();
+        hop.is_exact = given.queues.is_some() || target.queue.is_some();
         if !self.view.diverts.is_empty()
-            && named.is_none()
+            && given.queues.is_none()
             && origin.passes_diverts(target.queue.is_some())
         {
-            is_taken = self.divert(&message, arrival, &mut copies);
+            hop.is_taken = self.divert(&hop.message, arrival, &mut hop.copies);
         }
-        let is_judged = origin.when_full() == WhenFull::Policy;
-        let overflows = is_judged && !is_taken && self.view.drops(target.address);
-        let sent = Sent {
-            message: &message,
-            target,
-            routing,
-            from,
-            overflows,
-            is_judged,
-        };
-        let (mut queues, mut nodes) = (Chosen::default(), Forwards::default());
-        match named {
-            _ if is_taken => {}
-            Some(named) => self.choose_named(sent, named, origin, &mut queues, &mut nodes),
-            None => {
-                self.choose(sent, matches, &mut queues);
-                if origin.is_balanced() && is_grouped(self.view.store.settings(), &message) {
-                    self.follow_group(sent, &mut queues, &mut nodes);
-                } else if origin.is_balanced() && !self.view.cluster.bindings.is_empty() {
-                    self.balance(sent, &mut queues, &mut nodes);
-                }
-            }
+        if !hop.is_taken {
+            self.choose_queues(&mut hop, given);
+            hop.history = self.history(&hop);
         }
-        let is_dropped = overflows || nodes.has_dropped;
-        let is_placed =
-            !queues.is_empty() || !nodes.is_empty() || copies.iter().any(|it| it.hop.is_ok());
-        let history = match is_taken || is_dropped && queues.is_empty() {
-            true => InHistory::No,
-            false => self.history(&message, arrival, is_placed),
-        };
-        let mut hop = Hop {
-            outcome: match is_placed || history == InHistory::Stream {
-                _ if is_dropped => Outcome::Dropped,
-                true => Outcome::Placed,
-                false => Outcome::NoDestination,
-            },
-            scheduled: scheduled_time(&message).unwrap_or(0),
-            is_exact: named.is_some() || target.queue.is_some(),
-            message,
-            arrival,
-            queues,
-            nodes,
-            history,
-            copies,
-            is_taken,
-        };
-        if origin.is_sent() && !hop.has_destination() {
-            hop.copies
-                .extend(self.dead_letter(&hop.message, target.address));
+        hop.outcome = hop.outcome_of_leaves();
+        if hop.outcome != Outcome::Placed
+            && origin.is_sent()
+            && let Some(copy) = self.dead_letter(&hop)
+        {
+            hop.copies.push(copy);
+            hop.outcome = hop.outcome_of_leaves();
         }
         hop
+    }
+
+    /// Chooses the queues of this node and of others.
+    #[inline]
+    fn choose_queues(&mut self, hop: &mut Hop, given: Given<'_>) {
+        let Hop {
+            message,
+            arrival,
+            limits,
+            queues,
+            nodes,
+            ..
+        } = hop;
+        let sent = Sent::of(message, *arrival, *limits);
+        if let Some(named) = given.queues {
+            self.choose_named(sent, named, *arrival, queues, nodes);
+        } else {
+            self.choose(sent, given.matches, queues);
+            if arrival.origin.is_balanced() && is_grouped(self.view.store.settings(), message) {
+                self.follow_group(sent, queues, nodes);
+            } else if arrival.origin.is_balanced() && !self.view.cluster.bindings.is_empty() {
+                self.balance(sent, queues, nodes);
+            }
+        }
+        hop.is_dropped = sent.overflows || nodes.has_dropped;
     }
 
     /// Plans a copy, which gets the next id.
@@ -291,13 +381,18 @@ impl<'a> Planner<'a> {
             .address(arrival.target.address)
             .map(|it| &*it.settings);
         prepare(&mut copy, id, settings, arrival, self.now.wall);
-        self.route(copy.into(), arrival, None, None)
+        self.route(copy.into(), arrival, Given::default())
     }
 
     #[inline]
-    fn history(&self, message: &Message, arrival: Arrival, is_placed: bool) -> InHistory {
+    fn history(&self, hop: &Hop) -> InHistory {
+        let Hop {
+            message, arrival, ..
+        } = hop;
         let recorded = arrival.origin.recorded();
-        if !self.view.store.settings().address_settings.has_history() || recorded == Recorded::Never
+        if !self.view.store.settings().address_settings.has_history()
+            || recorded == Recorded::Never
+            || hop.is_dropped && hop.queues.is_empty()
         {
             return InHistory::No;
         }
@@ -310,18 +405,26 @@ impl<'a> Planner<'a> {
         match recorded {
             _ if is_stream => InHistory::Stream,
             _ if !message.durable => InHistory::No,
-            Recorded::IfPlaced if !is_placed => InHistory::No,
+            Recorded::IfPlaced if hop.outcome_of_leaves() != Outcome::Placed => InHistory::No,
             _ => InHistory::Archived,
         }
     }
 
-    /// `send-to-dla-on-no-route`. It does not apply to what a full address drops.
+    /// `send-to-dla-on-no-route`, which does not apply to what a full address drops.
     #[cold]
-    fn dead_letter(&mut self, message: &Message, id: AddressId) -> Option<Copied> {
+    fn dead_letter(&mut self, hop: &Hop) -> Option<Copied> {
+        let (message, id) = (&*hop.message, hop.arrival.target.address);
         let address = self
             .view
             .address(id)
             .filter(|it| it.settings.send_to_dla_on_no_route)?;
+        // As in Artemis, the producer of a message with a routing type learns that its queue is missing.
+        if self.path.is_empty()
+            && hop.arrival.routing.is_some()
+            && self.view.is_refused_for_queue(hop)
+        {
+            return None;
+        }
         let (settings, name) = (
             Arc::clone(&address.settings),
             Arc::clone(&address.record.name),
@@ -354,13 +457,18 @@ impl<'a> Planner<'a> {
 }
 
 impl Arrival {
-    /// That of a message without a routing type, which no connection is sending.
+    /// The arrival of a message without a routing type, which no connection is sending and nothing can refuse.
     pub const fn of(target: Target, origin: Origin) -> Self {
         Self {
             target,
             routing: None,
             from: None,
             origin,
+            custody: Custody::Broker,
+            duplicates: match origin.leaves_duplicate_id() {
+                true => Duplicates::Remember,
+                false => Duplicates::Ignore,
+            },
         }
     }
 }

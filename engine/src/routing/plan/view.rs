@@ -15,6 +15,7 @@ use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
+use crate::flow_control::FlowControl;
 use crate::journal::record::{AddressRecord, QueueRecord};
 use crate::paging::PageStore;
 use crate::queue::{Queue, scoped_name};
@@ -31,6 +32,7 @@ pub(crate) struct View<'a> {
     pub clients: &'a Clients,
     pub pages: &'a PageStore,
     pub cluster: &'a Cluster,
+    pub flow: &'a FlowControl,
     pub diverts: &'a Diverts,
     /// `None`: new queues get the names that were asked for.
     pub requester: Option<Requester<'a>>,
@@ -88,6 +90,7 @@ impl<'a> View<'a> {
         clients: &'a Clients,
         pages: &'a PageStore,
         cluster: &'a Cluster,
+        flow: &'a FlowControl,
         diverts: &'a Diverts,
     ) -> Self {
         Self {
@@ -95,6 +98,7 @@ impl<'a> View<'a> {
             clients,
             pages,
             cluster,
+            flow,
             diverts,
             requester: None,
             reach_max: usize::MAX,

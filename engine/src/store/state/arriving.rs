@@ -18,7 +18,7 @@ pub(super) struct Arriving {
 
 impl State {
     /// Makes [`State::apply`] leave it to the caller to put this message on the queues of its record.
-    pub(crate) fn begin_arrival(&mut self, message: &Arc<Message>, scheduled: u64) {
+    pub(in crate::store) fn begin_arrival(&mut self, message: &Arc<Message>, scheduled: u64) {
         self.large.acquire_of(message);
         let message = Arc::clone(message);
         self.arriving
@@ -26,7 +26,7 @@ impl State {
     }
 
     /// Call once the message has been put on each of its queues, or unlogged from those that were deleted.
-    pub(crate) fn end_arrival(&mut self, id: MessageId) {
+    pub(in crate::store) fn end_arrival(&mut self, id: MessageId) {
         let arriving = self.arriving.remove(&id).expect("the arrival has begun");
         self.large.release_of(&arriving.message);
     }

@@ -22,7 +22,7 @@ impl State {
     }
 
     /// Puts a message on a queue, held back from delivery.
-    pub(crate) fn put_on(
+    pub(in crate::store) fn put_on(
         &mut self,
         queue: QueueId,
         message: &Arc<Message>,
@@ -44,7 +44,11 @@ impl State {
     }
 
     /// Removes a message from a queue's memory.
-    pub(crate) fn take_off(&mut self, queue: QueueId, message: MessageId) -> Option<Entry> {
+    pub(in crate::store) fn take_off(
+        &mut self,
+        queue: QueueId,
+        message: MessageId,
+    ) -> Option<Entry> {
         self.work.spend(1);
         let on = self.queues.get_mut(queue)?;
         let address = on.address_id();
@@ -55,7 +59,7 @@ impl State {
     }
 
     /// Marks a message on a queue as depaged: in order, or `ahead` of its turn for a consumer.
-    pub(crate) fn mark_paged(
+    pub(in crate::store) fn mark_paged(
         &mut self,
         queue: QueueId,
         message: MessageId,

@@ -8,7 +8,6 @@ use hind_model::address::name::split_fqqn;
 use hind_model::id::QueueId;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
-use crate::fate::Fate;
 use crate::id_map::IndexedMap;
 use crate::journal::record::QueueRecord;
 use crate::queue::{Queue, scoped_name};
@@ -116,13 +115,6 @@ impl Queues {
             .range::<str, _>((Bound::Included(name), Unbounded));
         let around = after.take(count).chain(before.rev().take(count));
         around.map(|(name, _)| name)
-    }
-
-    /// [`Queue::count_fate`], if the queue exists.
-    pub(crate) fn count_fate(&mut self, id: QueueId, fate: Fate, count: u64, wall: u64) {
-        if let Some(queue) = self.get_mut(id) {
-            queue.count_fate(fate, count, wall);
-        }
     }
 
     /// All queues, oldest first. Faster than [`Queues::iter`].

@@ -11,8 +11,10 @@ use super::summary::{Bounds, Certain, Key, Scope, is_within};
 use crate::fate::{Counter, Fate};
 use crate::links::mirror::removal::{Location, is_held, remove_at};
 use crate::links::mirror::scan::{Portion, Scan};
+use crate::store::causes::Cause;
+use crate::store::commit::Change;
 use crate::store::mirrors::Source;
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// The most keys in one reconciliation, which are 16 MiB.
 pub(super) const KEYS_MAX: usize = 1 << 20;
@@ -71,6 +73,7 @@ impl Reconciliation {
         to: &mut Parts<'_>,
         scan: &mut Scan,
         scope: &Scope,
+        source: &str,
         turn: &mut Turn<'_>,
     ) -> bool {
         let found = match scan.next(to.store, to.depager, turn) {
@@ -78,12 +81,12 @@ impl Reconciliation {
             Portion::Waiting => return false,
             Portion::End => return true,
         };
-        let (queue, mut unit) = (scan.queue, Unit::new());
-        for (message, place) in found {
+        let (queue, mut change) = (scan.queue, Change::new(Cause::mirror(source), false));
+        for &(ref message, place) in &found {
             let Some((key, identity)) = scope
-                .key(&message)
+                .key(message)
                 .filter(|it| is_within(&self.ranges, *it))
-                .zip(MirrorId::of(&message))
+                .zip(MirrorId::of(message))
             else {
                 continue;
             };
@@ -97,7 +100,7 @@ impl Reconciliation {
                     .inspect(|is_finished| {
                         let is_settled = *is_finished
                             || self.certain.has_earlier(key)
-                                && give_back(to, &message, queue, turn);
+                                && give_back(to, source, message, queue, turn);
                         self.unknown += u64::from(!is_settled);
                     }),
             };
@@ -111,25 +114,30 @@ impl Reconciliation {
                     },
                     identity,
                     Fate::Mirrored(Counter::Killed),
-                    &mut unit,
-                    turn,
+                    &mut change,
                 );
                 self.removed += 1;
             }
         }
-        to.store.write(None, &unit, false, turn);
+        to.store.commit(change, turn);
         false
     }
 }
 
 /// Sends a message that the source has lost back to it. Returns false if no mirror leads there.
-fn give_back(to: &mut Parts<'_>, message: &Message, queue: QueueId, turn: &mut Turn<'_>) -> bool {
+fn give_back(
+    to: &mut Parts<'_>,
+    source: &str,
+    message: &Message,
+    queue: QueueId,
+    turn: &mut Turn<'_>,
+) -> bool {
     let (watch, address) = (
         to.store.mirrors(),
         to.store.queue(queue).map(|it| it.address_name()),
     );
     let leads_back = |it: &Source| {
-        it.target == watch.via
+        it.target.as_deref() == Some(source)
             && it.is_extended
             && it.settings.acknowledgements
             && address.is_some_and(|name| it.settings.selects(name))
@@ -137,7 +145,7 @@ fn give_back(to: &mut Parts<'_>, message: &Message, queue: QueueId, turn: &mut T
     let Some(index) = watch.sources.iter().position(leads_back) else {
         return false;
     };
-    let source = to.store.mirrors_mut().via.take();
+
     send_again(
         to,
         index,
@@ -146,8 +154,6 @@ fn give_back(to: &mut Parts<'_>, message: &Message, queue: QueueId, turn: &mut T
         Traits::REPAIRED.with(Traits::REPEATED, true),
         turn,
     );
-    let watch = to.store.mirrors_mut();
-    watch.via = source;
-    watch.sources[index].comparisons.repaired += 1;
+    to.store.mirrors_mut().sources[index].comparisons.repaired += 1;
     true
 }

@@ -17,11 +17,11 @@ use crate::journal::record::RowKey;
 use crate::links::mirror::backlog::WINDOW;
 use crate::links::mirror::reader::Read;
 use crate::links::mirror::scan::{Portion, Scan};
-use crate::routed::Routed;
-use crate::routing::mirror::{To, repetition, send_event};
 use crate::store::Store;
+use crate::store::commit::mirror_send::{To, repetition, send_event};
+use crate::store::commit::placement::Placement;
 use crate::store::mirrors::{Findings, Source};
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// The keys that one round lists, unless a single range has more, and the keys in one request.
 const ROUND: u64 = 256 * 1024;
@@ -316,13 +316,11 @@ pub(super) fn send_again(
         message,
         To::Queues(&[queue]),
         extension,
+        None,
         turn.now.wall,
     );
-    if let Some(routed) = Routed::moved(store, event, source.queue, 0, turn) {
-        let mut unit = Unit::new();
-        routed.records(&mut unit);
-        store.write(None, &unit, false, turn);
-        routed.enqueue(store, to.pages, None, turn);
+    if let Some(event) = Placement::moved(store, event, source.queue, 0, turn) {
+        store.commit_placement(event, false, turn);
     }
     store.spend(4);
 }

@@ -12,15 +12,15 @@ use super::message::{Item, Reply, Request, Verdict};
 use super::repair::{Progress, Repair};
 use super::summary::{Certain, Scope, Summary, origin_hash};
 use super::{Parts, Verified};
-use crate::bindings::mirror::{announce_binding, definition};
 use crate::links::mirror::mqtt;
 use crate::links::mirror::reader::Read;
 use crate::links::mirror::scan::{Portion, Scan};
 use crate::store::Store;
+use crate::store::commit::mirror_command::{announce_binding, definition, send_command};
 use crate::store::facts::Subject;
 use crate::store::mirror_mqtt::{MqttChange, MqttItem};
-use crate::store::mirrors::{Announcement, Findings, Source, stage_event};
-use crate::turn::{Turn, Unit};
+use crate::store::mirrors::{Announcement, Findings, Source};
+use crate::turn::Turn;
 
 /// A summary is sent when it has this many bytes.
 const SUMMARY_BYTES: usize = 32 * 1024;
@@ -53,7 +53,7 @@ impl Session {
         };
         let mut command = event.command(&queue_name(&source.name), request.encode(self.serial));
         command.durable = false;
-        stage_event(store, self.index, command, &mut Unit::new(), turn);
+        send_command(store, self.index, command, turn);
     }
 
     /// The ids of this broker so far.

@@ -15,7 +15,6 @@ use super::message::{Item, Likeness, Reply, Request, Verdict};
 use super::reconciliation::{KEYS_MAX, Reconciliation, Ticks};
 use super::summary::{ALL, Key, Range, Scope, origin_hash, tally};
 use super::{Equality, Parts, Verified};
-use crate::bindings::mirror::definition;
 use crate::clients::Clients;
 use crate::journal::record::Standing;
 use crate::links::mirror::mqtt;
@@ -24,6 +23,7 @@ use crate::links::mirror::removal::forget_early;
 use crate::links::mirror::scan::{Portion, Scan};
 use crate::queue::Queue;
 use crate::store::Store;
+use crate::store::commit::mirror_command::definition;
 use crate::turn::Turn;
 
 const MALFORMED: Refusal = Refusal::Unknown("step of a mirror's comparison");
@@ -262,8 +262,6 @@ impl Responder {
         may_remove: impl Fn(&mut Store, &mut Clients, QueueId) -> bool,
         turn: &mut Turn<'_>,
     ) {
-        // A removal does not return to the source.
-        to.store.mirrors_mut().via = Some(Arc::clone(&self.source));
         while !to.store.is_exhausted() && self.is_ready(to.store) {
             self.work = match std::mem::replace(&mut self.work, Work::Nothing) {
                 Work::Nothing => Work::Nothing,
@@ -273,7 +271,7 @@ impl Responder {
                     scan,
                 } => self.judge(to, clients, items, verdicts, scan, turn),
                 Work::Reconciling(mut scan, mut reconciliation) => {
-                    match reconciliation.advance(to, &mut scan, &self.scope, turn) {
+                    match reconciliation.advance(to, &mut scan, &self.scope, &self.source, turn) {
                         true => reconciled(reconciliation, to.store.last_id()),
                         false => Work::Reconciling(scan, reconciliation),
                     }
@@ -283,7 +281,8 @@ impl Responder {
                     scan: Some(mut scan),
                     mut reconciliation,
                 } => {
-                    let has_ended = reconciliation.advance(to, &mut scan, &self.scope, turn);
+                    let has_ended =
+                        reconciliation.advance(to, &mut scan, &self.scope, &self.source, turn);
                     Work::Clearing {
                         after,
                         scan: (!has_ended).then_some(scan),
@@ -334,7 +333,6 @@ impl Responder {
                 }
             };
         }
-        to.store.mirrors_mut().via = None;
     }
 
     /// Continues the scan of a queue, or takes the next item.

@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The events that tell mirrors of addresses and queues.
+//! The commands on a mirror's queue: those about addresses and queues, and the staging that keeps all commands in order.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
+use hind_model::message::Message;
 use hind_model::site::mirror::{Action, Extension, MirrorEvent, Traits};
 
-use super::queue_json::to_json;
-use crate::journal::record::AddressRecord;
+use super::placement::Placement;
+use crate::journal::record::{AddressRecord, MessageRecord, Record, Route};
 use crate::queue::Queue;
 use crate::store::Store;
+use crate::store::causes::Cause;
 use crate::store::facts::Subject;
-use crate::store::mirrors::{Announcement, highest_received, stage_event};
+use crate::store::mirrors::{Announcement, highest_received};
+use crate::store::paged::page_for;
+use crate::store::queue_json::to_json;
 use crate::store::state::State;
 use crate::turn::{Turn, Unit};
 
@@ -51,21 +56,21 @@ fn address_json(address: &AddressRecord) -> Json {
 }
 
 /// Adds to `unit` the events for an address or a queue that is about to be deleted.
-pub(crate) fn mirror_deletion(
+pub(super) fn mirror_deletion(
     store: &mut Store,
     subject: Subject,
+    via: Option<&str>,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let via = store.mirrors().via.clone();
     for source in 0..store.mirrors().sources.len() {
         if store.mirrors().sources[source].settings.queue_removal {
             stage_binding(
                 store,
                 source,
-                via.as_deref(),
+                via,
                 subject,
-                Change::Deleted,
+                BindingEvent::Deleted,
                 unit,
                 turn,
             );
@@ -83,9 +88,9 @@ pub(crate) fn announce_binding(
     let source = &store.mirrors().sources[index];
     if source.settings.queue_creation && (source.is_extended || !announcement.is_change) {
         let change = if announcement.is_change {
-            Change::Changed
+            BindingEvent::Changed
         } else {
-            Change::Created
+            BindingEvent::Created
         };
         let mut unit = Unit::new();
         stage_binding(
@@ -97,12 +102,12 @@ pub(crate) fn announce_binding(
             &mut unit,
             turn,
         );
-        store.write(None, &unit, false, turn);
+        store.append(&Cause::default(), &unit, false, turn);
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Change {
+enum BindingEvent {
     Created,
     Changed,
     Deleted,
@@ -113,11 +118,11 @@ fn stage_binding(
     source: usize,
     via: Option<&str>,
     subject: Subject,
-    change: Change,
+    change: BindingEvent,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let (state, is_created) = (store.state(), change != Change::Deleted);
+    let (state, is_created) = (store.state(), change != BindingEvent::Deleted);
     let (action, address, queue, body) = match subject {
         Subject::Address(id)
             if let Some(it) = state.addresses().get(id)
@@ -165,7 +170,7 @@ fn stage_binding(
             !is_created && matches!(subject, Subject::Queue(id) if store.message_count(id) == 0);
         let extension = mirror.extension(
             Traits::default()
-                .with(Traits::CHANGED, change == Change::Changed)
+                .with(Traits::CHANGED, change == BindingEvent::Changed)
                 .with(Traits::EMPTY, is_empty),
         );
         let received = mirror
@@ -192,5 +197,102 @@ fn stage_binding(
             unit,
             turn,
         );
+    }
+}
+
+/// Gives one mirror a command that accompanies no change.
+pub(crate) fn send_command(
+    store: &mut Store,
+    source: usize,
+    command: Message,
+    turn: &mut Turn<'_>,
+) {
+    let mut unit = Unit::new();
+    stage_event(store, source, command, &mut unit, turn);
+    store.append(&Cause::default(), &unit, false, turn);
+}
+
+/// Puts a command on a mirror's queue, with a record in `unit` if it is journalled. The command is held there until
+/// [`release_events`].
+pub(super) fn stage_event(
+    store: &mut Store,
+    source: usize,
+    mut command: Message,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) -> Option<MessageId> {
+    let (queue, id) = (
+        store.mirrors.sources[source].queue,
+        MessageId(store.new_id(turn)),
+    );
+    command.id = id;
+    let message = Arc::new(command);
+    match store.state.queues.get(queue)?.logs(&message) {
+        true => unit.push(Record::Message(MessageRecord {
+            message,
+            routes: [Route {
+                queue,
+                count: 0,
+                scheduled: 0,
+            }]
+            .into(),
+        })),
+        false => store.state.put_on(queue, &message, 0, 0),
+    }
+    store.mirrors.staged.push_back((queue, id));
+    Some(id)
+}
+
+/// Announces the new addresses and queues, and passes on the staged events in order.
+pub(crate) fn release_events(store: &mut Store, turn: &mut Turn<'_>) {
+    while let Some(announcement) = store.mirrors.created.pop_front() {
+        for source in 0..store.mirrors.sources.len() {
+            announce_binding(store, source, &announcement, turn);
+        }
+    }
+    while let Some((queue, id)) = store.mirrors.staged.pop_front() {
+        release_event(store, queue, id, turn);
+    }
+}
+
+/// Makes a staged event deliverable, or moves it to a page if the mirror's queue is paging.
+fn release_event(store: &mut Store, queue: QueueId, id: MessageId, turn: &mut Turn<'_>) {
+    let Some((of, entry)) = store.queue(queue).and_then(|it| Some((it, it.entry(id)?))) else {
+        return;
+    };
+    let (event, address, is_logged) = (
+        Arc::clone(&entry.message),
+        of.address_id(),
+        of.logs(&entry.message),
+    );
+    if let Some(place) = page_for(store, address, false, turn) {
+        let (mut copy, mut unit) = (
+            Placement::onto(store, Message::clone(&event), &[queue], turn),
+            Unit::new(),
+        );
+        copy.page(store.queues(), address, place);
+        copy.add_records(&mut unit);
+        match is_logged {
+            true => unit.push(Record::Acknowledge { queue, message: id }),
+            false => drop(store.state.take_off(queue, id)),
+        }
+        store.append(&Cause::default(), &unit, false, turn);
+        copy.enqueue(store, None, turn);
+        if let Some(queue) = store.queue_mut(queue) {
+            // The event has only moved into a page.
+            queue.uncount_added();
+        }
+    } else {
+        store.enqueue(None, queue, id, turn.storage.appended(), turn.now);
+    }
+    let is_binding = !event.body.is_empty() && event.durable;
+    if is_binding
+        && let Some(source) = store
+            .mirrors
+            .sources
+            .iter_mut()
+            .find(|it| it.queue == queue)
+    {
+        source.barrier = turn.storage.appended();
     }
 }

@@ -1,29 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The steps that can refuse or discard a message before it is routed: permissions, its destination, duplicates and limits.
+//! The steps before a message is planned: the permissions, and finding or creating its destination.
 
 use std::sync::Arc;
 
 use hind_model::address::name::{QUALIFIER, split_fqqn};
 use hind_model::address::routing_type::RoutingType;
-use hind_model::address::settings::DiskFullPolicy;
 use hind_model::event::Refusal;
-use hind_model::id::AddressId;
 use hind_model::security::permissions::Permission;
 
 use super::probe::Probe;
 use super::{DryRun, End};
-use crate::address::full_policy::Admission;
 use crate::management::explain::permissions::Asker;
 use crate::management::explain::wording::excerpt;
-use crate::routed::is_duplicate;
 use crate::routing::Target;
 use crate::routing::plan::view::{Creation, Creator, View};
 
-const NO_QUEUE: &str = "It has no anycast queue, and none is created (auto-create-queues). No divert takes the message.";
-
 impl DryRun<'_> {
-    /// The destination of a message that is accepted.
-    pub(super) fn admit(&mut self, view: &mut View<'_>, probe: &Probe) -> Result<Target, End> {
+    /// The destination of an authorised message.
+    pub(super) fn locate(&mut self, view: &mut View<'_>, probe: &Probe) -> Result<Target, End> {
         let name = &probe.message.address;
         if *name == self.look.store.settings().management.address {
             return self.refuse(name, "This is the management address. It takes only management requests, and stores none.");
@@ -31,36 +25,7 @@ impl DryRun<'_> {
         self.authorize(probe, Permission::Send, name)?;
         let (address, located) = (split_fqqn(name).0, view.locate(name, probe.routing, false));
         self.create(view, probe)?;
-        let target =
-            located.or_else(|refusal| self.refuse(address, why_missing(view, probe, &refusal)))?;
-        if view.would_lose(target, probe.routing) && view.diverts.of(name).is_empty() {
-            return self.refuse(name, NO_QUEUE);
-        }
-        self.admit_to_disk(address)?;
-        if is_duplicate(self.look.store.state(), &probe.message) {
-            self.step(
-                "duplicate",
-                address,
-                false,
-                "The address has already seen this _AMQ_DUPL_ID.",
-            );
-            return Err(End::Dropped);
-        }
-        let judges = view.judges(&probe.message, target, probe.routing).or_else(|refusal| match refusal {
-            Refusal::AddressMissing(to) if to != *name => {
-                let mut diverts = view.diverts.iter().map(|it| &it.deployment);
-                let divert = diverts.find(|it| it.forwarding.contains(&to)).map_or("", |it| &it.name);
-                self.refuse(&to, format!("The divert {divert} forwards to it, but it has no queue and none is created."))
-            }
-            _ => self.refuse(name, NO_QUEUE),
-        })?;
-        for id in judges.forwarding.into_iter().filter(|id| !view.drops(*id)) {
-            self.admit_to_address(view, id)?;
-        }
-        if !view.overflows(target, judges.is_diverted) {
-            self.admit_to_address(view, target.address)?;
-        }
-        Ok(target)
+        located.or_else(|refusal| self.refuse(address, why_missing(view, probe, &refusal)))
     }
 
     fn refuse<T>(&mut self, address: &str, text: impl Into<String>) -> Result<T, End> {
@@ -147,64 +112,6 @@ impl DryRun<'_> {
             }
         }
         Ok(())
-    }
-
-    fn admit_to_disk(&mut self, address: &str) -> Result<(), End> {
-        let flow = self.look.flow;
-        if !flow.is_disk_full() {
-            return Ok(());
-        }
-        let policy = match self.look.store.addresses().id(address) {
-            Some(id) => flow.policy_for_send_in_flight(self.look.store.state(), id),
-            None => self
-                .look
-                .store
-                .settings_for(address)
-                .disk_full_policy
-                .unwrap_or(DiskFullPolicy::Block),
-        };
-        let admission = match policy {
-            DiskFullPolicy::Block => Admission::Block,
-            DiskFullPolicy::Drop => Admission::Drop,
-            DiskFullPolicy::Fail => Admission::Refuse,
-        };
-        self.apply(address, "The disk is full", admission)
-    }
-
-    fn admit_to_address(&mut self, view: &View<'_>, id: AddressId) -> Result<(), End> {
-        match view.address(id) {
-            Some(it) if it.shut => self.apply(
-                &it.record.name,
-                "An operator has blocked it",
-                Admission::Block,
-            ),
-            Some(it) => self.apply(&it.record.name, "It is full", view.admission(id)),
-            None => Ok(()),
-        }
-    }
-
-    fn apply(&mut self, address: &str, condition: &str, admission: Admission) -> Result<(), End> {
-        let (passes, effect, result) = match admission {
-            Admission::Accept => return Ok(()),
-            Admission::Block => (None, "the producer would be blocked", Ok(())),
-            Admission::Drop => (
-                Some(false),
-                "the message would be dropped",
-                Err(End::Dropped),
-            ),
-            Admission::Refuse => (
-                Some(false),
-                "the message would be refused",
-                Err(End::Refused),
-            ),
-        };
-        self.step(
-            "address",
-            address,
-            passes,
-            format!("{condition}, so {effect}."),
-        );
-        result
     }
 }
 

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The events that tell mirrors of removed messages.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::id::QueueId;
+use hind_model::message::Message;
+use hind_model::site::mirror::{Action, MirrorEvent, MirrorId, Traits};
+
+use super::mirror_command::stage_event;
+use super::placement::Placement;
+use super::removal::Remover;
+use crate::fate::{Counter, Fate};
+use crate::keys::QueuedMessage;
+use crate::settings::store_and_forward::is_store_and_forward;
+use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::mirror_moves::DeferredRemoval;
+use crate::turn::Turn;
+
+/// The copy on a store-and-forward queue whose departure a synchronous mirror awaits before it is told of a move; see
+/// [`mirror_moves`](crate::store::mirror_moves).
+pub(super) fn awaited_copy(
+    store: &Store,
+    copies: &[Placement],
+    cause: &Cause<'_>,
+) -> Option<QueuedMessage> {
+    // Only a Hind target is compared, which makes up for a removal that a restart has lost.
+    let sources = &store.mirrors.sources;
+    let waits = cause.via.is_none()
+        && sources.iter().any(|it| it.is_sync)
+        && sources.iter().all(|it| it.is_extended);
+    copies.iter().filter(|_| waits).find_map(|copy| {
+        let queue = store.queue(*copy.queues.logged.first()?)?;
+        is_store_and_forward(store.settings(), queue.name())
+            .then(|| QueuedMessage::new(queue.id(), copy.message.id))
+    })
+}
+
+impl Remover<'_> {
+    /// Adds the events for a message that is about to leave a queue.
+    pub(super) fn mirror_removal(
+        &mut self,
+        queue: QueueId,
+        message: &Message,
+        fate: Fate,
+
+        turn: &mut Turn<'_>,
+    ) {
+        let store = &mut *self.store;
+        if let Some(source) = store
+            .mirrors
+            .sources
+            .iter_mut()
+            .find(|it| it.queue == queue)
+        {
+            source.confirmed = source.confirmed.max(message.id);
+            let time = MirrorEvent::of(message).map(|it| it.time);
+            source.confirmed_time = time.unwrap_or(turn.now.wall);
+            match fate {
+                Fate::Acknowledged => {
+                    (source.heard_at, source.is_loss_logged) = (turn.now.wall, false)
+                }
+                _ => source.has_lost_events = true,
+            }
+            return;
+        }
+        store.mirrors.in_transit.depart((queue, message.id));
+        let queued = QueuedMessage::new(queue, message.id);
+        if let Some(it) = store.mirrors.moves.depart(queued) {
+            let identity = MirrorId {
+                origin: &it.origin,
+                id: it.id,
+            };
+            self.mirror_departure(it.of, identity, it.is_durable, it.fate, turn);
+        }
+        let (origin, id) = (MirrorId::of(message), message.id);
+        let identity = origin.unwrap_or(MirrorId {
+            origin: "",
+            id: id.0,
+        });
+        self.mirror_departure(queued, identity, message.durable, fate, turn);
+    }
+
+    /// Likewise for a message of which only the identity is known, and whether it is durable.
+    pub(super) fn mirror_departure(
+        &mut self,
+        queued: QueuedMessage,
+        identity: MirrorId<'_>,
+        is_durable: bool,
+        fate: Fate,
+
+        turn: &mut Turn<'_>,
+    ) {
+        let store = &mut *self.store;
+        let Some(of) = store
+            .state
+            .queues
+            .get(queued.queue)
+            .filter(|it| store.is_mirrored(it))
+        else {
+            return;
+        };
+        let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
+        let is_durable = is_durable && of.is_durable();
+        // The sends of a transaction are no copies of the messages that it acknowledges.
+        if let Some(copy) = self.awaited_copy.filter(|_| fate != Fate::Acknowledged) {
+            let removal = DeferredRemoval {
+                of: queued,
+                origin: identity.origin.into(),
+                id: identity.id,
+                is_durable,
+                fate,
+            };
+            return store.mirrors.moves.defer(copy, removal);
+        }
+        let via = self.cause.via;
+        for index in 0..store.mirrors.sources.len() {
+            let source = &store.mirrors.sources[index];
+            let action = match fate.counter() {
+                // The target keeps its copy, which may be the only one.
+                _ if fate == Fate::Damaged && source.is_extended => continue,
+                Counter::Acknowledged => Action::Acknowledge,
+                // Otherwise the backlog of the expiry address could bring a second copy.
+                Counter::Expired
+                    if source.backlog.is_none()
+                        && store.expires_at_each_site(identity.origin, self.cause) =>
+                {
+                    Action::Expire
+                }
+                Counter::Expired | Counter::Killed => Action::Kill,
+                Counter::Replaced if fate == Fate::Replaced && source.is_extended => Action::Kill,
+                // Any other target replaces its own messages.
+                Counter::Replaced => continue,
+            };
+            if source.settings.acknowledgements
+                && store
+                    .queue(queued.queue)
+                    .is_some_and(|it| source.has_passed(it, queued.message))
+                && source.takes(&store.state, &address, via)
+            {
+                let event = MirrorEvent {
+                    origin: identity.origin,
+                    id: identity.id,
+                    via: via.unwrap_or_default(),
+                    queues: [&*name].into(),
+                    extension: source
+                        .extension(Traits::default().with(Traits::CHANGED, fate == Fate::Replaced)),
+                    ..MirrorEvent::new(action, turn.now.wall)
+                };
+                let mut command = event.command(&address, Bytes::new());
+                command.durable = is_durable;
+                if let Some(id) = stage_event(store, index, command, self.unit, turn) {
+                    store.await_event(self.cause, index, id, turn.now.monotonic);
+                }
+            }
+        }
+    }
+}

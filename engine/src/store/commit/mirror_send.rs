@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The events that tell mirrors of placed messages.
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{AddressId, QueueId};
+use hind_model::message::Message;
+use hind_model::site::mirror::{Action, Extension, MirrorEvent, MirrorId, QueueHint, Traits};
+use smallvec::SmallVec;
+
+use super::mirror_command::release_events;
+use super::placement::Placement;
+use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::chosen::Named;
+use crate::store::duplicate_id::is_duplicate;
+use crate::store::mirrors::Source;
+use crate::turn::Turn;
+
+/// The most queues that an event names without need. Beyond it, the target finds them by the address.
+const NAMED_MAX: usize = 1_000;
+/// The most messages that routing sends ahead of a backlog.
+const AHEAD_MAX: usize = 100_000;
+
+/// What the events for a message depend on, beside its queues.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MirroredSend {
+    pub address: AddressId,
+    /// The queues were named, so they do not follow from the address.
+    pub is_exact: bool,
+    /// A history that is read as a stream gets the message.
+    pub is_for_history: bool,
+    pub traits: Traits,
+}
+
+impl MirroredSend {
+    pub(super) fn moved(address: AddressId) -> Self {
+        Self {
+            address,
+            is_exact: true,
+            is_for_history: false,
+            traits: Traits::UNRECORDED.with(Traits::DUPLICATE_ID, true),
+        }
+    }
+}
+
+/// The queues that a message is sent to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum To<'a> {
+    /// Those of its address.
+    Address,
+    Queues(&'a [QueueId]),
+    /// None; it enters the history of its address.
+    History,
+}
+
+/// A mirror's event for a message that has its id. `extension` is without hints.
+pub(crate) fn send_event(
+    store: &Store,
+    source: &Source,
+    message: &Message,
+    to: To<'_>,
+    extension: Option<Extension<'_>>,
+    via: Option<&str>,
+    wall: u64,
+) -> Message {
+    let identity = MirrorId::of(message);
+    let mut event = MirrorEvent {
+        origin: identity.map_or("", |it| it.origin),
+        id: identity.map_or(message.id.0, |it| it.id),
+        via: via.unwrap_or_default(),
+        extension: extension.map(|it| Extension {
+            traits: it.traits,
+            number: it.number,
+            ..Extension::default()
+        }),
+        ..MirrorEvent::new(Action::Send, wall)
+    };
+    match to {
+        To::Address => {}
+        To::History => event.queues.extend(source.is_extended.then_some("")),
+        To::Queues(ids) => {
+            for queue in ids.iter().filter_map(|id| store.queue(*id)) {
+                event.queues.push(queue.name());
+                if let Some(extension) = event
+                    .extension
+                    .as_mut()
+                    .filter(|_| source.settings.queue_creation)
+                {
+                    let address = &**queue.address_name();
+                    extension.hints.push(QueueHint {
+                        address: if address == split_fqqn(&message.address).0 {
+                            ""
+                        } else {
+                            address
+                        },
+                        is_anycast: queue.routing() == RoutingType::Anycast,
+                        is_durable: queue.is_durable(),
+                    });
+                }
+            }
+        }
+    }
+    event.wrap(message)
+}
+
+/// The extension of an event for a message that has waited on its queues, so that the source may have sent it before.
+pub(crate) fn repetition<'a>(
+    store: &mut Store,
+    index: usize,
+    message: &Message,
+    traits: Traits,
+    turn: &mut Turn<'_>,
+) -> Option<Extension<'a>> {
+    let traits = traits.with(Traits::DUPLICATE_ID, is_duplicate(store.state(), message));
+    let extension = store.mirrors().sources[index].extension(traits)?;
+    Some(Extension {
+        number: store.new_id(turn),
+        ..extension
+    })
+}
+
+/// Appends the events for the messages of a change. They precede those of its removals, so that a target which gets only a part
+/// of the change lacks no message.
+#[inline(never)]
+pub(super) fn add_events(
+    store: &mut Store,
+    placements: &mut SmallVec<[Placement; 1]>,
+    cause: &Cause<'_>,
+    turn: &mut Turn<'_>,
+) {
+    let mut events = SmallVec::new();
+    for placement in placements.iter() {
+        if let Some(send) = placement.mirrored
+            && (send.is_for_history || !placement.queues.is_empty())
+            && store.is_mirrored_address(send.address)
+        {
+            release_events(store, turn);
+            mirror_message(store, placement, send, cause, &mut events, turn);
+        }
+    }
+    placements.append(&mut events);
+}
+
+/// Appends the events of a message for its queues on this node and for its history.
+fn mirror_message(
+    store: &mut Store,
+    placement: &Placement,
+    send: MirroredSend,
+    cause: &Cause<'_>,
+    events: &mut SmallVec<[Placement; 1]>,
+    turn: &mut Turn<'_>,
+) {
+    let message = &*placement.message;
+    let name = split_fqqn(&message.address).0;
+    // Which of several anycast queues gets a message depends on the site.
+    let reach = store.reach(send.address);
+    let routing = |id: &QueueId| Some(store.queue(*id)?.routing());
+    let is_exact = send.is_exact
+        || cause.expired_at.is_some()
+        || reach.len() > 1
+            && reach
+                .iter()
+                .any(|it| routing(it) == Some(RoutingType::Anycast));
+    let arriving = cause.traits;
+    let is_repeated = arriving.has(Traits::REPEATED) || arriving.has(Traits::REPAIRED);
+    let traits = send
+        .traits
+        .with(
+            Traits::DUPLICATE_ID,
+            send.traits.has(Traits::DUPLICATE_ID) || arriving.has(Traits::DUPLICATE_ID),
+        )
+        .with(Traits::REPEATED, is_repeated)
+        .with(Traits::MOVED, arriving.has(Traits::MOVED));
+    for index in 0..store.mirrors().sources.len() {
+        let source = &store.mirrors().sources[index];
+        let is_copied_there = cause
+            .expired_at
+            .is_some_and(|it| source.backlog.is_none() && source.settings.selects(it));
+        let is_from_there =
+            MirrorId::of(message).is_some_and(|it| Some(it.origin) == source.target.as_deref());
+        let is_needless = traits.has(Traits::MOVED) && !source.is_extended;
+        if is_copied_there
+            || is_from_there
+            || is_needless
+            || !source.takes(store.state(), name, cause.via)
+        {
+            continue;
+        }
+        let (queues, has_queues) = queues_to_mirror(store, index, placement);
+        let number = if is_repeated || traits.has(Traits::MOVED) {
+            store.new_id(turn)
+        } else {
+            0
+        };
+        let source = &store.mirrors().sources[index];
+        let is_named = is_exact
+            || source.backlog.is_some()
+            || source.settings.queue_creation && queues.len() <= NAMED_MAX;
+        let to = match queues.is_empty() {
+            false if is_named => To::Queues(&queues),
+            false => To::Address,
+            // The backlog will bring it.
+            true if has_queues => continue,
+            true if send.is_for_history => To::History,
+            // The target may have queues of its own.
+            true if !is_named => To::Address,
+            true => continue,
+        };
+        let extension = source
+            .extension(traits)
+            .map(|it| Extension { number, ..it });
+        let (event, barrier) = (
+            send_event(
+                store,
+                source,
+                message,
+                to,
+                extension,
+                cause.via,
+                turn.now.wall,
+            ),
+            source.barrier,
+        );
+        if let Some(event) = Placement::moved(store, event, source.queue, 0, turn) {
+            if let Some(client) = cause.client {
+                store.wait_for(client, barrier);
+            }
+            store.await_event(cause, index, event.message.id, turn.now.monotonic);
+            events.push(event);
+        }
+    }
+}
+
+/// The queues of a message that a mirror is to be told of now, and whether it has any that are mirrored.
+fn queues_to_mirror(store: &mut Store, index: usize, placement: &Placement) -> (Named, bool) {
+    let (source, id) = (&store.mirrors().sources[index], placement.message.id);
+    let (mut passed, mut ahead) = (Named::new(), Named::new());
+    for queue in placement.queues.iter().filter_map(|id| store.queue(id)) {
+        if store.is_mirrored(queue) && source.settings.selects(queue.address_name()) {
+            match source.has_passed(queue, id) {
+                true => passed.push(queue.id()),
+                false => ahead.push(queue.id()),
+            }
+        }
+    }
+    let has_queues = !passed.is_empty() || !ahead.is_empty();
+    if !passed.is_empty() && !ahead.is_empty() && source.sent_ahead.len() < AHEAD_MAX {
+        store.mirrors_mut().sources[index]
+            .sent_ahead
+            .extend(ahead.iter().map(|queue| (*queue, id)));
+        passed.extend(ahead);
+    }
+    (passed, has_queues)
+}

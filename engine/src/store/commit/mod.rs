@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The one way in which messages enter and leave queues: [`Store::commit`].
+//!
+//! The functions that make the records of messages, enqueue messages, count their fates and tell mirrors are private to this module.
+
+pub(crate) mod fan_out;
+pub(crate) mod mirror_command;
+mod mirror_removal;
+pub(crate) mod mirror_send;
+pub(crate) mod placement;
+pub(crate) mod removal;
+mod unpage;
+
+use hind_model::id::ConnectionId;
+use smallvec::SmallVec;
+
+use super::Store;
+use super::causes::Cause;
+use crate::fate::Fate;
+use crate::journal::record::Record;
+use crate::keys::QueuedMessage;
+use crate::turn::{Turn, Unit};
+use crate::work;
+use placement::Placement;
+use removal::{Removal, Remover};
+
+/// Messages to place and to remove, with the other records that depend on them. All become durable as one unit.
+///
+/// A move is one change, so a crash leaves its message in exactly one place. A change with one message allocates nothing.
+#[derive(Debug)]
+#[must_use = "a change takes effect only when it is committed"]
+pub(crate) struct Change<'a> {
+    cause: Cause<'a>,
+    is_synced: bool,
+    unit: Unit,
+    placements: SmallVec<[Placement; 1]>,
+    removals: SmallVec<[Removal<'a>; 1]>,
+    /// The records that follow those of the messages.
+    trailer: SmallVec<[Record; 1]>,
+}
+
+impl<'a> Change<'a> {
+    /// An empty change. With `is_synced`, the change is durable only after a disk sync.
+    #[inline]
+    pub fn new(cause: impl Into<Cause<'a>>, is_synced: bool) -> Self {
+        Self {
+            cause: cause.into(),
+            is_synced,
+            unit: Unit::new(),
+            placements: SmallVec::new(),
+            removals: SmallVec::new(),
+            trailer: SmallVec::new(),
+        }
+    }
+
+    #[inline]
+    pub fn place(&mut self, placement: Placement) {
+        self.placements.push(placement);
+    }
+
+    pub fn place_all(&mut self, placements: impl IntoIterator<Item = Placement>) {
+        self.placements.extend(placements);
+    }
+
+    #[inline]
+    pub fn remove(&mut self, removal: Removal<'a>) {
+        self.removals.push(removal);
+    }
+
+    /// Adds records that are applied before the messages are placed or removed.
+    #[inline]
+    pub fn write_first(&mut self, mut records: Unit) {
+        if !records.is_empty() {
+            records.iter().for_each(assert_moves_no_message);
+            self.unit.append(&mut records);
+        }
+    }
+
+    /// Adds records that are applied after the messages are placed or removed.
+    #[inline]
+    pub fn write_last(&mut self, records: impl IntoIterator<Item = Record>) {
+        for record in records {
+            assert_moves_no_message(&record);
+            self.trailer.push(record);
+        }
+    }
+
+    pub const fn cause(&self) -> Cause<'a> {
+        self.cause
+    }
+
+    pub fn placements(&self) -> &[Placement] {
+        &self.placements
+    }
+}
+
+impl Store {
+    /// Carries out a change. Its messages become deliverable, and the next replies to its client leave, once it is durable.
+    pub(crate) fn commit(&mut self, mut change: Change<'_>, turn: &mut Turn<'_>) {
+        let Change {
+            cause,
+            is_synced,
+            unit,
+            placements,
+            removals,
+            trailer,
+        } = &mut change;
+        let mut awaited_copy = None;
+        if self.mirrors.is_on() {
+            mirror_send::add_events(self, placements, cause, turn);
+            awaited_copy = mirror_removal::awaited_copy(self, placements, cause);
+        }
+        for placement in placements.iter_mut() {
+            placement.reserve(self, turn);
+            placement.add_records(unit);
+        }
+        let mut remover = Remover {
+            store: self,
+            cause,
+            awaited_copy,
+            unit,
+        };
+        for removal in removals.iter() {
+            remover.remove(removal, turn);
+        }
+        if !trailer.is_empty() {
+            unit.append(trailer);
+        }
+        self.append(cause, unit, *is_synced, turn);
+        for placement in placements.iter_mut() {
+            placement.enqueue(self, cause.client, turn);
+        }
+    }
+
+    /// Commits one message of the broker's own.
+    pub(crate) fn commit_placement(
+        &mut self,
+        placement: Placement,
+        is_synced: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut change = Change::new(None, is_synced);
+        change.place(placement);
+        self.commit(change, turn);
+    }
+
+    /// Commits one removal. `is_confirmed`: a client is told of the removal, so `journal-sync-non-transactional` applies.
+    #[inline]
+    pub(crate) fn commit_removal(
+        &mut self,
+        from: Option<ConnectionId>,
+        removal: Removal<'_>,
+        is_confirmed: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut change = Change::new(from, is_confirmed && self.settings().sync_non_transactional);
+        change.remove(removal);
+        self.commit(change, turn);
+    }
+
+    /// Commits the move of a waiting message towards another node.
+    pub(crate) fn commit_move(
+        &mut self,
+        queued: QueuedMessage,
+        copy: Placement,
+        turn: &mut Turn<'_>,
+    ) {
+        self.spend(work::COPY);
+        // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
+        let mut change = Change::new(None, true);
+        change.place(copy);
+        change.remove(Removal::Message(queued, Fate::Forwarded));
+        self.commit(change, turn);
+    }
+
+    /// Appends and applies, as one unit, records that neither place nor remove a message. With `is_synced`, the records are durable
+    /// only after a disk sync. The next replies to the client of `cause` wait for them.
+    #[inline]
+    pub(crate) fn write<'a>(
+        &mut self,
+        cause: impl Into<Cause<'a>>,
+        unit: &[Record],
+        is_synced: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        unit.iter().for_each(assert_moves_no_message);
+        self.append(&cause.into(), unit, is_synced, turn);
+    }
+
+    fn append(&mut self, cause: &Cause<'_>, unit: &[Record], is_synced: bool, turn: &mut Turn<'_>) {
+        for (index, record) in unit.iter().enumerate() {
+            let more = index + 1 < unit.len();
+            turn.storage.append(record, more, is_synced);
+        }
+        for record in unit {
+            if self.mirrors.is_on() {
+                self.note_mqtt_change(record, cause.via, turn.now.wall);
+            }
+            self.state.apply(record, turn.storage.live());
+        }
+        if let Some(client) = cause.client
+            && self.gate.delays(unit)
+        {
+            self.wait_for_everything(client, turn);
+        }
+    }
+}
+
+/// [`Record`] is a public type, so privacy alone cannot keep other modules from making these.
+#[inline]
+fn assert_moves_no_message(record: &Record) {
+    let moves_messages = matches!(
+        record,
+        Record::Message(_)
+            | Record::Paged(_)
+            | Record::Acknowledge { .. }
+            | Record::PageAcknowledge { .. }
+            | Record::PacketAcknowledged { .. }
+            | Record::PagePurged { .. }
+            | Record::QueueRemoved(_)
+    );
+    assert!(
+        !moves_messages,
+        "only a commit makes the records that place or remove messages"
+    );
+}
