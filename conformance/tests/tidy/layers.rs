@@ -283,15 +283,15 @@ mod tests {
     #[test]
     fn a_row_that_allows_a_package_does_not_allow_those_in_its_subfolders() {
         let files = [
-            File::new("config/instance/Cargo.toml", "name = \"hind-instance\""),
+            File::new("host/data/Cargo.toml", "name = \"hind-data\""),
             File::new(
-                "web/Cargo.toml",
-                "name = \"hind-web\"\n[dependencies]\nhind-instance.workspace = true",
+                "instance/Cargo.toml",
+                "name = \"hind-instance\"\n[dependencies]\nhind-data.workspace = true",
             ),
         ];
         assert_eq!(
             package_findings(&files),
-            ["web/Cargo.toml:3: web may not depend on config/instance"]
+            ["instance/Cargo.toml:3: instance may not depend on host/data"]
         );
     }
 

@@ -4,15 +4,15 @@
 use crate::source::Source;
 use crate::tree::{File, live_sources};
 
-const CATALOGUE: &str = "host/logging/src/catalogue/";
+const CATALOGUE: &str = "system/logging/src/catalogue/";
 
 /// The code that defines lines and writes them out.
 const EXEMPT: &[&str] = &[
     CATALOGUE,
-    "host/logging/src/compat.rs",
-    "host/logging/src/line.rs",
-    "host/logging/src/log.rs",
-    "host/logging/src/log/",
+    "system/logging/src/compat.rs",
+    "system/logging/src/line.rs",
+    "system/logging/src/log.rs",
+    "system/logging/src/log/",
 ];
 
 /// The places where live code could log at WARN or ERROR without an entry: by a constructor for embedding programs, by
@@ -93,7 +93,7 @@ mod tests {
     fn an_entry_that_is_never_logged_is_found() {
         let files = [
             File::new(
-                "host/logging/src/catalogue/pair.rs",
+                "system/logging/src/catalogue/pair.rs",
                 "USED = HIND5001, Warn,\nUNUSED = AMQ222091, Warn,\n",
             ),
             File::new(
@@ -103,7 +103,7 @@ mod tests {
         ];
         assert_eq!(
             unused_entries(&files),
-            ["host/logging/src/catalogue/pair.rs: UNUSED is never logged"]
+            ["system/logging/src/catalogue/pair.rs: UNUSED is never logged"]
         );
     }
 }

@@ -256,7 +256,7 @@ fn nothing_is_left_unfinished_or_switched_off() {
 fn unsafe_is_nowhere() {
     let files = files();
     // The one exception that the design allows (memory that is to go back to the system).
-    const EXCEPTION: &str = "host/system/src/allocator.rs";
+    const EXCEPTION: &str = "system/src/allocator.rs";
     let mut findings = uses(&files, "unsafe");
     findings.retain(|finding| !finding.starts_with(EXCEPTION));
     for file in rust(&files)
@@ -290,7 +290,7 @@ fn every_warning_and_error_comes_from_the_log_catalogue() {
     findings.extend(log_lines::unused_entries(&files));
     report(
         &findings,
-        "Log through an entry of host/logging/src/catalogue, as docs/internals/contributing.md describes.",
+        "Log through an entry of system/logging/src/catalogue, as docs/internals/contributing.md describes.",
     );
 }
 

@@ -24,7 +24,7 @@ The tables include the INFO lines that have an id. Lines of libraries, such as t
 fn page() -> String {
     let sections: String = SUBJECTS.iter().map(section).collect();
     format!(
-        "# Log messages\n\n<!-- Generated from host/logging/src/catalogue by: {REGENERATE} -->\n\n{INTRODUCTION}{sections}"
+        "# Log messages\n\n<!-- Generated from system/logging/src/catalogue by: {REGENERATE} -->\n\n{INTRODUCTION}{sections}"
     )
 }
 
