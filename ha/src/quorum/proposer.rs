@@ -57,14 +57,14 @@ type MaybeReply = Option<Reply>;
 #[derive(Debug)]
 struct Poll {
     asked: Asked,
-    step: Step,
+    step: Phase,
     attempts: u32,
     /// The new value has been sent, so a voter may have accepted it.
     is_tried: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Step {
+enum Phase {
     Looking,
     /// Waits for promises.
     Preparing(Ballot),
@@ -89,13 +89,13 @@ impl Proposer {
     /// Opens a request, and gives up any earlier one. Returns what to send to every voter.
     pub fn begin(&mut self, asked: Asked) -> Ask {
         let step = match (&asked.question, &self.standing) {
-            (Question::Read, _) => Step::Looking,
+            (Question::Read, _) => Phase::Looking,
             (Question::Set { expected, value }, Some((ballot, standing)))
                 if expected.as_ref() == Some(value) && value == standing =>
             {
-                Step::Changing(*ballot)
+                Phase::Changing(*ballot)
             }
-            (Question::Set { .. }, _) => Step::Preparing(self.next_ballot(&asked)),
+            (Question::Set { .. }, _) => Phase::Preparing(self.next_ballot(&asked)),
         };
         self.poll = Some(Poll {
             asked,
@@ -147,14 +147,16 @@ impl Proposer {
         self.replies.fill(None);
         let poll = self.poll.as_mut().expect(POLLING);
         let (ballot, register, wanted) = match (&poll.step, &poll.asked.question) {
-            (Step::Preparing(ballot), _) => return Ask::Promise(*ballot),
-            (Step::Changing(ballot), Question::Set { value, .. }) => {
+            (Phase::Preparing(ballot), _) => return Ask::Promise(*ballot),
+            (Phase::Changing(ballot), Question::Set { value, .. }) => {
                 poll.is_tried = true;
                 (*ballot, value.clone(), true)
             }
-            (Step::Restoring(ballot, register), _) => (*ballot, register.clone(), false),
-            (Step::Looking, _) => return Ask::Look,
-            (Step::Changing(_), Question::Read) => unreachable!("§7: a read proposes no new value"),
+            (Phase::Restoring(ballot, register), _) => (*ballot, register.clone(), false),
+            (Phase::Looking, _) => return Ask::Look,
+            (Phase::Changing(_), Question::Read) => {
+                unreachable!("§7: a read proposes no new value")
+            }
         };
         debug_assert!(
             self.standing
@@ -170,7 +172,7 @@ impl Proposer {
         }
     }
 
-    fn enter_step(&mut self, step: Step) -> Next {
+    fn enter_step(&mut self, step: Phase) -> Next {
         self.poll.as_mut().expect(POLLING).step = step;
         Next::Ask(self.ask())
     }
@@ -184,7 +186,7 @@ impl Proposer {
         }
         let ballot = self.next_ballot(&poll.asked);
         self.poll = Some(poll);
-        self.enter_step(Step::Preparing(ballot))
+        self.enter_step(Phase::Preparing(ballot))
     }
 
     fn answer(&mut self, answer: Answer) -> Next {
@@ -201,32 +203,34 @@ impl Proposer {
     fn succeeded(&mut self) -> Next {
         let poll = self.poll.as_ref().expect(POLLING);
         match (poll.step.clone(), &poll.asked.question) {
-            (Step::Looking, _) => self.on_read_majority(),
-            (Step::Preparing(ballot), question) => {
+            (Phase::Looking, _) => self.on_read_majority(),
+            (Phase::Preparing(ballot), question) => {
                 let found = self.highest().map(|(_, register)| register.clone());
                 match question {
                     Question::Set { expected, value }
                         if *expected == found || poll.is_tried && found.as_ref() == Some(value) =>
                     {
-                        self.enter_step(Step::Changing(ballot))
+                        self.enter_step(Phase::Changing(ballot))
                     }
                     _ => match found {
-                        Some(found) => self.enter_step(Step::Restoring(ballot, found)),
+                        Some(found) => self.enter_step(Phase::Restoring(ballot, found)),
                         // There is no value to write back.
                         None => self.stands(None),
                     },
                 }
             }
-            (Step::Changing(ballot), Question::Set { value, .. }) => {
+            (Phase::Changing(ballot), Question::Set { value, .. }) => {
                 self.standing = Some((ballot, value.clone()));
                 self.open = None;
                 self.answer(Answer::Done { trusted: HELD })
             }
-            (Step::Restoring(_, register), _) => {
+            (Phase::Restoring(_, register), _) => {
                 self.open = None;
                 self.stands(Some(register))
             }
-            (Step::Changing(_), Question::Read) => unreachable!("§7: a read proposes no new value"),
+            (Phase::Changing(_), Question::Read) => {
+                unreachable!("§7: a read proposes no new value")
+            }
         }
     }
 
@@ -250,7 +254,7 @@ impl Proposer {
     fn failed(&mut self) -> Next {
         let majority = majority(self.replies.len());
         let answered = self.replies().count();
-        let is_looking = self.poll.as_ref().expect(POLLING).step == Step::Looking;
+        let is_looking = self.poll.as_ref().expect(POLLING).step == Phase::Looking;
         if answered < majority {
             return self.answer(Answer::Unknown);
         }

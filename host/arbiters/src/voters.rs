@@ -31,7 +31,7 @@ struct Session {
     voters: Proposer,
     size: usize,
     /// The latest step, which every connection sends.
-    question: watch::Sender<Step>,
+    question: watch::Sender<NumberedRequest>,
     replies: mpsc::UnboundedReceiver<VoterReply>,
 }
 
@@ -41,7 +41,7 @@ fn hands_over(asked: &Asked) -> bool {
 }
 
 /// The number of a step, and its encoded request.
-type Step = (u64, Bytes);
+type NumberedRequest = (u64, Bytes);
 /// The index of the voter, the number of the step, and the reply if one came.
 type VoterReply = (usize, u64, Option<Reply>);
 
@@ -143,7 +143,7 @@ impl Session {
 async fn send_steps(
     number: usize,
     mut link: VoterLink,
-    mut question: watch::Receiver<Step>,
+    mut question: watch::Receiver<NumberedRequest>,
     sender: mpsc::UnboundedSender<VoterReply>,
 ) {
     while question.changed().await.is_ok() {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Keeps exactly one hosted backup for this broker while it is active.
 //!
-//! Each round asks the members what they host, and then takes one [`Step`]. A surplus backup is first suspended, and is released only
+//! Each round asks the members what they host, and then takes one [`BackupAction`]. A surplus backup is first suspended, and is released only
 //! when the remaining one can take over: until then this broker may need it to become active after a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,7 +61,7 @@ struct Own<'a> {
 
 /// What follows from the replies of a round.
 #[derive(PartialEq, Eq, Debug)]
-enum Step {
+enum BackupAction {
     /// Nothing: this broker has a backup.
     Keep,
     /// It has none: ask these hosts in turn.
@@ -73,15 +73,15 @@ enum Step {
     Move(String),
 }
 
-fn next_step(own: Own<'_>, replies: &Replies) -> Step {
+fn next_step(own: Own<'_>, replies: &Replies) -> BackupAction {
     let running = replies.iter();
     let running = running.filter(|(_, it)| it.condition == Condition::Running && !own.is_overdue);
     let is_named = |reply: &Reply| own.backup == Some(&reply.address);
     let kept = running.max_by_key(|(host, it)| (own.chosen == Some(host), is_named(it)));
     let Some((kept, at_kept)) = kept else {
         return match own.replica {
-            Backup::Absent => Step::Request(candidates(own.address, replies)),
-            _ => Step::Keep,
+            Backup::Absent => BackupAction::Request(candidates(own.address, replies)),
+            _ => BackupAction::Keep,
         };
     };
     let is_protected = matches!(own.replica, Backup::InSync | Backup::Waiting) && is_named(at_kept);
@@ -93,13 +93,13 @@ fn next_step(own: Own<'_>, replies: &Replies) -> Step {
     });
     let surplus: Vec<_> = surplus.collect();
     if !surplus.is_empty() {
-        return Step::Retire(surplus);
+        return BackupAction::Retire(surplus);
     }
     let frees_a_place = is_protected && !at_kept.refusal.is_empty() && !at_kept.lacks_backup;
     let mut needy = others.filter(|(_, it)| it.lacks_backup && it.refusal.is_empty());
     match needy.next().filter(|_| frees_a_place) {
-        Some((host, _)) => Step::Move(host.clone()),
-        None => Step::Keep,
+        Some((host, _)) => BackupAction::Move(host.clone()),
+        None => BackupAction::Keep,
     }
 }
 
@@ -204,16 +204,16 @@ impl Requester {
             is_overdue: self.connected_at.elapsed() > CONNECT_TIMEOUT,
         };
         match next_step(own, &replies) {
-            Step::Keep => self.has_backup(),
-            Step::Request(hosts) if self.is_request_due() => {
+            BackupAction::Keep => self.has_backup(),
+            BackupAction::Request(hosts) if self.is_request_due() => {
                 self.requested_at = Instant::now();
                 if !self.ask_in_turn(hosts, &request, &mut replies).await {
                     self.log_failure(reasons(&topology, &replies, &unanswered));
                 }
             }
-            Step::Request(_) => {}
-            Step::Retire(requests) => self.retire(requests, &request).await,
-            Step::Move(host) => self.move_to(host, &request, &mut replies).await,
+            BackupAction::Request(_) => {}
+            BackupAction::Retire(requests) => self.retire(requests, &request).await,
+            BackupAction::Move(host) => self.move_to(host, &request, &mut replies).await,
         }
         Some(())
     }

@@ -28,11 +28,11 @@ pub trait Subject {
 pub struct Case {
     /// Situation → outcome.
     pub title: &'static str,
-    steps: Vec<Step>,
+    steps: Vec<Expectation>,
 }
 
 #[derive(Debug)]
-enum Step {
+enum Expectation {
     /// This request is answered exactly so.
     Ask(Request, Vec<Completion>),
     /// The segment's content begins with these bytes.
@@ -67,7 +67,7 @@ pub fn violations(mut fresh: impl FnMut(&Case) -> Box<dyn Subject>) -> Vec<Strin
     broken
 }
 
-impl Step {
+impl Expectation {
     fn run(&self, subject: &mut dyn Subject) -> Result<(), String> {
         match self {
             Self::Ask(request, expected) => {
@@ -171,15 +171,15 @@ fn batch(writes: Vec<Write>, sync: bool, end: u64) -> Request {
 }
 
 /// A batch that is stored.
-fn stores(writes: Vec<Write>, sync: bool, end: u64) -> Step {
-    Step::Ask(
+fn stores(writes: Vec<Write>, sync: bool, end: u64) -> Expectation {
+    Expectation::Ask(
         batch(writes, sync, end),
         vec![Completion::Stored(Position(end))],
     )
 }
 
-fn lists(segments: &[u64]) -> Step {
-    Step::Ask(
+fn lists(segments: &[u64]) -> Expectation {
+    Expectation::Ask(
         Request::ListSegments,
         vec![Completion::Segments(
             segments.iter().copied().map(Segment).collect(),
@@ -187,15 +187,15 @@ fn lists(segments: &[u64]) -> Step {
     )
 }
 
-fn state(expected: Option<&'static [u8]>) -> Step {
-    Step::Ask(
+fn state(expected: Option<&'static [u8]>) -> Expectation {
+    Expectation::Ask(
         Request::ReadState,
         vec![Completion::State(expected.map(Bytes::from_static))],
     )
 }
 
-fn writes_state(bytes: &'static [u8]) -> Step {
-    Step::Ask(
+fn writes_state(bytes: &'static [u8]) -> Expectation {
+    Expectation::Ask(
         Request::WriteState(Bytes::from_static(bytes)),
         vec![Completion::StateWritten],
     )
@@ -218,7 +218,7 @@ fn state_cases() -> Vec<Case> {
             steps: vec![
                 state(None),
                 lists(&[]),
-                Step::Ask(Request::SyncAll, vec![Completion::Synced]),
+                Expectation::Ask(Request::SyncAll, vec![Completion::Synced]),
             ],
         },
         Case {
@@ -227,7 +227,7 @@ fn state_cases() -> Vec<Case> {
                 writes_state(b"one"),
                 writes_state(b"two"),
                 state(Some(b"two")),
-                Step::Restart,
+                Expectation::Restart,
                 state(Some(b"two")),
             ],
         },
@@ -241,17 +241,17 @@ fn segment_cases() -> Vec<Case> {
             steps: vec![
                 stores(vec![write(1, 0, &[b"head", b"", b"er"])], true, 1),
                 stores(vec![write(1, 6, &[b"more"])], true, 2),
-                Step::Begins(1, b"headermore"),
-                Step::Restart,
+                Expectation::Begins(1, b"headermore"),
+                Expectation::Restart,
                 lists(&[1]),
-                Step::Begins(1, b"headermore"),
+                Expectation::Begins(1, b"headermore"),
             ],
         },
         Case {
             title: "an unsynced batch → is read back while the process lives",
             steps: vec![
                 stores(vec![write(1, 0, &[b"soft"])], false, 1),
-                Step::Begins(1, b"soft"),
+                Expectation::Begins(1, b"soft"),
             ],
         },
         Case {
@@ -259,10 +259,10 @@ fn segment_cases() -> Vec<Case> {
             steps: vec![
                 stores(vec![write(1, 0, &[b"first"])], false, 1),
                 stores(vec![write(2, 0, &[b"second"])], true, 2),
-                Step::Restart,
+                Expectation::Restart,
                 lists(&[1, 2]),
-                Step::Begins(1, b"first"),
-                Step::Begins(2, b"second"),
+                Expectation::Begins(1, b"first"),
+                Expectation::Begins(2, b"second"),
             ],
         },
         Case {
@@ -278,9 +278,9 @@ fn segment_cases() -> Vec<Case> {
                     3,
                 ),
                 lists(&[7, 8]),
-                Step::Begins(7, b"a"),
-                Step::Holds(7, 512, b"b"),
-                Step::Begins(8, b"c"),
+                Expectation::Begins(7, b"a"),
+                Expectation::Holds(7, 512, b"b"),
+                Expectation::Begins(8, b"c"),
             ],
         },
         Case {
@@ -292,20 +292,20 @@ fn segment_cases() -> Vec<Case> {
             steps: vec![
                 stores(vec![write(1, 0, &[b"old old old"])], true, 1),
                 stores(vec![write(2, 0, &[b"second"])], true, 2),
-                Step::Ask(Request::Release(Segment(1)), Vec::new()),
+                Expectation::Ask(Request::Release(Segment(1)), Vec::new()),
                 lists(&[2]),
                 stores(vec![write(3, 0, &[b"new"])], true, 3),
                 lists(&[2, 3]),
-                Step::Begins(3, b"new"),
-                Step::Restart,
+                Expectation::Begins(3, b"new"),
+                Expectation::Restart,
                 lists(&[2, 3]),
-                Step::Begins(3, b"new"),
+                Expectation::Begins(3, b"new"),
             ],
         },
         Case {
             title: "releasing what does not exist → nothing happens",
             steps: vec![
-                Step::Ask(Request::Release(Segment(5)), Vec::new()),
+                Expectation::Ask(Request::Release(Segment(5)), Vec::new()),
                 lists(&[]),
             ],
         },
@@ -331,16 +331,20 @@ fn failure_cases() -> Vec<Case> {
     vec![
         Case {
             title: "a segment whose first write is not at its start → failed for good",
-            steps: vec![Step::Fails(batch(vec![write(1, 100, &[b"x"])], true, 1))],
+            steps: vec![Expectation::Fails(batch(
+                vec![write(1, 100, &[b"x"])],
+                true,
+                1,
+            ))],
         },
         Case {
             title: "a failed disk → works again for the next process",
             steps: vec![
                 stores(vec![write(1, 0, &[b"kept"])], true, 1),
-                Step::Fails(batch(vec![write(4, 100, &[b"x"])], true, 2)),
-                Step::Restart,
+                Expectation::Fails(batch(vec![write(4, 100, &[b"x"])], true, 2)),
+                Expectation::Restart,
                 lists(&[1]),
-                Step::Begins(1, b"kept"),
+                Expectation::Begins(1, b"kept"),
             ],
         },
     ]

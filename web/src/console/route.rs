@@ -70,11 +70,11 @@ struct View {
 #[derive(Template, Debug)]
 #[template(path = "steps.html")]
 struct Steps {
-    steps: Vec<Step>,
+    steps: Vec<RouteItem>,
 }
 
 #[derive(Debug)]
-struct Step {
+struct RouteItem {
     /// The style, the sign, and its meaning.
     mark: (&'static str, &'static str, &'static str),
     kind: String,
@@ -173,12 +173,12 @@ fn tree(cx: &Context<'_>, mut rest: &[Record]) -> Option<Html> {
         let deeper = others.iter().take_while(|it| depth(it) > depth(first));
         let below;
         (below, rest) = others.split_at(deeper.count());
-        steps.push(Step::new(cx, first, tree(cx, below)));
+        steps.push(RouteItem::new(cx, first, tree(cx, below)));
     }
     (!steps.is_empty()).then(|| Html::of(&Steps { steps }))
 }
 
-impl Step {
+impl RouteItem {
     fn new(cx: &Context<'_>, step: &Record, below: Option<Html>) -> Self {
         let (kind, name) = (step.text("kind"), step.text("name"));
         let searched = |path| cx.url(path, &Parameters::default().with("q", &name));

@@ -39,7 +39,7 @@ fn needy(reply: Reply) -> Reply {
     }
 }
 
-fn step<const N: usize>(own: Own<'_>, replies: [(&str, Reply); N]) -> Step {
+fn step<const N: usize>(own: Own<'_>, replies: [(&str, Reply); N]) -> BackupAction {
     let replies = replies.map(|(host, reply)| {
         let address = format!("backup at {host}");
         (host.to_owned(), Reply { address, ..reply })
@@ -47,12 +47,12 @@ fn step<const N: usize>(own: Own<'_>, replies: [(&str, Reply); N]) -> Step {
     next_step(own, &replies.into())
 }
 
-fn request<const N: usize>(hosts: [&str; N]) -> Step {
-    Step::Request(hosts.map(str::to_owned).into())
+fn request<const N: usize>(hosts: [&str; N]) -> BackupAction {
+    BackupAction::Request(hosts.map(str::to_owned).into())
 }
 
-fn retire(host: &str, ask: Ask) -> Step {
-    Step::Retire(vec![(host.to_owned(), ask)])
+fn retire(host: &str, ask: Ask) -> BackupAction {
+    BackupAction::Retire(vec![(host.to_owned(), ask)])
 }
 
 #[test]
@@ -75,8 +75,8 @@ fn a_host_that_has_the_data_is_asked_first_and_one_whose_backup_fails_is_not() {
 #[test]
 fn a_running_or_connected_backup_prevents_a_request_unless_it_never_connects() {
     let replies = [("a", full(Running)), ("c", free(0))];
-    assert_eq!(step(ALONE, replies.clone()), Step::Keep);
-    assert_eq!(step(IN_SYNC_AT_A, [("c", free(0))]), Step::Keep);
+    assert_eq!(step(ALONE, replies.clone()), BackupAction::Keep);
+    assert_eq!(step(IN_SYNC_AT_A, [("c", free(0))]), BackupAction::Keep);
     let overdue = Own {
         is_overdue: true,
         ..ALONE
@@ -105,13 +105,13 @@ fn a_surplus_backup_is_suspended_and_is_released_only_when_the_other_is_in_sync(
 #[test]
 fn a_backup_moves_to_a_node_without_one_if_that_frees_a_place() {
     let beside = |at_a| step(IN_SYNC_AT_A, [("a", at_a), ("c", needy(free(0)))]);
-    assert_eq!(beside(full(Running)), Step::Move("c".to_owned()));
-    assert_eq!(beside(needy(full(Running))), Step::Keep);
+    assert_eq!(beside(full(Running)), BackupAction::Move("c".to_owned()));
+    assert_eq!(beside(needy(full(Running))), BackupAction::Keep);
     let has_room = Reply {
         condition: Running,
         ..free(1)
     };
-    assert_eq!(beside(has_room), Step::Keep);
+    assert_eq!(beside(has_room), BackupAction::Keep);
     let moving = Own {
         chosen: Some("c"),
         ..IN_SYNC_AT_A

@@ -45,7 +45,7 @@ const MATCH_NOTHING: &str = "_AMQX=-1";
 pub(crate) struct Attaching {
     /// The encoded attach performative, which is decoded again for the reply.
     encoded: Bytes,
-    step: Step,
+    step: AwaitedReply,
     /// The credit that the client has granted meanwhile.
     pub requested: Option<RequestedCredit>,
     /// Set if the client has detached the link meanwhile, to the frame's `closed` flag.
@@ -72,7 +72,7 @@ pub(crate) struct Attaching {
 
 /// The engine request whose reply the link waits for.
 #[derive(Debug)]
-enum Step {
+enum AwaitedReply {
     /// Checking that messages can be sent to the node.
     Target(Node),
     /// Resuming the retained target.
@@ -139,7 +139,7 @@ impl Attaching {
         check(attach, endpoint.handle)?;
         let mut attaching = Self {
             encoded: Bytes::copy_from_slice(encoded),
-            step: Step::Target(Node::named("", cx.options)),
+            step: AwaitedReply::Target(Node::named("", cx.options)),
             requested: None,
             detached: None,
             acquires: None,
@@ -157,7 +157,7 @@ impl Attaching {
             Role::Receiver => attaching.begin_sender(attach, endpoint, cx)?,
         }
         let attached = match &attaching.step {
-            Step::Target(node) if node.address.is_empty() => attaching.done(endpoint, cx),
+            AwaitedReply::Target(node) if node.address.is_empty() => attaching.done(endpoint, cx),
             _ => None,
         };
         Ok((attaching, attached))
@@ -199,7 +199,7 @@ impl Attaching {
                 routing: wanted_routing(&target.capabilities).or(Some(RoutingType::Anycast)),
                 priority: None,
             };
-            self.step = Step::DynamicTarget(node);
+            self.step = AwaitedReply::DynamicTarget(node);
             return Ok(());
         }
         if let Some(address) = target.address {
@@ -214,7 +214,7 @@ impl Attaching {
                 };
                 cx.submit_resource(endpoint.session, probe, endpoint.request());
             }
-            self.step = Step::Target(node);
+            self.step = AwaitedReply::Target(node);
         }
         Ok(())
     }
@@ -242,7 +242,7 @@ impl Attaching {
             address,
             ticket,
         )));
-        self.step = Step::Target(node);
+        self.step = AwaitedReply::Target(node);
         Ok(())
     }
 
@@ -256,7 +256,7 @@ impl Attaching {
         let mut open = Box::new(consumer(attach, endpoint));
         let Some(source) = &attach.source else {
             let queue = subscription::recovered(attach, cx);
-            self.step = Step::Lookup(open);
+            self.step = AwaitedReply::Lookup(open);
             cx.submit_resource(
                 endpoint.session,
                 ResourceCommand::QueryQueue { queue },
@@ -286,7 +286,7 @@ impl Attaching {
                 Some(RoutingType::Multicast) => Subscription::Temporary,
                 _ => Subscription::Existing,
             };
-            self.step = Step::DynamicSource(open);
+            self.step = AwaitedReply::DynamicSource(open);
             return Ok(());
         }
         let Some(address) = source.address else {
@@ -312,7 +312,7 @@ impl Attaching {
             let address = Arc::clone(&open.address);
             let query = ResourceCommand::QueryAddress { address };
             cx.submit_resource(endpoint.session, query, endpoint.request());
-            self.step = Step::Address(open);
+            self.step = AwaitedReply::Address(open);
         } else {
             self.open(open, true, endpoint, cx);
         }
@@ -374,7 +374,7 @@ impl Attaching {
             Some(expiry) => self.resume(End::Source(open.clone()), expiry, endpoint, cx),
             None => cx.submit_consumer(endpoint.consumer(), ConsumerCommand::Open(open.clone())),
         }
-        self.step = Step::Open(open, may_replace);
+        self.step = AwaitedReply::Open(open, may_replace);
     }
 
     fn resume(&self, end: End, expiry: Expiry, endpoint: Endpoint, cx: &mut Context<'_>) {
@@ -390,33 +390,36 @@ impl Attaching {
 
     /// Continues after the engine has completed the current step. Returns the link if that was the last step.
     pub fn done(&mut self, endpoint: Endpoint, cx: &mut Context<'_>) -> Option<Attached> {
-        let step = std::mem::replace(&mut self.step, Step::Target(Node::named("", cx.options)));
+        let step = std::mem::replace(
+            &mut self.step,
+            AwaitedReply::Target(Node::named("", cx.options)),
+        );
         match step {
-            Step::Target(node) if let Some(expiry) = self.expiry => {
+            AwaitedReply::Target(node) if let Some(expiry) = self.expiry => {
                 self.resume(End::Target(Arc::clone(&node.address)), expiry, endpoint, cx);
-                self.step = Step::RetainedTarget(node);
+                self.step = AwaitedReply::RetainedTarget(node);
                 None
             }
-            Step::Target(node) | Step::RetainedTarget(node) | Step::DynamicTarget(node) => {
-                Some(self.receiver(node, endpoint, cx))
-            }
-            Step::Alias(open) => {
+            AwaitedReply::Target(node)
+            | AwaitedReply::RetainedTarget(node)
+            | AwaitedReply::DynamicTarget(node) => Some(self.receiver(node, endpoint, cx)),
+            AwaitedReply::Alias(open) => {
                 self.open_node(open, endpoint, cx);
                 None
             }
-            Step::Address(open) => {
+            AwaitedReply::Address(open) => {
                 self.open(open, true, endpoint, cx);
                 None
             }
-            Step::DynamicSource(open)
-            | Step::Federated(open)
-            | Step::Lookup(open)
-            | Step::Compare(open)
-            | Step::Replace(open) => {
+            AwaitedReply::DynamicSource(open)
+            | AwaitedReply::Federated(open)
+            | AwaitedReply::Lookup(open)
+            | AwaitedReply::Compare(open)
+            | AwaitedReply::Replace(open) => {
                 self.open(open, false, endpoint, cx);
                 None
             }
-            Step::Open(open, _) => Some(self.sender(&open, endpoint, cx)),
+            AwaitedReply::Open(open, _) => Some(self.sender(&open, endpoint, cx)),
         }
     }
 
@@ -431,23 +434,23 @@ impl Attaching {
         cx: &mut Context<'_>,
     ) -> Result<Option<Attached>, Fault> {
         match &mut self.step {
-            Step::Lookup(_) if !queue.exists => {
+            AwaitedReply::Lookup(_) if !queue.exists => {
                 return Err(Fault::refused(
                     Scope::Link(endpoint.handle),
                     condition::NOT_FOUND,
                     format!("Unknown subscription link: {}", queue.name),
                 ));
             }
-            Step::Alias(open) if queue.name != open.address => {
+            AwaitedReply::Alias(open) if queue.name != open.address => {
                 let mut open = open.clone();
                 open.address = Arc::clone(&queue.name);
                 return self.open_stream(open, endpoint, cx).map(|()| None);
             }
-            Step::Lookup(open) => {
+            AwaitedReply::Lookup(open) => {
                 open.address = format!("{}{QUALIFIER}{}", queue.address, queue.name).into();
                 open.selector = queue.filter.to_string();
             }
-            Step::Compare(open) if queue.exists => {
+            AwaitedReply::Compare(open) if queue.exists => {
                 if queue.consumers > 0 || queue.configured {
                     return Err(Fault::refused(
                         Scope::Link(endpoint.handle),
@@ -465,7 +468,7 @@ impl Attaching {
                         queue: Arc::clone(&queue.name),
                     };
                     cx.submit_resource(endpoint.session, delete, endpoint.request());
-                    self.step = Step::Replace(open.clone());
+                    self.step = AwaitedReply::Replace(open.clone());
                     return Ok(None);
                 }
             }
@@ -484,11 +487,11 @@ impl Attaching {
         endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<Option<Attached>, Fault> {
-        if let (Step::Address(open), Some(_)) = (&self.step, &self.served) {
+        if let (AwaitedReply::Address(open), Some(_)) = (&self.step, &self.served) {
             self.serve(open.clone(), Some(address), endpoint, cx);
             return Ok(None);
         }
-        if let Step::Address(open) = &self.step
+        if let AwaitedReply::Address(open) = &self.step
             && let Some(routing) = open.routing
             && address.exists
             && !address.routing.is_empty()
@@ -511,21 +514,24 @@ impl Attaching {
     /// Handles a refusal of the current step. Returns `true` if attaching continues, by examining a conflicting
     /// subscription.
     pub fn refused(&mut self, refusal: &Refusal, endpoint: Endpoint, cx: &mut Context<'_>) -> bool {
-        if let (Step::Federated(open), Refusal::SubscriptionInUse(_) | Refusal::QueueExists(_)) =
-            (&self.step, refusal)
+        if let (
+            AwaitedReply::Federated(open),
+            Refusal::SubscriptionInUse(_) | Refusal::QueueExists(_),
+        ) = (&self.step, refusal)
         {
             // The queue has an earlier filter, and may hold messages. As in Artemis, it is used as it is.
             self.open(open.clone(), false, endpoint, cx);
             return true;
         }
-        let (Step::Open(open, true), Refusal::SubscriptionInUse(queue)) = (&self.step, refusal)
+        let (AwaitedReply::Open(open, true), Refusal::SubscriptionInUse(queue)) =
+            (&self.step, refusal)
         else {
             return false;
         };
         let queue = Arc::clone(queue);
         let query = ResourceCommand::QueryQueue { queue };
         cx.submit_resource(endpoint.session, query, endpoint.request());
-        self.step = Step::Compare(open.clone());
+        self.step = AwaitedReply::Compare(open.clone());
         true
     }
 
@@ -533,13 +539,15 @@ impl Attaching {
     pub fn is_receiver(&self) -> bool {
         matches!(
             self.step,
-            Step::Target(_) | Step::RetainedTarget(_) | Step::DynamicTarget(_)
+            AwaitedReply::Target(_)
+                | AwaitedReply::RetainedTarget(_)
+                | AwaitedReply::DynamicTarget(_)
         )
     }
 
     /// The error description for a refusal of the current step.
     pub fn describe_refusal(&self, refusal: &Refusal) -> String {
-        refusal::description(refusal, matches!(self.step, Step::Target(_)))
+        refusal::description(refusal, matches!(self.step, AwaitedReply::Target(_)))
     }
 }
 

@@ -16,18 +16,18 @@ use crate::client::{Client, Incoming};
 use crate::codec::packet::connection::{Exception, code};
 
 /// The result of a step of a [`Job`]: an error ends the connection.
-pub(super) type Step = Result<(), Close>;
+pub(super) type JobResult = Result<(), Close>;
 
 /// What is specific to one kind of outgoing connection.
 pub(super) trait Job: Send + fmt::Debug {
     /// Handles something that the other broker has sent.
-    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step;
+    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> JobResult;
 
     /// Handles an event of this broker, other than [`Event::Stopping`].
-    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> Step;
+    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> JobResult;
 
     /// Follows each read, event and deadline: the place for work that is done once for a batch.
-    fn proceed(&mut self, _: &mut Context<'_>) -> Step {
+    fn proceed(&mut self, _: &mut Context<'_>) -> JobResult {
         Ok(())
     }
 
@@ -99,7 +99,7 @@ impl<J: Job> Link<J> {
         &mut self,
         now: Now,
         out: &mut Outbound,
-        act: impl FnOnce(&mut J, &mut Context<'_>) -> Step,
+        act: impl FnOnce(&mut J, &mut Context<'_>) -> JobResult,
     ) {
         if self.has_ended {
             return;

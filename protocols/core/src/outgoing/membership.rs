@@ -10,7 +10,7 @@ use hind_model::protocol::Close;
 use hind_model::security::user::Credentials;
 use hind_model::topology::{ScaleDownGroups, Topology};
 
-use super::link::{Context, Job, Step, failed};
+use super::link::{Context, Job, JobResult, failed};
 use crate::client::Incoming;
 use crate::cluster::{announcement_in_group, node_from_topology, scale_down_group};
 
@@ -56,7 +56,7 @@ impl Membership {
 }
 
 impl Job for Membership {
-    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
+    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> JobResult {
         match incoming {
             // Reported before the login too: a passive broker names the active one, and closes.
             Incoming::Topology(update) => {
@@ -100,7 +100,7 @@ impl Job for Membership {
         Ok(())
     }
 
-    fn event(&mut self, event: Event, _: &mut Context<'_>) -> Step {
+    fn event(&mut self, event: Event, _: &mut Context<'_>) -> JobResult {
         match event {
             Event::Topology(topology) => self.unannounced = Some(topology),
             Event::ScaleDownGroups(groups) => self.groups = groups,
@@ -109,7 +109,7 @@ impl Job for Membership {
         Ok(())
     }
 
-    fn proceed(&mut self, cx: &mut Context<'_>) -> Step {
+    fn proceed(&mut self, cx: &mut Context<'_>) -> JobResult {
         if self.is_member
             && let Some(topology) = self.unannounced.take()
             && self.announced != Some(topology.event)

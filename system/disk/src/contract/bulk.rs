@@ -7,7 +7,7 @@ use hind_engine::journal::request::{
 };
 use hind_model::id::{LargeId, PageId};
 
-use super::{Case, Step, lists, stores, write};
+use super::{Case, Expectation, lists, stores, write};
 
 pub(super) fn cases() -> Vec<Case> {
     let mut cases = page_cases();
@@ -18,20 +18,20 @@ pub(super) fn cases() -> Vec<Case> {
     cases
 }
 
-fn page(request: PageRequest, answer: PageCompletion) -> Step {
-    Step::Ask(Request::Page(request), vec![Completion::Page(answer)])
+fn page(request: PageRequest, answer: PageCompletion) -> Expectation {
+    Expectation::Ask(Request::Page(request), vec![Completion::Page(answer)])
 }
 
-fn body(request: LargeRequest, answer: LargeCompletion) -> Step {
-    Step::Ask(Request::Large(request), vec![Completion::Large(answer)])
+fn body(request: LargeRequest, answer: LargeCompletion) -> Expectation {
+    Expectation::Ask(Request::Large(request), vec![Completion::Large(answer)])
 }
 
-fn pages(numbers: &[u64]) -> Step {
+fn pages(numbers: &[u64]) -> Expectation {
     let pages = numbers.iter().copied().map(PageId).collect();
     page(PageRequest::List, PageCompletion::Pages(pages))
 }
 
-fn bodies(numbers: &[u64]) -> Step {
+fn bodies(numbers: &[u64]) -> Expectation {
     let bodies = numbers.iter().copied().map(LargeId).collect();
     body(LargeRequest::List, LargeCompletion::Files(bodies))
 }
@@ -44,7 +44,7 @@ fn append(number: u64, offset: u64, pieces: &[&'static [u8]]) -> PageRequest {
     }
 }
 
-fn appends(number: u64, offset: u64, pieces: &[&'static [u8]]) -> Step {
+fn appends(number: u64, offset: u64, pieces: &[&'static [u8]]) -> Expectation {
     let length = pieces.iter().map(|piece| piece.len() as u64).sum();
     page(
         append(number, offset, pieces),
@@ -52,7 +52,7 @@ fn appends(number: u64, offset: u64, pieces: &[&'static [u8]]) -> Step {
     )
 }
 
-fn seals(number: u64) -> Step {
+fn seals(number: u64) -> Expectation {
     page(
         PageRequest::Seal(PageId(number)),
         PageCompletion::Sealed(PageId(number)),
@@ -67,7 +67,7 @@ fn read(number: u64, offset: u64, length: u32) -> PageRequest {
     }
 }
 
-fn reads(number: u64, offset: u64, length: u32, bytes: &'static [u8]) -> Step {
+fn reads(number: u64, offset: u64, length: u32, bytes: &'static [u8]) -> Expectation {
     page(
         read(number, offset, length),
         PageCompletion::Read {
@@ -78,15 +78,15 @@ fn reads(number: u64, offset: u64, length: u32, bytes: &'static [u8]) -> Step {
     )
 }
 
-fn unreadable(number: u64) -> Step {
-    Step::Unreadable(Request::Page(read(number, 0, 10)))
+fn unreadable(number: u64) -> Expectation {
+    Expectation::Unreadable(Request::Page(read(number, 0, 10)))
 }
 
-fn deletes(number: u64) -> Step {
-    Step::Ask(Request::Page(PageRequest::Delete(PageId(number))), vec![])
+fn deletes(number: u64) -> Expectation {
+    Expectation::Ask(Request::Page(PageRequest::Delete(PageId(number))), vec![])
 }
 
-fn appends_body(number: u64, offset: u64, bytes: &'static [u8]) -> Step {
+fn appends_body(number: u64, offset: u64, bytes: &'static [u8]) -> Expectation {
     body(
         LargeRequest::Append {
             body: LargeId(number),
@@ -97,7 +97,7 @@ fn appends_body(number: u64, offset: u64, bytes: &'static [u8]) -> Step {
     )
 }
 
-fn seals_body(number: u64) -> Step {
+fn seals_body(number: u64) -> Expectation {
     body(
         LargeRequest::Seal(LargeId(number)),
         LargeCompletion::Sealed(LargeId(number)),
@@ -112,7 +112,7 @@ fn read_body(number: u64, offset: u64, length: u32) -> LargeRequest {
     }
 }
 
-fn reads_body(number: u64, offset: u64, length: u32, bytes: &'static [u8]) -> Step {
+fn reads_body(number: u64, offset: u64, length: u32, bytes: &'static [u8]) -> Expectation {
     body(
         read_body(number, offset, length),
         LargeCompletion::Read {
@@ -149,7 +149,7 @@ fn page_cases() -> Vec<Case> {
                 appends(1, 6, &[b"more"]),
                 seals(1),
                 reads(1, 0, 100, b"headermore"),
-                Step::Restart,
+                Expectation::Restart,
                 pages(&[1]),
                 reads(1, 0, 100, b"headermore"),
             ],
@@ -164,7 +164,7 @@ fn page_cases() -> Vec<Case> {
                 seals(2),
                 appends(1, 2, &[b"c"]),
                 seals(1),
-                Step::Restart,
+                Expectation::Restart,
                 reads(1, 0, 9, b"abc"),
                 reads(2, 0, 9, b"xy"),
             ],
@@ -176,7 +176,7 @@ fn page_cases() -> Vec<Case> {
                 appends(1, 0, &[b"new"]),
                 reads(1, 0, 100, b"new"),
                 seals(1),
-                Step::Restart,
+                Expectation::Restart,
                 reads(1, 0, 100, b"new"),
             ],
         },
@@ -184,10 +184,10 @@ fn page_cases() -> Vec<Case> {
             title: "a page begun anew after a restart → holds what it is given then",
             steps: vec![
                 appends(1, 0, &[b"unsealed, as long as you like"]),
-                Step::Restart,
+                Expectation::Restart,
                 appends(1, 0, &[b"new"]),
                 seals(1),
-                Step::Restart,
+                Expectation::Restart,
                 reads(1, 0, 100, b"new"),
             ],
         },
@@ -229,9 +229,9 @@ fn directory_cases() -> Vec<Case> {
                 pages(&[1]),
                 lists(&[2]),
                 seals(1),
-                Step::Restart,
+                Expectation::Restart,
                 reads(1, 0, 9, b"page"),
-                Step::Begins(2, b"segment"),
+                Expectation::Begins(2, b"segment"),
             ],
         },
     ]
@@ -244,13 +244,13 @@ fn set_aside_cases() -> Vec<Case> {
             steps: vec![
                 appends(1, 0, &[b"damaged"]),
                 seals(1),
-                Step::SetsAside(1),
+                Expectation::SetsAside(1),
                 reads(1, 0, 9, b"damaged"),
                 deletes(1),
                 reads(1, 3, 9, b"aged"),
                 pages(&[1]),
-                Step::SetsAside(1),
-                Step::Restart,
+                Expectation::SetsAside(1),
+                Expectation::Restart,
                 pages(&[1]),
                 reads(1, 0, 9, b"damaged"),
             ],
@@ -274,7 +274,7 @@ fn body_cases() -> Vec<Case> {
                 appends_body(1, 6, b"second"),
                 reads_body(1, 3, 5, b"st se"),
                 seals_body(1),
-                Step::Restart,
+                Expectation::Restart,
                 bodies(&[1]),
                 reads_body(1, 6, 100, b"second"),
                 reads_body(1, 12, 100, b""),
@@ -284,10 +284,10 @@ fn body_cases() -> Vec<Case> {
             title: "an upload abandoned → is gone",
             steps: vec![
                 appends_body(1, 0, b"half"),
-                Step::Ask(Request::Large(LargeRequest::Delete(LargeId(1))), vec![]),
-                Step::Ask(Request::Large(LargeRequest::Delete(LargeId(1))), vec![]),
+                Expectation::Ask(Request::Large(LargeRequest::Delete(LargeId(1))), vec![]),
+                Expectation::Ask(Request::Large(LargeRequest::Delete(LargeId(1))), vec![]),
                 bodies(&[]),
-                Step::Unreadable(Request::Large(read_body(1, 0, 4))),
+                Expectation::Unreadable(Request::Large(read_body(1, 0, 4))),
             ],
         },
         Case {
@@ -307,7 +307,7 @@ fn body_cases() -> Vec<Case> {
             steps: vec![
                 appends_body(1, 0, b""),
                 seals_body(1),
-                Step::Restart,
+                Expectation::Restart,
                 bodies(&[1]),
                 reads_body(1, 0, 9, b""),
             ],
@@ -327,31 +327,31 @@ fn failure_cases() -> Vec<Case> {
         },
         Case {
             title: "a page whose first write is not at its start → failed for good",
-            steps: vec![Step::Fails(Request::Page(append(1, 100, &[b"x"])))],
+            steps: vec![Expectation::Fails(Request::Page(append(1, 100, &[b"x"])))],
         },
         Case {
             title: "an append that leaves a gap → failed for good",
             steps: vec![
                 appends(1, 0, &[b"four"]),
-                Step::Fails(Request::Page(append(1, 5, &[b"x"]))),
+                Expectation::Fails(Request::Page(append(1, 5, &[b"x"]))),
             ],
         },
         Case {
             title: "an append over what is there → failed for good",
             steps: vec![
                 appends(1, 0, &[b"four"]),
-                Step::Fails(Request::Page(append(1, 3, &[b"x"]))),
+                Expectation::Fails(Request::Page(append(1, 3, &[b"x"]))),
             ],
         },
         Case {
             title: "sealing what does not exist → failed for good; the next process works",
             steps: vec![
-                Step::Fails(Request::Page(PageRequest::Seal(PageId(1)))),
-                Step::Restart,
+                Expectation::Fails(Request::Page(PageRequest::Seal(PageId(1)))),
+                Expectation::Restart,
                 appends(1, 0, &[b"kept"]),
                 seals(1),
-                Step::Fails(Request::Large(LargeRequest::Seal(LargeId(1)))),
-                Step::Restart,
+                Expectation::Fails(Request::Large(LargeRequest::Seal(LargeId(1)))),
+                Expectation::Restart,
                 reads(1, 0, 9, b"kept"),
             ],
         },

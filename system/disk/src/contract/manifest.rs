@@ -5,14 +5,14 @@ use bytes::Bytes;
 use hind_engine::journal::Content;
 use hind_engine::journal::request::{Completion, Request, Segment};
 
-use super::{Case, Step, stores, write};
+use super::{Case, Expectation, stores, write};
 
-fn writes(bytes: &'static str) -> Step {
-    Step::Ask(Request::WriteManifest(bytes.into()), Vec::new())
+fn writes(bytes: &'static str) -> Expectation {
+    Expectation::Ask(Request::WriteManifest(bytes.into()), Vec::new())
 }
 
-fn reads(bytes: Option<&'static str>) -> Step {
-    Step::Ask(
+fn reads(bytes: Option<&'static str>) -> Expectation {
+    Expectation::Ask(
         Request::ReadManifest,
         vec![Completion::Manifest(bytes.map(Bytes::from))],
     )
@@ -28,19 +28,19 @@ pub(super) fn cases() -> Vec<Case> {
                 reads(None),
                 writes("old, state"),
                 writes("new"),
-                Step::Restart,
+                Expectation::Restart,
                 reads(Some("new, state")),
             ],
         },
         Case {
             title: "a segment that does not exist → reads as empty, and stops nothing",
             steps: vec![
-                Step::Ask(
+                Expectation::Ask(
                     Request::ReadSegment(segment),
                     vec![Completion::Segment(segment, empty)],
                 ),
                 stores(vec![write(1, 0, &[b"record"])], true, 1),
-                Step::Ask(
+                Expectation::Ask(
                     Request::ReadPart {
                         segment,
                         offset,

@@ -3,27 +3,27 @@
 
 use hind_engine::journal::request::{Completion, Request, Segment};
 
-use super::{Case, Step, lists, stores, write};
+use super::{Case, Expectation, lists, stores, write};
 
-fn cuts(segment: u64, offset: u64) -> Step {
+fn cuts(segment: u64, offset: u64) -> Expectation {
     let segment = Segment(segment);
-    Step::Ask(Request::Cut { segment, offset }, vec![Completion::Cut])
+    Expectation::Ask(Request::Cut { segment, offset }, vec![Completion::Cut])
 }
 
-fn sets_aside(from: u64, name: &str) -> Step {
+fn sets_aside(from: u64, name: &str) -> Expectation {
     let request = Request::SetAside {
         from: Segment(from),
         directory: "oldreplica".into(),
     };
-    Step::Ask(request, vec![Completion::SetAside(name.into())])
+    Expectation::Ask(request, vec![Completion::SetAside(name.into())])
 }
 
-fn drops(name: &str) -> Step {
-    Step::Ask(Request::DropAside(name.into()), vec![Completion::Dropped])
+fn drops(name: &str) -> Expectation {
+    Expectation::Ask(Request::DropAside(name.into()), vec![Completion::Dropped])
 }
 
 /// Three segments.
-fn log() -> Step {
+fn log() -> Expectation {
     let writes = vec![
         write(1, 0, &[b"first"]),
         write(2, 0, &[b"second"]),
@@ -40,17 +40,22 @@ pub(super) fn cases() -> Vec<Case> {
                 log(),
                 cuts(2, 3),
                 lists(&[1, 2]),
-                Step::Begins(2, b"sec"),
-                Step::Lasts(2, 3),
-                Step::Restart,
+                Expectation::Begins(2, b"sec"),
+                Expectation::Lasts(2, 3),
+                Expectation::Restart,
                 lists(&[1, 2]),
-                Step::Begins(1, b"first"),
-                Step::Lasts(2, 3),
+                Expectation::Begins(1, b"first"),
+                Expectation::Lasts(2, 3),
             ],
         },
         Case {
             title: "a log cut at the start of a segment → ends before it",
-            steps: vec![log(), cuts(2, 0), lists(&[1]), Step::Begins(1, b"first")],
+            steps: vec![
+                log(),
+                cuts(2, 0),
+                lists(&[1]),
+                Expectation::Begins(1, b"first"),
+            ],
         },
         Case {
             title: "a log cut at its first byte → is empty, and so is an empty one",
@@ -60,22 +65,22 @@ pub(super) fn cases() -> Vec<Case> {
             title: "what was cut or released before → is in no file that is made afterwards",
             steps: vec![
                 log(),
-                Step::Ask(Request::Release(Segment(1)), Vec::new()),
+                Expectation::Ask(Request::Release(Segment(1)), Vec::new()),
                 cuts(3, 0),
                 stores(vec![write(3, 0, &[b"3"]), write(4, 0, &[b"4"])], true, 4),
-                Step::Begins(3, b"3\0\0\0"),
-                Step::Begins(4, b"4\0\0\0"),
-                Step::Restart,
+                Expectation::Begins(3, b"3\0\0\0"),
+                Expectation::Begins(4, b"4\0\0\0"),
+                Expectation::Restart,
                 lists(&[2, 3, 4]),
-                Step::Begins(2, b"second"),
-                Step::Begins(3, b"3\0\0\0"),
+                Expectation::Begins(2, b"second"),
+                Expectation::Begins(3, b"3\0\0\0"),
             ],
         },
         Case {
             title: "a segment that is not there → cannot be cut within",
             steps: vec![
                 log(),
-                Step::Fails(Request::Cut {
+                Expectation::Fails(Request::Cut {
                     segment: Segment(4),
                     offset: 9,
                 }),
@@ -88,9 +93,9 @@ pub(super) fn cases() -> Vec<Case> {
                 sets_aside(2, "oldreplica.1"),
                 sets_aside(3, "oldreplica.2"),
                 lists(&[1, 2, 3]),
-                Step::Restart,
+                Expectation::Restart,
                 sets_aside(1, "oldreplica.3"),
-                Step::Begins(2, b"second"),
+                Expectation::Begins(2, b"second"),
             ],
         },
         Case {
@@ -100,7 +105,7 @@ pub(super) fn cases() -> Vec<Case> {
                 sets_aside(2, "oldreplica.1"),
                 drops("oldreplica.1"),
                 drops("oldreplica.1"),
-                Step::Restart,
+                Expectation::Restart,
                 sets_aside(3, "oldreplica.1"),
                 lists(&[1, 2, 3]),
             ],

@@ -7,7 +7,7 @@ use hind_model::command::{ConsumerOpen, ResourceCommand};
 use hind_model::event::AddressFacts;
 use hind_model::site::Scope;
 
-use super::{Attaching, Step, read};
+use super::{Attaching, AwaitedReply, read};
 use crate::context::Context;
 use crate::endpoint::Endpoint;
 
@@ -32,12 +32,12 @@ impl Attaching {
                 return self.open(open, false, endpoint, cx);
             }
             Some(true) => {
-                self.step = Step::Federated(open);
+                self.step = AwaitedReply::Federated(open);
                 let queue = served.new_queue(&read(&self.encoded), &cx.remote_open.container_id);
                 ResourceCommand::CreateQueue(Box::new(queue))
             }
             None => {
-                self.step = Step::Address(open);
+                self.step = AwaitedReply::Address(open);
                 let address = Arc::clone(&served.address);
                 ResourceCommand::QueryAddress { address }
             }

@@ -9,7 +9,7 @@ use hind_model::command::{ConsumerOpen, ResourceCommand, Subscription};
 use hind_model::event::Refusal;
 use hind_model::history::stream::{CONSUMER, rabbitmq_queue};
 
-use super::{Attaching, Step, read};
+use super::{Attaching, AwaitedReply, read};
 use crate::codec::{Attach, Source};
 use crate::context::Context;
 use crate::endpoint::Endpoint;
@@ -34,7 +34,7 @@ impl Attaching {
             let queue = Arc::clone(&open.address);
             let query = ResourceCommand::QueryQueue { queue };
             cx.submit_resource(endpoint.session, query, endpoint.request());
-            self.step = Step::Alias(open);
+            self.step = AwaitedReply::Alias(open);
         } else {
             self.open_node(open, endpoint, cx);
         }

@@ -21,7 +21,7 @@ use crate::codec::packet::consumer::{
 use crate::codec::packet::queue::{QueueQuery, QueueQueryResponse};
 use crate::codec::{Packet, Since};
 use crate::forwarded::tunnelled::{LargeFromBroker, from_broker};
-use crate::outgoing::link::{Context, Step, failed, refusal_text};
+use crate::outgoing::link::{Context, JobResult, failed, refusal_text};
 
 /// The lower half of the ticket of a request for capacity. The other tickets count from 1.
 const CAPACITY: u64 = 0;
@@ -205,7 +205,7 @@ impl Consumer {
         cost: usize,
         upstream: &Upstream,
         cx: &mut Context<'_>,
-    ) -> Step {
+    ) -> JobResult {
         if self.end.is_some() {
             return Ok(());
         }

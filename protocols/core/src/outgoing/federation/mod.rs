@@ -28,7 +28,7 @@ use hind_model::time::Now;
 
 use super::forward::Identification;
 use super::link::session_refused;
-use super::link::{Context, Job, Step, failed, refusal_text, unique_names};
+use super::link::{Context, Job, JobResult, failed, refusal_text, unique_names};
 use crate::client::{Incoming, SessionChannel, SessionOptions};
 use crate::cluster::node_from_topology;
 use crate::codec::Packet;
@@ -163,7 +163,7 @@ impl Federation {
         upstream.send(&Packet::StartSession(()), cx);
     }
 
-    fn reply(&mut self, reply: Result<Packet, Exception>, cx: &mut Context<'_>) -> Step {
+    fn reply(&mut self, reply: Result<Packet, Exception>, cx: &mut Context<'_>) -> JobResult {
         let upstream = self.upstream.as_mut();
         let number = upstream.and_then(|it| it.requests.pop_front());
         match (number, reply) {
@@ -226,7 +226,7 @@ impl Federation {
         }
     }
 
-    fn delivery(&mut self, packet: Packet, cost: usize, cx: &mut Context<'_>) -> Step {
+    fn delivery(&mut self, packet: Packet, cost: usize, cx: &mut Context<'_>) -> JobResult {
         let id = match &packet {
             Packet::Receive(it) => it.consumer_id,
             Packet::ReceiveLarge(it) => it.consumer_id,
@@ -240,7 +240,7 @@ impl Federation {
         step
     }
 
-    fn order(&mut self, order: SiteOrder, cx: &mut Context<'_>) -> Step {
+    fn order(&mut self, order: SiteOrder, cx: &mut Context<'_>) -> JobResult {
         let number = |id| self.numbers.get(&id).copied().unwrap_or(0);
         match order {
             SiteOrder::Attach(link) => {
@@ -293,7 +293,7 @@ impl Federation {
 }
 
 impl Job for Federation {
-    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
+    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> JobResult {
         match incoming {
             Incoming::Delivery(_, packet, cost) => self.delivery(packet, cost, cx)?,
             Incoming::Topology(update) => self.topology(*update, cx),
@@ -319,7 +319,7 @@ impl Job for Federation {
         Ok(())
     }
 
-    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> Step {
+    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> JobResult {
         match event {
             Event::Done(ticket) | Event::Answer(ticket, _) => self.answer(ticket, None, cx),
             Event::Refused(Some(ticket), refusal) => self.answer(ticket, Some(refusal), cx),
@@ -338,7 +338,7 @@ impl Job for Federation {
         Ok(())
     }
 
-    fn proceed(&mut self, cx: &mut Context<'_>) -> Step {
+    fn proceed(&mut self, cx: &mut Context<'_>) -> JobResult {
         for number in self.touched.drain(..) {
             let consumer = self.consumers.get_mut(&number);
             let Some((consumer, upstream)) = consumer.zip(self.upstream.as_mut()) else {

@@ -29,7 +29,7 @@ use hind_model::security::user::Credentials;
 use hind_model::time::{Instant, Now};
 
 use super::Options;
-use super::link::{Context, Job, Step, failed, refusal_text, session_refused, unique_names};
+use super::link::{Context, Job, JobResult, failed, refusal_text, session_refused, unique_names};
 use crate::client::{Departure, Incoming, SessionChannel, SessionOptions};
 use crate::cluster::node_from_topology;
 use crate::codec::Packet;
@@ -83,7 +83,7 @@ impl Forwarder {
         stated.or_else(|| self.identification.node_id())
     }
 
-    fn topology(&mut self, update: ClusterTopology, cx: &mut Context<'_>) -> Step {
+    fn topology(&mut self, update: ClusterTopology, cx: &mut Context<'_>) -> JobResult {
         let is_there = update.member.is_some();
         let mut node = node_from_topology(update);
         if is_there && node.active.is_none() && node.backup.is_none() {
@@ -136,7 +136,7 @@ impl Forwarder {
         }
     }
 
-    fn reply(&mut self, reply: &Packet, cx: &mut Context<'_>) -> Step {
+    fn reply(&mut self, reply: &Packet, cx: &mut Context<'_>) -> JobResult {
         if let Some(notifications) = &mut self.notifications {
             notifications.advance(cx);
             let due = cx.now.monotonic.after(self.call_timeout);
@@ -164,7 +164,7 @@ impl Forwarder {
     }
 
     /// Continues with the result of the [`DivertQuery`], if it has one.
-    fn diverts_found(&mut self, result: Option<Diverts>, cx: &mut Context<'_>) -> Step {
+    fn diverts_found(&mut self, result: Option<Diverts>, cx: &mut Context<'_>) -> JobResult {
         match result {
             None => return Ok(()),
             Some(Diverts::Absent) => {
@@ -226,7 +226,7 @@ impl Forwarder {
 }
 
 impl Job for Forwarder {
-    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
+    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> JobResult {
         if let Some(query) = self.divert_query.as_mut().filter(|it| it.is_for(&incoming)) {
             let result = query.incoming(incoming, cx);
             return self.diverts_found(result, cx);
@@ -259,7 +259,7 @@ impl Job for Forwarder {
         Ok(())
     }
 
-    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> Step {
+    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> JobResult {
         let Event::Outgoing(order) = event else {
             return self.transfer.event(event, cx);
         };
@@ -272,7 +272,7 @@ impl Job for Forwarder {
         Ok(())
     }
 
-    fn proceed(&mut self, cx: &mut Context<'_>) -> Step {
+    fn proceed(&mut self, cx: &mut Context<'_>) -> JobResult {
         if self.reset_due.is_some_and(|due| due <= cx.now.monotonic) {
             return Err(notifications::no_queue_info(
                 cx.client.hind_node_id().is_some(),

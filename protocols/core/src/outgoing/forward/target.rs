@@ -8,7 +8,7 @@ use hind_model::protocol::Close;
 use hind_model::topology::Member;
 
 use crate::codec::packet::address::BindingQueryResponse;
-use crate::outgoing::link::{Step, failed};
+use crate::outgoing::link::{JobResult, failed};
 
 /// Finds the node id of an Artemis broker in its initial topology, which does not mark the sender.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ impl Identification {
 }
 
 /// The messages of a store-and-forward queue name queues by their ids, which mean something else on another node.
-pub(super) fn check_node(found: Option<&str>, wanted: &str) -> Step {
+pub(super) fn check_node(found: Option<&str>, wanted: &str) -> JobResult {
     match found {
         Some(found) if found == wanted => Ok(()),
         Some(found) => Err(failed(format!(

@@ -22,7 +22,7 @@ use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::producer::CreateProducer;
 use crate::forwarded::{Encoded, Encoder, Part, Parts};
 use crate::outgoing::Options;
-use crate::outgoing::link::{Context, Step, failed, refusal_text};
+use crate::outgoing::link::{Context, JobResult, failed, refusal_text};
 
 /// The id of the producer, which the target lists in its management.
 const PRODUCER: i32 = 1;
@@ -199,7 +199,7 @@ impl Transfer {
         self.refusal.get_or_insert((reason, until));
     }
 
-    pub fn event(&mut self, event: Event, cx: &mut Context<'_>) -> Step {
+    pub fn event(&mut self, event: Event, cx: &mut Context<'_>) -> JobResult {
         let large = self.producer.as_mut().and_then(|it| it.large.as_mut());
         match (event, large) {
             (Event::Deliver(delivery), _) => self.source.deliver(delivery),
@@ -223,7 +223,7 @@ impl Transfer {
     }
 
     /// Settles what is confirmed, sends what may be sent, and opens or closes the consumer.
-    pub fn proceed(&mut self, cx: &mut Context<'_>) -> Step {
+    pub fn proceed(&mut self, cx: &mut Context<'_>) -> JobResult {
         let is_taking = !self.is_paused && !self.is_finishing;
         self.settle(!is_taking, cx);
         if self.refusal.is_none()

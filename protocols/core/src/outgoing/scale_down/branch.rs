@@ -15,7 +15,7 @@ use crate::client::SessionChannel;
 use crate::codec::packet::transaction::XaEnd;
 use crate::codec::{Packet, Xid};
 use crate::forwarded::{Encoded, Encoder, Part, Parts};
-use crate::outgoing::link::{Context, Step, failed};
+use crate::outgoing::link::{Context, JobResult, failed};
 
 /// The most sends without an answer.
 const UNANSWERED_MAX: usize = 64;
@@ -78,7 +78,7 @@ impl Branch {
         self.state == State::Done
     }
 
-    pub fn reply(&mut self, reply: &Packet, cx: &mut Context<'_>) -> Step {
+    pub fn reply(&mut self, reply: &Packet, cx: &mut Context<'_>) -> JobResult {
         let xid = self.xid.clone();
         self.state = match (self.state, reply) {
             (_, Packet::XaResponse(it)) if it.error => {
@@ -109,7 +109,7 @@ impl Branch {
         self.unanswered = self.unanswered.saturating_sub(1);
     }
 
-    pub fn event(&mut self, event: Event) -> Step {
+    pub fn event(&mut self, event: Event) -> JobResult {
         match (event, &mut self.large) {
             (Event::Window(id, window), Some(parts)) if parts.is(id) => parts.window(window),
             (Event::DownloadFailed(_), _) => {

@@ -28,7 +28,7 @@ use hind_model::time::Instant;
 
 use super::Options;
 use super::forward::{Routes, Transfer};
-use super::link::{Context, Job, Step, failed, refusal_text, unique_names};
+use super::link::{Context, Job, JobResult, failed, refusal_text, unique_names};
 use crate::client::{Incoming, SessionChannel, SessionOptions};
 use crate::cluster::scale_down_group;
 use crate::codec::Packet;
@@ -139,7 +139,7 @@ impl ScaleDown {
         });
     }
 
-    fn result(&mut self, purpose: Purpose, result: &Json, cx: &mut Context<'_>) -> Step {
+    fn result(&mut self, purpose: Purpose, result: &Json, cx: &mut Context<'_>) -> JobResult {
         match purpose {
             Purpose::NodeId => {
                 return self.establish(result.as_text().unwrap_or_default().into(), cx);
@@ -190,7 +190,7 @@ impl ScaleDown {
         });
     }
 
-    fn establish(&mut self, node_id: Arc<str>, cx: &mut Context<'_>) -> Step {
+    fn establish(&mut self, node_id: Arc<str>, cx: &mut Context<'_>) -> JobResult {
         if let Some(group) = self
             .task
             .group_name
@@ -243,7 +243,7 @@ impl ScaleDown {
     }
 
     /// A branch moves whole, so it needs every queue that it acknowledges a message of.
-    fn check_branch(&self, step: &scale_down::Step) -> Step {
+    fn check_branch(&self, step: &scale_down::Step) -> JobResult {
         let scale_down::Step::Prepare(_, messages) = step else {
             return Ok(());
         };
@@ -334,7 +334,7 @@ impl ScaleDown {
         self.sessions.as_mut().expect("steps follow `Established`")
     }
 
-    fn in_session(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
+    fn in_session(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> JobResult {
         let Some(sessions) = &mut self.sessions else {
             return Ok(());
         };
@@ -376,7 +376,7 @@ impl ScaleDown {
 }
 
 impl Job for ScaleDown {
-    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
+    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> JobResult {
         match incoming {
             Incoming::Topology(update) => {
                 let group = scale_down_group(&update);
@@ -401,7 +401,7 @@ impl Job for ScaleDown {
         Ok(())
     }
 
-    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> Step {
+    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> JobResult {
         match (event, &mut self.work) {
             (Event::Outgoing(order), work) => match (*order, work) {
                 (Order::Step(step), Work::Idle) if self.target.is_some() => self.prepare(step, cx),
@@ -415,7 +415,7 @@ impl Job for ScaleDown {
         Ok(())
     }
 
-    fn proceed(&mut self, cx: &mut Context<'_>) -> Step {
+    fn proceed(&mut self, cx: &mut Context<'_>) -> JobResult {
         if matches!(self.work, Work::Idle) || !self.create_queues(cx) {
             return Ok(());
         }
