@@ -506,7 +506,9 @@ struct CachedLogin {
 impl CachedLogin {
     fn is_fresh(&self, age: Duration) -> bool {
         let expiry = self.accepted.expiry;
-        self.since.elapsed() < age && expiry.is_none_or(|it| SystemTime::now() < it.at)
+        self.accepted.is_cacheable
+            && self.since.elapsed() < age
+            && expiry.is_none_or(|it| SystemTime::now() < it.at)
     }
 }
 
@@ -531,8 +533,7 @@ impl LoginCache {
     fn expire(&mut self, key: CacheKey<'_>) {
         let fingerprint = self.fingerprint(key);
         if let Some(found) = self.logins.get_mut(&fingerprint) {
-            let (at, closes) = (SystemTime::UNIX_EPOCH, false);
-            found.accepted.expiry = Some(Expiry { at, closes });
+            found.accepted.is_cacheable = false;
         }
     }
 
@@ -643,5 +644,11 @@ mod tests {
         };
         cache.put((&applicant("c", "secret"), Proof::Ordinary), expired, 1, 2);
         assert!(!is_cached(&cache, "c", 1, age), "its token has expired");
+        let once = Accepted {
+            is_cacheable: false,
+            ..Identity::default().into()
+        };
+        cache.put((&right, Proof::Ordinary), once, 1, 2);
+        assert!(!is_cached(&cache, "c", 1, age), "its provider forbids it");
     }
 }

@@ -190,7 +190,6 @@ impl Rechecks {
         roles: &Roles,
         expiry: Option<Expiry>,
     ) -> Watch {
-        let expiry = expiry.filter(|it| it.at != Expiry::UNCACHED.at);
         let sent = subject.applicant.as_ref();
         let sent = sent.map(|(it, proof)| {
             (

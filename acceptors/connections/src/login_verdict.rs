@@ -18,20 +18,13 @@ pub struct Expiry {
     pub closes: bool,
 }
 
-impl Expiry {
-    /// The login is not cached, and lasts for as long as its provider confirms it.
-    #[doc(hidden)]
-    pub const UNCACHED: Self = Self {
-        at: SystemTime::UNIX_EPOCH,
-        closes: false,
-    };
-}
-
 /// A successful login.
 #[derive(Clone, Debug)]
 pub struct Accepted {
     pub identity: Identity,
     pub expiry: Option<Expiry>,
+    /// Whether the next login with these credentials may be answered from the cache.
+    pub is_cacheable: bool,
 }
 
 impl From<Identity> for Accepted {
@@ -39,6 +32,7 @@ impl From<Identity> for Accepted {
         Self {
             identity,
             expiry: None,
+            is_cacheable: true,
         }
     }
 }
@@ -50,6 +44,8 @@ pub struct Reply {
     /// Further names of the user, for which later modules add roles.
     pub aliases: Vec<String>,
     pub expiry: Option<Expiry>,
+    /// Whether the next login with these credentials may be answered from the cache.
+    pub is_cacheable: bool,
     /// Why the module does not accept the password as a token, for the log.
     pub problem: Option<String>,
 }
@@ -78,6 +74,7 @@ impl From<Answer> for Reply {
             answer,
             aliases: Vec::new(),
             expiry: None,
+            is_cacheable: true,
             problem: None,
         }
     }

@@ -104,9 +104,11 @@ fn reply(status: u16, content: &Value, named: Option<&str>, closes: bool) -> Res
         Value::Null => Vec::new(),
         roles => provider::strings(roles).ok_or("the answer's 'roles' is no array of strings")?,
     };
+    // With 0 the login has no expiry: it lasts for as long as the service confirms it.
+    let is_cacheable = content["expiresIn"] != 0;
     let expiry = match &content["expiresIn"] {
         Value::Null => None,
-        seconds if seconds == 0 && !closes => Some(Expiry::UNCACHED),
+        _ if !is_cacheable && !closes => None,
         seconds => {
             let seconds = seconds.as_u64().filter(|it| *it <= u64::from(u32::MAX));
             let seconds =
@@ -122,6 +124,7 @@ fn reply(status: u16, content: &Value, named: Option<&str>, closes: bool) -> Res
     };
     Ok(Reply {
         expiry,
+        is_cacheable,
         ..answer.into()
     })
 }
@@ -168,6 +171,15 @@ mod tests {
         for field in fields {
             let content = format!(r#"{{"allow":true,{field}}}"#);
             assert!(outcome(200, content.as_bytes()).is_err(), "{content}");
+        }
+    }
+
+    #[test]
+    fn an_answer_that_forbids_caching_sets_no_expiry() {
+        for (seconds, expected) in [(0, (false, false)), (60, (true, true))] {
+            let content = json!({"allow": true, "expiresIn": seconds});
+            let reply = reply(200, &content, Some("ann"), false).expect("a valid answer");
+            assert_eq!((reply.is_cacheable, reply.expiry.is_some()), expected);
         }
     }
 

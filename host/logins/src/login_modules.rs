@@ -482,7 +482,11 @@ impl Authenticator for RealmAuthenticator {
                     is_member: false,
                     seat: None,
                 };
-                Verdict::Accepted(Accepted { identity, expiry })
+                Verdict::Accepted(Accepted {
+                    identity,
+                    expiry,
+                    is_cacheable: replies.iter().all(|it| it.is_cacheable),
+                })
             }
             Ok(_) => {
                 self.log_refused_token(applicant, replies);
