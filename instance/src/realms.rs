@@ -219,8 +219,7 @@ fn check_provider_files(
         if let Some(file) = module.provider().and_then(|it| it.ca_certificate.as_ref()) {
             let path = folder.join(file);
             problems.extend(
-                fs::read(&path)
-                    .and_then(|_| check_ca_certificate(&path))
+                check_ca_certificate(&path)
                     .err()
                     .map(|error| Remark::unreadable(&path, &error)),
             );

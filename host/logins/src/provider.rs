@@ -39,7 +39,14 @@ impl ProviderClient {
     /// `caCertificate` or the proxy cannot be used.
     pub(crate) fn open(provider: &Provider, surroundings: &Surroundings<'_>) -> io::Result<Self> {
         let tls = match (&provider.ca_certificate, surroundings.tls) {
-            (Some(file), _) => Ok(trusting(&surroundings.folder.join(file))?),
+            (Some(file), _) => {
+                let path = surroundings.folder.join(file);
+                let unusable =
+                    |error| format!("cannot use caCertificate {}: {error}", path.display());
+                Ok(trusting(&path)
+                    .map_err(unusable)
+                    .map_err(io::Error::other)?)
+            }
             (None, Some(tls)) => Ok(tls.clone()),
             // A provider without TLS may still publish its keys with TLS.
             (None, None) => Client::open(&Options::connector(), surroundings.folder)
@@ -153,20 +160,14 @@ fn is_closed(error: &ureq::Error) -> bool {
 /// Reads a `caCertificate` as a start does.
 ///
 /// # Errors
-/// The file cannot be used.
+/// The file cannot be used. The error does not name the file.
 pub fn check_ca_certificate(path: &Path) -> io::Result<()> {
     trusting(path).map(drop)
 }
 
 /// A client that trusts the certificates in a PEM or DER file.
 fn trusting(path: &Path) -> io::Result<Client> {
-    let failed = |error: &dyn std::fmt::Display| {
-        io::Error::other(format!(
-            "cannot use caCertificate {}: {error}",
-            path.display()
-        ))
-    };
-    let bytes = fs::read(path).map_err(|error| failed(&error))?;
+    let bytes = fs::read(path)?;
     let text = String::from_utf8_lossy(&bytes);
     let trusted = match text.contains("-----BEGIN") {
         true => text.into_owned(),
@@ -176,7 +177,7 @@ fn trusting(path: &Path) -> io::Result<Client> {
         trusted,
         identity: None,
     })
-    .map_err(|error| failed(&error))
+    .map_err(|error| io::Error::other(error.to_string()))
 }
 
 pub(crate) fn pem(der: &[u8]) -> String {
