@@ -22,6 +22,8 @@ use crate::socket::Socket;
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a relay reuses the result of a probe.
 const PROBE_VALIDITY: Duration = Duration::from_millis(500);
+/// The shortest pause after a probe that found no active peer, however many clients are held.
+const PROBE_PAUSE: Duration = Duration::from_millis(50);
 /// The longest answer to a probe, in bytes.
 const ANSWER_MAX: usize = 64 << 10;
 
@@ -68,6 +70,16 @@ struct Probed {
     counterpart: Option<ActiveBroker>,
 }
 
+impl Probed {
+    /// How long the result is reused for a caller that accepts one of `age_max`.
+    fn validity(&self, age_max: Duration) -> Duration {
+        match self.is_active {
+            true => age_max,
+            false => age_max.max(PROBE_PAUSE),
+        }
+    }
+}
+
 impl Acceptor {
     /// The counterpart of this acceptor at the peer, if the peer is active.
     pub(super) async fn active_broker(&self, topology: &Topology) -> Option<ActiveBroker> {
@@ -93,13 +105,13 @@ impl Acceptor {
         }
     }
 
-    /// Probes, unless a probe has ended later than `age_max` before this call.
+    /// Probes, unless the last result was still [valid](Probed::validity) at this call.
     async fn probe_peer(&self, topology: &Topology, age_max: Duration) -> Probed {
         let clock = &self.context.clock;
         let asked = clock.monotonic();
         let mut last = self.peer_probe.last.lock().await;
         if let Some((ended, probed)) = &*last
-            && ended.after(age_max) > asked
+            && ended.after(probed.validity(age_max)) > asked
         {
             return probed.clone();
         }
@@ -166,6 +178,14 @@ pub(super) async fn send(socket: &mut Socket, bytes: &mut BytesMut) -> io::Resul
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn held_clients_share_a_refusal_but_a_redirect_needs_a_new_probe() {
+        let mut probed = Probed::default();
+        assert_eq!(probed.validity(Duration::ZERO), PROBE_PAUSE);
+        probed.is_active = true;
+        assert_eq!(probed.validity(Duration::ZERO), Duration::ZERO);
+    }
 
     #[test]
     fn the_counterpart_of_an_acceptor_is_as_far_from_the_connector_on_both_brokers() {

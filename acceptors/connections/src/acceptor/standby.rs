@@ -80,12 +80,7 @@ impl Acceptor {
     fn hold_time(&self, is_core: bool) -> Duration {
         let turn = &self.context.turn;
         let arbiter_answers = || turn.snapshot.node().pair.and_then(|it| it.arbiter_answers);
-        Duration::from_secs(match turn.may_serve_soon() {
-            // Only the peer's lock is in the way. This outlasts ZooKeeper's default session, but not the client's call timeout.
-            true if is_core && arbiter_answers() == Some(true) => 20,
-            true => 5,
-            false => 1,
-        })
+        hold_time(is_core, turn.may_serve_soon(), arbiter_answers)
     }
 
     /// The topology from which a passive broker's redirect is made.
@@ -162,6 +157,39 @@ impl Acceptor {
             if poll_fn(|cx| wire.poll_read(cx, &mut read)).await? == 0 {
                 return Ok(());
             }
+        }
+    }
+}
+
+/// `arbiter_answers` gives `None` if there is no arbiter.
+fn hold_time(
+    is_core: bool,
+    may_serve_soon: bool,
+    arbiter_answers: impl Fn() -> Option<bool>,
+) -> Duration {
+    Duration::from_secs(match may_serve_soon {
+        // Only the peer's lock is in the way. This outlasts ZooKeeper's default session, but not the client's call timeout.
+        true if is_core && arbiter_answers() == Some(true) => 20,
+        true => 5,
+        false => 1,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_core_client_is_held_for_20_s_and_only_while_the_lock_of_an_arbiter_expires() {
+        for (is_core, may_serve_soon, arbiter_answers, seconds) in [
+            (true, true, Some(true), 20),
+            (false, true, Some(true), 5),
+            (true, true, Some(false), 5),
+            (true, true, None, 5),
+            (true, false, Some(true), 1),
+        ] {
+            let held = hold_time(is_core, may_serve_soon, || arbiter_answers);
+            assert_eq!(held, Duration::from_secs(seconds));
         }
     }
 }
