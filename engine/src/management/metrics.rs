@@ -18,7 +18,6 @@ use crate::store::own_address::is_announced;
 
 pub(super) const BROKER: &[Attribute<()>] = &[
     get("getSiteStates", broker_connection::states),
-    get("getClientTotals", client_totals),
     get("getStreamConsumerStates", super::history::consumer_states),
     get("getAllHistoryBytes", |of| {
         let histories = of.store.histories();
@@ -99,7 +98,7 @@ const fn get<T>(getter: &'static str, read: fn(Look<'_, T>) -> Json) -> Attribut
 }
 
 /// The sums over the queues of clients. The broker's own hold copies of their messages, and its events.
-fn client_totals(of: Look<'_, ()>) -> Json {
+pub(super) fn client_totals(of: Look<'_, ()>) -> Json {
     let [
         mut queues,
         mut added,

@@ -54,11 +54,11 @@ pub struct Operation {
 pub struct Notes {
     /// The configuration supplies the attribute's value.
     pub is_configured: bool,
-    /// Only cluster members or the console call the operation, so the MBean lacks it.
+    /// Only cluster members or the console use the member, so the MBean lacks it.
     pub is_internal: bool,
     /// Why the operation is not supported, or what to use in its place.
     pub refusal: Option<&'static str>,
-    /// For an operation that Artemis lacks: the one that shows or changes the same there.
+    /// For a method that Artemis lacks: the one that shows or changes the same there.
     pub counterpart: Option<&'static str>,
     /// The id and the text of Artemis's audit log line.
     pub audit: Option<(u32, &'static str)>,
@@ -94,7 +94,7 @@ pub fn notes_on(method: &str) -> impl Iterator<Item = &'static Notes> {
     methods.filter_map(move |(name, notes)| (name == method).then_some(notes))
 }
 
-/// For an operation that Artemis lacks: the one whose access rules apply.
+/// For a method that Artemis lacks: the one whose access rules apply.
 pub fn counterpart(method: &str) -> Option<&'static str> {
     notes_on(method).find_map(|notes| notes.counterpart)
 }

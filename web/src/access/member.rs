@@ -3,7 +3,7 @@
 
 use hind_config::access::Command;
 use hind_model::json::Json;
-use hind_model::management::declaration::counterpart;
+use hind_model::management::declaration::{classes, counterpart};
 
 use crate::mbean::class::{Class, Operation};
 
@@ -34,9 +34,8 @@ impl Member {
         if let Some(first) = name.get_mut(..1) {
             first.make_ascii_uppercase();
         }
-        // The overview's totals replace this attribute, which existing rules may name.
-        if name == "ClientTotals" {
-            "TotalMessageCount".clone_into(&mut name);
+        if let Some(like) = attribute_counterpart(class, &name) {
+            like.clone_into(&mut name);
         }
         let is_flag = class
             .attribute(&name)
@@ -81,6 +80,20 @@ impl Member {
                 .collect(),
         }
     }
+}
+
+/// For an attribute that Artemis lacks: the one whose rules apply.
+fn attribute_counterpart(class: &Class, name: &str) -> Option<&'static str> {
+    let declared = &classes()
+        .iter()
+        .find(|it| it.kind == class.kind)?
+        .attributes;
+    let getter = declared
+        .iter()
+        .find(|it| it.name == name)?
+        .notes
+        .counterpart?;
+    Some(declared.iter().find(|it| it.getter == getter)?.name)
 }
 
 #[cfg(test)]

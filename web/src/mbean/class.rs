@@ -145,7 +145,8 @@ impl Class {
 
     /// In JMX a setter is no operation: it makes its attribute writable.
     fn declared_by(class: &declaration::Class) -> Self {
-        let attributes = class.attributes.iter().map(|it| Attribute {
+        let listed = class.attributes.iter().filter(|it| !it.notes.is_internal);
+        let attributes = listed.map(|it| Attribute {
             name: it.name,
             of: Type(it.of),
             is_writable: false,

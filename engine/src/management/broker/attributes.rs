@@ -9,9 +9,9 @@ use hind_model::time::format_uptime;
 
 use super::connectors;
 use crate::journal::record::Table;
-use crate::management::acceptor;
 use crate::management::facts::Backup;
 use crate::management::operation::{Attribute, Look};
+use crate::management::{acceptor, metrics};
 use crate::queue::Queue;
 
 pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
@@ -85,6 +85,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         let stored = of.store.cluster_entries().of(Table::MirrorAcknowledgements);
         stored.len().into()
     }),
+    get("getClientTotals", metrics::client_totals),
     get("getConnectionCount", |of| of.clients.client_count().into()),
     get("getConnectors", |of| Json::List(connectors::all(of.store))),
     get("getConnectorsAsJSON", |of| connectors::as_json(of.store)),

@@ -186,6 +186,7 @@ fn operations(cx: &Context<'_>, resource: &Resource) -> Table {
 
 async fn attributes(cx: &Context<'_>, resource: &Resource) -> Result<Table, Fault> {
     let declared = Class::of(resource.kind).attributes.iter();
+    let declared = declared.filter(|it| !it.notes.is_internal);
     // A list of names grows with the broker; the lists of the console show them in pages.
     let declared =
         declared.filter(|it| !it.name.ends_with("Names") && cx.may(resource, &it.getter));
