@@ -64,7 +64,8 @@ impl Engine {
     pub fn check_dispatch(&self) {
         let queues = self.store.queues().by_id();
         for queue in queues.filter(|it| !self.store.dirty().contains(it.id())) {
-            queue.check_dispatched(self.store.settings().limits.unsettled);
+            let window = || depage_window(&self.store, queue.id());
+            queue.check_dispatched(self.store.settings().limits.unsettled, window);
         }
     }
 

@@ -3,10 +3,20 @@
 
 use super::Entry;
 use super::consumer::Consumer;
+use super::depage_limit::Window;
 use super::tally::Tally;
 use super::{Place, Queue};
 use crate::keys::ConsumerKey;
 use hind_model::id::MessageId;
+
+/// The window that the last dispatch had at least. Under a global limit, other queues may have taken all memory at that time.
+/// The consumer then continues at its next acknowledgement.
+fn assured(window: Window) -> Window {
+    match window.left {
+        u64::MAX => window,
+        _ => Window { left: 0, ..window },
+    }
+}
 
 impl Queue {
     /// Checks the invariants; for the simulator and tests.
@@ -118,7 +128,7 @@ impl Queue {
     }
 
     /// Checks that no consumer can take a message; for a queue whose dispatch has ended.
-    pub(crate) fn check_dispatched(&self, unsettled_max: usize) {
+    pub(crate) fn check_dispatched(&self, unsettled_max: usize, window: impl Fn() -> Window) {
         if self.is_suspended() || self.options.non_destructive {
             return;
         }
@@ -130,8 +140,7 @@ impl Queue {
                 continue;
             }
             let offered = self.first_offered_ahead(*key);
-            if offered.is_some() && self.cursor.ahead.held_by(*key).messages > 0 {
-                // Its share may be full.
+            if offered.is_some_and(|id| !self.share_allows(*key, id, assured(window()))) {
                 continue;
             }
             let left = offered.or_else(|| self.first_for(*key, consumer));

@@ -24,7 +24,7 @@ pub struct ReadAhead {
 }
 
 /// The messages charged to one consumer.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct Charge {
     all: Ledger,
     /// Those of them that it has received.
@@ -216,7 +216,7 @@ impl Queue {
     /// Checks the invariants; for the simulator and tests.
     pub(super) fn check_ahead(&self) {
         let next = (self.cursor.next.page, self.cursor.next.index);
-        let mut sum = Ledger::default();
+        let (ahead, mut counted) = (&self.cursor.ahead, ReadAhead::default());
         for (id, entry) in self.entries.iter() {
             let place = entry.paged.filter(|it| self.cursor.ahead.contains(*it));
             let Some(place) = place else {
@@ -239,17 +239,29 @@ impl Queue {
                 "{}: the cursor has passed {id}",
                 self.name()
             );
-            sum.add(entry.message.size());
+            let found = ahead.found[&(place.page, place.index)];
+            assert!(
+                !(found.is_delivered && entry.place == Place::Ahead),
+                "{}: {id} is deliverable, but counts as delivered",
+                self.name()
+            );
+            let size = entry.message.size();
+            counted.count(Found { size, ..found });
         }
-        let ahead = &self.cursor.ahead;
-        assert_eq!(sum, ahead.memory, "{}: ahead", self.name());
-        let finders = ahead.by_finder.iter();
-        let found = finders.map(|(finder, of)| {
-            let gone = finder
-                .is_some_and(|key| !self.scanners.as_ref().is_some_and(|it| it.contains(key)));
-            assert!(!gone, "{}: {finder:?} has left", self.name());
-            of.all.messages
-        });
-        assert_eq!(found.sum::<u64>(), sum.messages, "{}", self.name());
+        assert_eq!(counted.memory, ahead.memory, "{}: ahead", self.name());
+        assert!(
+            counted.by_finder.iter().eq(ahead.by_finder.iter()),
+            "{}: the charges are {:?}, not {:?}",
+            self.name(),
+            ahead.by_finder,
+            counted.by_finder
+        );
+        for finder in ahead.by_finder.keys().flatten() {
+            let is_open = self
+                .scanners
+                .as_ref()
+                .is_some_and(|it| it.contains(*finder));
+            assert!(is_open, "{}: {finder:?} has left", self.name());
+        }
     }
 }
