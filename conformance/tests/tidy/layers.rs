@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Allowed dependencies: edges between packages (Cargo.toml) and between modules (paths in the code).
 
+use std::collections::BTreeSet;
+
 use crate::source::Source;
 use crate::tree::{File, table};
 
@@ -133,6 +135,32 @@ pub fn package_findings(files: &[File]) -> Vec<String> {
         }
     }
     findings
+}
+
+/// The dependencies between top folders that are part of a cycle. Those of tests do not count.
+pub fn folder_cycles(files: &[File]) -> Vec<String> {
+    let top = |folder: &str| folder.split('/').next().unwrap_or(folder).to_owned();
+    let packages = packages(files);
+    let mut edges = BTreeSet::new();
+    for (_, folder, manifest) in &packages {
+        let tables = manifest.text.split("\n[");
+        let live = Vec::from_iter(tables.filter(|it| !it.starts_with("dev-dependencies")));
+        for (_, dependency) in dependencies(&live.join("\n[")) {
+            let target = packages.iter().find(|(name, ..)| *name == dependency);
+            edges.extend(target.map(|(_, target, _)| (top(folder), top(target))));
+        }
+    }
+    edges.retain(|(from, to)| from != to);
+    // An edge of a cycle has an edge before it and one after it.
+    loop {
+        let before = edges.clone();
+        edges.retain(|(from, to)| {
+            before.iter().any(|it| it.1 == *from) && before.iter().any(|it| it.0 == *to)
+        });
+        if edges == before {
+            return Vec::from_iter(edges.iter().map(|(from, to)| format!("{from} uses {to}")));
+        }
+    }
 }
 
 /// The module a file is, as the parts after `crate`.
@@ -293,6 +321,23 @@ mod tests {
             package_findings(&files),
             ["instance/Cargo.toml:3: instance may not depend on host/data"]
         );
+    }
+
+    #[test]
+    fn a_cycle_through_a_package_in_a_subfolder_is_found() {
+        let cycles = |table: &str| {
+            folder_cycles(&[
+                File::new("a/Cargo.toml", "name = \"a\"\n[dependencies]\nb = \"1\""),
+                File::new("a/low/Cargo.toml", "name = \"low\""),
+                File::new(
+                    "b/Cargo.toml",
+                    &format!("name = \"b\"\n[{table}]\nlow = \"1\""),
+                ),
+                File::new("c/Cargo.toml", "name = \"c\"\n[dependencies]\na = \"1\""),
+            ])
+        };
+        assert_eq!(cycles("dependencies"), ["a uses b", "b uses a"]);
+        assert!(cycles("dev-dependencies").is_empty());
     }
 
     #[test]

@@ -95,6 +95,14 @@ fn packages_depend_only_as_the_design_draws() {
 }
 
 #[test]
+fn top_folders_form_no_cycle() {
+    report(
+        &layers::folder_cycles(&files()),
+        "Move the package that both folders use to a folder below both.",
+    );
+}
+
+#[test]
 fn modules_know_only_what_their_layer_may() {
     report(
         &layers::module_findings(&files()),
