@@ -294,8 +294,8 @@ mod tests {
     fn an_edge_against_the_arrow_is_found() {
         let files = [
             File::new(
-                "engine/Cargo.toml",
-                "name = \"hind-engine\"\n[dependencies]\nhind-ha.workspace = true\ntokio = \"1\"",
+                "model/Cargo.toml",
+                "name = \"hind-model\"\n[dependencies]\nhind-ha.workspace = true\ntokio = \"1\"",
             ),
             File::new(
                 "ha/Cargo.toml",
@@ -304,7 +304,7 @@ mod tests {
         ];
         let findings = package_findings(&files);
         assert_eq!(findings.len(), 2, "{findings:?}");
-        assert!(findings[0].contains("engine may not depend on ha"));
+        assert!(findings[0].contains("model may not depend on ha"));
         assert!(findings[1].contains("may not use tokio"));
     }
 

@@ -1,51 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Integration tests of the node, in one binary.
 
+#[path = "../harness/mod.rs"]
+mod harness;
 mod identity;
 mod pair;
 mod scenarios;
-
-/// The seeds of a test that prints the one at which it fails: these, or only that of `HIND_SEED`.
-fn seeds(count: u64) -> impl Iterator<Item = Dice> {
-    let only = std::env::var("HIND_SEED").map(|it| it.parse().expect("HIND_SEED is a number"));
-    let seeds = only.map_or(1..=count, |seed| seed..=seed);
-    seeds.map(|seed| Dice(seed, hind_model::random::Random::new(seed)))
-}
-
-/// A seed and its random numbers.
-struct Dice(u64, hind_model::random::Random);
-
-impl Dice {
-    fn below(&mut self, end: usize) -> usize {
-        (self.1.number() % end as u64) as usize
-    }
-
-    fn one_in(&mut self, count: usize) -> bool {
-        self.below(count) == 0
-    }
-
-    fn pick<T: Copy>(&mut self, items: &[T]) -> T {
-        items[self.below(items.len())]
-    }
-}
-
-impl Drop for Dice {
-    fn drop(&mut self) {
-        let thread = std::thread::current();
-        if std::thread::panicking() {
-            let test = thread.name().unwrap_or_default();
-            eprintln!(
-                "Replay: HIND_SEED={} cargo test -p hind-ha --test ha {test}",
-                self.0
-            );
-        }
-    }
-}
-
-/// How many seeds a test runs: `short`, or `long` with `HIND_LONG_TESTS=1`. Its name must end in `_for_all_seeds`.
-fn seed_count(short: u64, long: u64) -> u64 {
-    match std::env::var_os("HIND_LONG_TESTS") {
-        Some(_) => long,
-        None => short,
-    }
-}

@@ -56,7 +56,7 @@ fn number(name: &str) -> Option<u64> {
 
 /// How many seeds of each kind are walked, if the long run has so many.
 fn seeds(long: u64) -> u64 {
-    number("PAIR_SEEDS").unwrap_or_else(|| crate::seed_count(long / 16, long))
+    number("PAIR_SEEDS").unwrap_or_else(|| crate::harness::seed_count(long / 16, long))
 }
 
 /// The seeds of each kind that `graph.txt` is made from.

@@ -4,10 +4,10 @@
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Anycast;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::management::{Ask, request};
+use crate::harness::broker::*;
+use crate::harness::management::{Ask, request};
+use crate::harness::pairs::Pair;
 use crate::scenarios::pair_files::{finish_at, upload_to};
-use crate::scenarios::pairs::Pair;
 
 /// Several times the 2,048 messages that leave in one turn.
 const LONG: usize = 12_000;

@@ -7,8 +7,8 @@ use hind_ha::input::Input;
 use hind_ha::peer::{PeerEvent, PeerRequest};
 use hind_model::address::routing_type::RoutingType::Anycast;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::pairs::Pair;
+use crate::harness::broker::*;
+use crate::harness::pairs::Pair;
 
 const SENT: usize = 3 * BUDGET as usize;
 

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_engine::journal::request::{Completion, Segment};
 use hind_engine::journal::{Level, Manifest};
-use hind_engine::notice::Notice;
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::identity::TailState;
@@ -18,9 +17,9 @@ use hind_ha::peer::{Message, PeerRequest};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::Outcome;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::management::{Ask, request};
-use crate::scenarios::pairs::{Pair, settings};
+use crate::harness::broker::*;
+use crate::harness::management::{Ask, request};
+use crate::harness::pairs::{Pair, settings};
 
 const PRIMARY: usize = 0;
 const BACKUP: usize = 1;
@@ -125,20 +124,6 @@ impl Copy {
 
     fn restore(self, broker: &mut Broker) {
         (broker.files, broker.state, broker.manifest) = (self.0, self.1, self.2);
-    }
-}
-
-impl Broker {
-    /// Starts again, and ends with an error that has this text.
-    #[track_caller]
-    pub(crate) fn refuses_to_start(&mut self, text: &str) {
-        self.crash_and_come_up();
-        assert_eq!(self.host_commands, [HostCommand::Exit(false)]);
-        let last = self.notices.last();
-        assert!(
-            matches!(last, Some(Notice::Damaged(why)) if why.contains(text)),
-            "{last:?}"
-        );
     }
 }
 

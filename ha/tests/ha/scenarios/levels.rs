@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! When a store rises to format level 3, and what a peer of level 2 may count on.
 
-use hind_engine::journal::{Level, Manifest};
+use hind_engine::journal::Level;
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
@@ -13,15 +13,14 @@ use hind_ha::shared_store::{
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::Outcome;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::management::{Ask, request};
-use crate::scenarios::merge::{available, heal};
-use crate::scenarios::pairs::Pair;
+use crate::harness::broker::*;
+use crate::harness::levels::*;
+use crate::harness::management::{Ask, request};
+use crate::harness::merge::{available, heal};
+use crate::harness::pairs::Pair;
 use crate::scenarios::shared_store;
 
 const RAISED: HaEvent = HaEvent::Integrity(Integrity::LevelRaised(Level(3)));
-/// The highest record kind that level 2 reads.
-const LAST_OLD_KIND: u8 = 36;
 const OPERATOR: u64 = 70;
 const CLIENT: u64 = 71;
 
@@ -38,46 +37,11 @@ impl Broker {
     fn connectors(&self) -> usize {
         self.node.engine().state().listed_security_settings().len()
     }
-
-    /// The level in the manifest, and the format of `node.state`.
-    fn stated(&self) -> (Option<Level>, Option<u8>) {
-        let level = self.manifest.as_deref().and_then(Manifest::level);
-        (level, self.state.as_ref().map(|state| state[8]))
-    }
-
-    /// Whether a segment holds a record that level 2 cannot read. This follows `FORMAT.md`, not the broker's reader.
-    fn has_new_kind(&self) -> bool {
-        self.files.values().any(|file| {
-            let mut rest = &file[64..];
-            while rest.len() >= 40 && rest[4..8] == file[16..20] && rest[12] <= LAST_OLD_KIND {
-                let length = u32::from_le_bytes(*rest[8..].first_chunk().expect("a head"));
-                rest = &rest[(40 + length as usize).next_multiple_of(8)..];
-            }
-            rest.len() >= 40 && rest[4..8] == file[16..20]
-        })
-    }
-
-    /// Checks the files that state the level, and the kinds of the records.
-    #[track_caller]
-    pub(crate) fn assert_level(&self, level: u32) {
-        let format = if level >= 3 { 4 } else { 3 };
-        assert_eq!(self.stated(), (Some(Level(level)), Some(format)));
-        assert_eq!(self.has_new_kind(), level >= 3);
-    }
 }
 
 fn small(mut settings: Settings) -> Settings {
     settings.journal.file_size = 8_192;
     settings
-}
-
-/// A pair whose brokers announce level 2 to each other.
-pub(crate) fn at_level_2(mut pair: Pair) -> Pair {
-    pair.kill(1);
-    pair.level = Level(2);
-    pair.restart(1);
-    pair.pass(500);
-    pair
 }
 
 #[track_caller]
@@ -165,7 +129,7 @@ fn a_peer_that_has_left_at_level_3_may_return_at_level_2() {
 
 #[test]
 fn compaction_keeps_the_forms_of_level_2_until_the_peer_is_upgraded() {
-    let settings = |primary| small(crate::scenarios::pairs::settings(primary));
+    let settings = |primary| small(crate::harness::pairs::settings(primary));
     let mut pair = at_level_2(Pair::with(settings));
     pair.brokers[0].add_connector("a");
     for level in [2, 3] {

@@ -17,7 +17,7 @@ use hind_model::id::ConnectionId;
 use hind_model::outgoing::{OutgoingId, Report, Request};
 use hind_model::topology::Member;
 
-use crate::scenarios::broker::Broker;
+use crate::harness::broker::Broker;
 
 /// A node on the host `own`, and the membership links that it has asked for. Every broker has port 1.
 struct Cluster {

@@ -4,40 +4,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
-use hind_ha::pair::HaEvent;
 use hind_ha::peer::{Loss, PeerEvent};
-use hind_ha::policy::{IsolationPolicy, MergePolicy};
+use hind_ha::policy::MergePolicy;
 use hind_model::address::routing_type::RoutingType::Anycast;
-use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::command::{Credit, Outcome};
 use hind_model::message::Qos::AtLeastOnce;
 use hind_model::random::Random;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::client::*;
-use crate::scenarios::paging::small;
+use crate::harness::broker::*;
+use crate::harness::client::*;
+use crate::harness::merge::*;
+use crate::harness::pairs::Pair;
 use crate::scenarios::pair_files::{finish, nothing_is_lost, take_large, upload};
-use crate::scenarios::pairs::{Pair, settings};
 
 /// `memory` keeps everything in memory; the others page after three messages.
 const QUEUES: [&str; 3] = ["memory", "paged", "late"];
-
-pub(crate) fn available(primary: bool) -> Settings {
-    let mut settings = settings(primary);
-    if let Some(pair) = &mut settings.pair {
-        pair.isolation = Some(IsolationPolicy::Available);
-    }
-    let in_memory = AddressSettingsOverrides {
-        max_size_messages: Some(None),
-        ..AddressSettingsOverrides::default()
-    };
-    for (pattern, overrides) in [("#", small()), ("memory", in_memory)] {
-        let _ = settings.engine.address_settings.insert(pattern, overrides);
-    }
-    settings
-}
 
 /// What clients know.
 #[derive(Default)]
@@ -72,30 +54,6 @@ impl Book {
         pair.brokers[side].lose(4);
         pair.exchange();
     }
-}
-
-/// Which one serves, if one does and the other one has everything.
-fn whole(pair: &Pair) -> Option<usize> {
-    if pair.digest(0) != pair.digest(1) {
-        return None;
-    }
-    let serves = |side: usize| pair.brokers[side].host_commands.last() == Some(&HostCommand::Open);
-    let in_sync = |side: usize| pair.brokers[side].ha_events.contains(&HaEvent::InSync);
-    (0..2).find(|side| serves(*side) && !serves(1 - side) && in_sync(1 - side))
-}
-
-/// They meet; which one serves.
-pub(crate) fn heal(pair: &mut Pair) -> usize {
-    for _ in 0..60 {
-        if let Some(active) = whole(pair) {
-            return active;
-        }
-        if !pair.is_linked() {
-            pair.connect();
-        }
-        pair.pass(500);
-    }
-    panic!("the pair does not heal");
 }
 
 fn walk(seed: u64) {
@@ -189,13 +147,6 @@ impl Pair {
         self.exchange();
         told.extend(self.brokers[side].told(connection));
         told
-    }
-
-    /// Nothing passes between the two, and neither is told.
-    pub(crate) fn cut(&mut self) {
-        self.forget_link();
-        let brokers = self.brokers.iter_mut();
-        brokers.for_each(|broker| broker.ha_events.clear());
     }
 
     /// The link opens, and breaks again after so many messages, unless that is few.

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{Command, Credit, Outcome, Subscription, XaCommand};
 
-use crate::scenarios::broker::*;
-use crate::scenarios::merge::{available, heal};
+use crate::harness::broker::*;
+use crate::harness::merge::{available, heal};
+use crate::harness::pairs::Pair;
+use crate::harness::xa::{IN, WORK, xid};
 use crate::scenarios::pair_files::{finish_at, nothing_is_lost, take_large, upload_to};
-use crate::scenarios::pairs::Pair;
-use crate::scenarios::xa::{IN, WORK, xid};
 
 fn ask(pair: &mut Pair, side: usize, command: XaCommand) -> Vec<String> {
     let broker = &mut pair.brokers[side];

@@ -14,41 +14,14 @@ use hind_model::message::properties::DUPLICATE_ID;
 use hind_model::message::{Message, Value};
 use hind_model::settings::ScaleDownTrigger;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::management::{Ask, request};
-use crate::scenarios::merge::{available, heal};
-use crate::scenarios::pairs::{Pair, settings};
-use crate::scenarios::resources::{existing, queue, temporary};
-use crate::scenarios::scale_down;
-
-const PRODUCER: u64 = 2;
+use crate::harness::broker::*;
+use crate::harness::management::{Ask, request};
+use crate::harness::merge::{available, heal};
+use crate::harness::min_in_sync::*;
+use crate::harness::pairs::{Pair, settings};
+use crate::harness::resources::{existing, temporary};
+use crate::harness::scale_down;
 const NOTHING: [&str; 0] = [];
-
-/// A pair in sync whose primary has the queue `q`, and a connection of [`PRODUCER`].
-fn in_sync<S: Into<ClusteredSettings>>(settings: impl Fn(bool) -> S) -> Pair {
-    let mut pair = Pair::with(settings);
-    for broker in &mut pair.brokers {
-        broker.options.min_in_sync = 2;
-        broker.crash_and_come_up();
-    }
-    pair.connect();
-    pair.pass(500);
-    pair.brokers[0].connect(PRODUCER, "a");
-    pair.brokers[0].create(PRODUCER, queue("q"));
-    pair.exchange();
-    assert_eq!(pair.brokers[0].told(PRODUCER), ["done 1"]);
-    pair
-}
-
-/// The same after the death of the backup.
-pub(crate) fn alone<S: Into<ClusteredSettings>>(settings: impl Fn(bool) -> S) -> Pair {
-    let mut pair = in_sync(settings);
-    pair.kill(1);
-    pair.pass(500);
-    let is_sole = |event: &HaEvent| matches!(event, HaEvent::ServesAlone { .. });
-    assert!(pair.brokers[0].ha_events.iter().any(is_sole));
-    pair
-}
 
 fn done(ticket: Ticket) -> [String; 1] {
     [format!("done {ticket}")]

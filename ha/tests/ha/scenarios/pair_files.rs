@@ -17,10 +17,10 @@ use hind_model::command::*;
 use hind_model::event::Event;
 use hind_model::id::{ConnectionId, UploadId};
 
-use crate::scenarios::broker::*;
-use crate::scenarios::large_messages::{append, begin, next, open};
-use crate::scenarios::paging::{bodies, small};
-use crate::scenarios::pairs::{Pair, settings};
+use crate::harness::broker::*;
+use crate::harness::large_messages::{append, begin, next, open};
+use crate::harness::paging::{bodies, small};
+use crate::harness::pairs::{Pair, is_in_sync, settings, take_over};
 
 /// Addresses page after three messages, but for those of large ones.
 fn paging(primary: bool) -> Settings {
@@ -107,7 +107,7 @@ pub(crate) fn take_large(broker: &mut Broker) -> Vec<usize> {
         let mut all = Vec::new();
         while all.len() < size {
             next(broker, 2, download);
-            let window = crate::scenarios::large_messages::windows(broker, 2);
+            let window = crate::harness::large_messages::windows(broker, 2);
             assert!(!window.is_empty(), "{:?}", broker.told(2));
             all.extend(window);
         }
@@ -117,22 +117,6 @@ pub(crate) fn take_large(broker: &mut Broker) -> Vec<usize> {
         broker.settle(2, 1, delivery.delivery.0, Outcome::Accepted);
     }
     numbers
-}
-
-fn is_in_sync(pair: &Pair) -> bool {
-    pair.brokers[1].ha_events.contains(&HaEvent::InSync)
-}
-
-/// The active one dies; the other one serves, and a client is connected to it.
-pub(crate) fn take_over(pair: &mut Pair) {
-    assert!(is_in_sync(pair));
-    pair.pass(500);
-    pair.kill(0);
-    assert_eq!(
-        pair.brokers[1].host_commands,
-        [HostCommand::Ajar, HostCommand::Open]
-    );
-    pair.brokers[1].connect(2, "a");
 }
 
 pub(crate) fn nothing_is_lost(broker: &Broker) {

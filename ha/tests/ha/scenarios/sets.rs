@@ -16,8 +16,8 @@ use hind_ha::policy::IsolationPolicy::{self, Available, Safe, SafeStandby};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::id::Ticket;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::pairs::settings;
+use crate::harness::broker::*;
+use crate::harness::pairs::settings;
 
 const A: usize = 0;
 const B: usize = 1;

@@ -19,8 +19,8 @@ use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::id::ConnectionId;
 use hind_model::random::Random;
 
-use crate::scenarios::broker::*;
-use crate::scenarios::management::{Ask, request};
+use crate::harness::broker::*;
+use crate::harness::management::{Ask, request};
 
 const PRIMARY: usize = 0;
 const BACKUP: usize = 1;

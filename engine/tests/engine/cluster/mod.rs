@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Routing between the nodes of a cluster (manual, chapter Clusters).
+
+mod artemis;
+mod balancing;
+mod failures;
+mod golden_node;
+mod grouping;
+mod hops;
+mod mqtt;
+pub(crate) mod nodes;
+mod notifications;
+mod redistribution;
+mod store_and_forward;

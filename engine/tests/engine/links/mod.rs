@@ -1,0 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Bridges, mirrors and scale-down.
+
+mod bridge;
+pub(crate) mod mirror;
+mod scale_down;
