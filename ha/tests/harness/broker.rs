@@ -225,6 +225,7 @@ impl Broker {
         self.topology = effects.topology.or(self.topology.take());
         if self.is_checked {
             self.node.engine().state().check();
+            self.node.engine().check_dispatch();
         }
         self.requests.extend(effects.disk);
         if std::mem::replace(&mut self.is_busy, true) {
