@@ -27,7 +27,7 @@ pub(crate) fn divert(name: &str, address: &str, forwarding: &[&str]) -> DivertDe
     }
 }
 
-fn exclusive(divert: DivertDeployment) -> DivertDeployment {
+pub(super) fn exclusive(divert: DivertDeployment) -> DivertDeployment {
     DivertDeployment {
         exclusive: true,
         ..divert
@@ -120,7 +120,7 @@ fn a_composite_divert_forwards_to_all_of_its_addresses_and_adds_its_headers() {
 }
 
 #[test]
-fn exclusive_diverts_are_processed_first_and_if_one_diverts_the_others_are_not() {
+pub(super) fn exclusive_diverts_are_processed_first_and_if_one_diverts_the_others_are_not() {
     let diverts = vec![
         divert("copy", "a", &["b"]),
         exclusive(divert("move", "a", &["c"])),

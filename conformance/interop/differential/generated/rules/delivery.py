@@ -93,9 +93,6 @@ RULES = [
          and (it.hind > it.artemis or it.has("operation", "destroyDivert", "createDivert")), ends=True),
     Rule("expiry while scheduled", "A scheduled message expires before its delivery time", "queue|*|messagesExpired",
          lambda it: it.hind > it.artemis and it.beside("scheduledCount")[0] > it.beside("scheduledCount")[1], ends=True),
-    Rule("diverts of a dropping address", "A message that a full address drops does not reach the", "queue|*|messagesAdded",
-         lambda it: (it.has("address-full-policy", "DROP") or it.has("page-full-policy", "DROP")) and is_forwarded_to(it)
-         and it.hind < it.artemis, ends=True, until="issue 87"),
     Rule("no route of that type", "`send-to-dla-on-no-route` also takes a message whose", "queue|*|messagesAdded",
          lambda it: it.has("send-to-dla-on-no-route") and it.queue("address") == "~.dead" and it.hind > it.artemis, ends=True),
     Rule("ring with pages", "A ring or last-value queue replaces paged messages", "got|*, holds|*, queue|*|messageCount",
@@ -172,11 +169,6 @@ RULES = [
          and it.before(f"queue|{named_queue(it) or address(it)}|address") == ABSENT
          and (named_queue(it) or asked_type(it) == "ANYCAST" or address_types(it) == "ANYCAST")
          and (it.has("auto-create-queues", False) or it.has("auto-create-addresses", False) or it.has("permission")), ends=True),
-    Rule("full address without a taker", "Under `FAIL`, a full address also refuses a message", "result",
-         lambda it: it.action == "send" and (it.has("address-full-policy", "FAIL") or it.has("page-full-policy", "FAIL"))
-         and refused(it) == (False, True)
-         and not any(count and it.queue("address", name) == address(it)
-              for name, count in values(it, "queue", "messagesAdded")[0].items()), ends=True, until="issue 87"),
     Rule("limit by reload", "A lower `max-size-messages` applies from the reload", EFFECTS,
          lambda it: it.action == "send" and any("max-size-messages" in step.get("put", ()) for step in it.steps)
          and added(it)[0] > added(it)[1], ends=True),

@@ -79,31 +79,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "link_loses_behind_divert",
-        issue: 87,
-        features: "CoreBridge,RemoteDivert,Disable",
-        seed: 1,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.is_linked()
-                && it.address.has(RemoteDivert)
-                && (it.has_undergone(Disable, at) || it.has_undergone(RemoteFilter, at))
-        }),
-    },
-    KnownFault {
-        name: "full_disk_drops_linked_messages",
-        issue: 87,
-        features: "AmqpBridge,QueueFederation,FullDisk",
-        seed: 2,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.scenario.disk_full_policy() == "DROP"
-                && it
-                    .incidents(at)
-                    .any(|full| full.event == Event::FullDisk && full.node != it.sent.node)
-        }),
-    },
-    KnownFault {
         name: "mirror_splits_transaction",
         issue: 88,
         features: "SyncMirror,Workers,Stomp",
