@@ -185,6 +185,8 @@ pub(crate) mod facts {
 }
 
 pub(crate) mod merge {
+    #[deprecated(note = "use MergeAction")]
+    pub use crate::merge::MergeAction as Step;
     #[deprecated(note = "use MergeCounts")]
     pub use crate::merge::MergeCounts as Taken;
     #[deprecated(note = "use MergeSource")]

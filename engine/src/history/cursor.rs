@@ -75,7 +75,7 @@ pub(crate) struct Found {
 
 /// The result of [`Cursor::advance`].
 #[derive(Debug)]
-pub(crate) enum Step {
+pub(crate) enum HistoryRead {
     /// The next messages that the reader takes; there may be none among those examined. Only the last can have a large body,
     /// which the reader must acquire in this turn.
     Found(Vec<Found>),
@@ -88,7 +88,7 @@ pub(crate) enum Step {
 }
 
 impl Cursor {
-    /// A cursor at `start`. One at a deleted offset begins with [`Step::Deleted`]; one at a future offset begins at the end.
+    /// A cursor at `start`. One at a deleted offset begins with [`HistoryRead::Deleted`]; one at a future offset begins at the end.
     pub fn new(state: &State, history: &History, start: Start, wall: u64) -> Self {
         let (first, end) = (history.bounds().first, history.end());
         let since = |time| (offset_before(state, history, time), time);
@@ -185,22 +185,22 @@ impl Cursor {
         depager: &mut Depager,
         wanted: &Wanted<'_>,
         turn: &mut Turn<'_>,
-    ) -> Step {
+    ) -> HistoryRead {
         if self.is_waiting() {
-            return Step::Waiting;
+            return HistoryRead::Waiting;
         }
         store.spend(1);
         let read = self.read.take();
         let Some(history) = store.histories().get(self.history) else {
-            return Step::End;
+            return HistoryRead::End;
         };
         let (first, end) = (history.bounds().first, wanted.end.min(history.end()));
         if self.next >= end {
-            return Step::End;
+            return HistoryRead::End;
         }
         if self.next < first {
             let to = first.min(end);
-            return Step::Deleted(std::mem::replace(&mut self.next, to)..to);
+            return HistoryRead::Deleted(std::mem::replace(&mut self.next, to)..to);
         }
         let id = history.page_at(self.next).unwrap_or_default();
         let next_page = history.next_page_start(self.next);
@@ -208,11 +208,11 @@ impl Cursor {
         let page = page.filter(|(page, part)| self.next < part.first + u64::from(page.messages));
         let Some((page, part)) = page else {
             self.skip_to(store, id, next_page, "the journal does not list them", turn);
-            return Step::Found(Vec::new());
+            return HistoryRead::Found(Vec::new());
         };
         let in_file = part.first + u64::from(page.in_file);
         if self.next >= in_file {
-            return Step::Found(self.take_unwritten(store, id, end, wanted, turn));
+            return HistoryRead::Found(self.take_unwritten(store, id, end, wanted, turn));
         }
         match read
             .filter(|it| it.page == id)
@@ -225,14 +225,14 @@ impl Cursor {
                     is_cut_short,
                 };
                 let found = self.take_chunk(store, chunk, &bytes, end, wanted, turn);
-                Step::Found(found.unwrap_or_else(|| {
+                HistoryRead::Found(found.unwrap_or_else(|| {
                     depager.refuse_format(id);
                     Vec::new()
                 }))
             }
             Some((_, Some(Err(why)))) => {
                 self.skip_to(store, id, in_file, &why, turn);
-                Step::Found(Vec::new())
+                HistoryRead::Found(Vec::new())
             }
             _ => {
                 let index = u32::try_from(self.next - part.first).unwrap_or(u32::MAX);
@@ -251,7 +251,7 @@ impl Cursor {
                     byte,
                     result: None,
                 });
-                Step::Waiting
+                HistoryRead::Waiting
             }
         }
     }

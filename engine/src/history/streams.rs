@@ -18,7 +18,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
 use super::access::DeniedQueues;
-use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
+use super::cursor::{CHUNK, Cursor, Found, HistoryRead, Wanted};
 use super::offsets::reader_of;
 use super::sessions::Interrupted;
 use crate::journal::record::{HistoryId, HistoryRecord, Record, StoredOffset};
@@ -279,18 +279,18 @@ impl Streams {
             filter: (!filter.takes_all()).then_some(&takes),
         };
         match cursor.advance(store, depager, &wanted, turn) {
-            Step::Found(found) => {
+            HistoryRead::Found(found) => {
                 reader.enqueue(store, id, found, turn);
                 self.runnable.push_back(id);
             }
-            Step::Deleted(offsets) => {
+            HistoryRead::Deleted(offsets) => {
                 let consumer = filter.options.consumer.as_deref().map(Arc::from);
                 reader.gap += offsets.end - offsets.start;
                 self.report_missed(store, id, consumer, offsets, turn);
                 self.runnable.push_back(id);
             }
-            Step::Waiting => self.reading.push(id),
-            Step::End => {
+            HistoryRead::Waiting => self.reading.push(id),
+            HistoryRead::End => {
                 self.at_end.insert((cursor.history(), id));
                 let keeps_unread = store
                     .histories()

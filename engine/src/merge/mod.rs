@@ -25,7 +25,7 @@ use crate::journal::{Branch, Level, Position};
 #[doc(hidden)]
 pub use crate::compat::merge::*;
 pub use crate::journal::record::merged::Progress;
-pub use source::{Consumed, MergeSource, Step};
+pub use source::{Consumed, MergeAction, MergeSource};
 pub use target::{MergeCounts, MergeTarget, PARKED};
 
 /// The part of a journal that has diverged from the pair's. It is identified by where it leaves the common part.

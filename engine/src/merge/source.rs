@@ -104,7 +104,7 @@ impl Consumed {
 
 /// The next step of a [`MergeSource`].
 #[derive(Debug)]
-pub enum Step {
+pub enum MergeAction {
     /// Send this item to the target.
     Give(Item),
     /// Read this part of a page and pass it to [`MergeSource::read`].
@@ -173,13 +173,13 @@ impl MergeSource {
     }
 
     /// The next step.
-    pub fn next(&mut self, state: &State) -> Step {
+    pub fn next(&mut self, state: &State) -> MergeAction {
         loop {
             if let Some(item) = self.ready.pop_front() {
-                return Step::Give(item);
+                return MergeAction::Give(item);
             }
             if let Some((page, offset, length)) = self.reading {
-                return Step::Read {
+                return MergeAction::Read {
                     page,
                     offset,
                     length,
@@ -188,9 +188,9 @@ impl MergeSource {
             if let Some(queue) = self.queues.pop_front() {
                 self.add_queue(queue, state);
             } else if let Some(consumed) = self.salvaged.as_mut().and_then(VecDeque::pop_front) {
-                return Step::Give(Item::Record(consumed.record()));
+                return MergeAction::Give(Item::Record(consumed.record()));
             } else if std::mem::take(&mut self.branches) {
-                return Step::Give(branches::still_in_doubt(state, self.highest_id));
+                return MergeAction::Give(branches::still_in_doubt(state, self.highest_id));
             } else if let Some(id) = self.messages.pop_front() {
                 self.add_logged(id, state);
             } else if let Some(page) = self.pages.pop_front() {
@@ -198,7 +198,7 @@ impl MergeSource {
             } else if std::mem::take(&mut self.rest) {
                 self.add_rest(state);
             } else {
-                return Step::End;
+                return MergeAction::End;
             }
         }
     }
@@ -284,7 +284,7 @@ impl MergeSource {
         }
     }
 
-    /// Takes the result of a [`Step::Read`]; `None` if the read failed.
+    /// Takes the result of a [`MergeAction::Read`]; `None` if the read failed.
     pub fn read(&mut self, bytes: Option<&Bytes>, state: &State) {
         let Some((id, offset, length)) = self.reading.take() else {
             return;

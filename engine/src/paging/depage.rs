@@ -15,8 +15,8 @@ use super::depage_limit::{
 };
 use super::intake::release_after;
 use super::non_destructive::{leave_in_pages, reveal_up_to};
+use super::pass_filter::{PassFilter, useful_length};
 use super::search::skip_summarized;
-use super::sieve::{Sieve, useful_length};
 use super::store::stop_paging_if_done;
 use crate::address::pages::Page;
 use crate::journal::page::Entries;
@@ -235,7 +235,7 @@ impl Depager {
             wall: turn.now.wall,
         };
         let mut entries = Entries::new(page_id, offset, bytes, last);
-        let Some(mut sieve) = Sieve::new(store.state(), pass) else {
+        let Some(mut filter) = PassFilter::new(store.state(), pass) else {
             return;
         };
         let Some(Decoded {
@@ -243,13 +243,13 @@ impl Depager {
             mut missing,
             next: mut index,
             stopped_at,
-        }) = decode_chunk(&mut sieve, &mut entries)
+        }) = decode_chunk(&mut filter, &mut entries)
         else {
             self.unknown_format = Some(page_id);
             return;
         };
         if last && stopped_at.is_none() {
-            let end = end.min(sieve.until());
+            let end = end.min(filter.until());
             missing.extend(index..end);
             index = index.max(end);
         }
@@ -262,7 +262,7 @@ impl Depager {
             index,
             offset: stopped_at.unwrap_or(resume.offset),
         };
-        sieve.finish(end).record(store, id);
+        filter.finish(end).record(store, id);
         if let Some(queue) = store.queue_mut(id) {
             let is_cut = !last && stopped_at.is_none();
             queue.read_at_least(if is_cut { resume.at_least as u64 } else { 0 });
@@ -376,7 +376,9 @@ fn read_from_memory(
         from: place,
         wall: turn.now.wall,
     };
-    let Some((page, mut sieve)) = store.page(place.page).zip(Sieve::new(store.state(), pass))
+    let Some((page, mut filter)) = store
+        .page(place.page)
+        .zip(PassFilter::new(store.state(), pass))
     else {
         return;
     };
@@ -384,12 +386,12 @@ fn read_from_memory(
     let (mut found, mut end) = (
         Vec::new(),
         Place {
-            index: sieve.until().max(place.index),
+            index: filter.until().max(place.index),
             ..place
         },
     );
     for (count, one) in page.unwritten.range(first..).enumerate() {
-        if count == PORTION || sieve.ends_before(one.index) {
+        if count == PORTION || filter.ends_before(one.index) {
             end.index = end.index.min(one.index);
             break;
         }
@@ -397,7 +399,7 @@ fn read_from_memory(
             index: one.index,
             ..place
         };
-        if sieve.is_pending(one.index) && sieve.passes(at, &one.record.message) {
+        if filter.is_pending(one.index) && filter.passes(at, &one.record.message) {
             found.push(ReadMessage {
                 index: one.index,
                 offset: None,
@@ -405,22 +407,22 @@ fn read_from_memory(
             });
         }
     }
-    sieve.finish(end).record(store, id);
+    filter.finish(end).record(store, id);
     let to = pass.take_in(store, found, turn).unwrap_or(end);
     pass.advance_cursor(store, to);
     store.mark_to_depage(id);
 }
 
 /// Decodes a chunk for a queue. `None`: an entry is intact but has an unknown format, and must not be discarded.
-fn decode_chunk(sieve: &mut Sieve<'_>, entries: &mut Entries<'_>) -> Option<Decoded> {
-    let from = sieve.pass().from;
+fn decode_chunk(filter: &mut PassFilter<'_>, entries: &mut Entries<'_>) -> Option<Decoded> {
+    let from = filter.pass().from;
     let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), from.index);
     let (mut addresses, mut stopped_at) = (LastAddress::default(), None);
     for entry in entries.filter(|it| it.index >= from.index) {
-        let reached = entry.index.min(sieve.until());
+        let reached = entry.index.min(filter.until());
         missing.extend(next..reached);
         next = next.max(reached);
-        if sieve.ends_before(entry.index) {
+        if filter.ends_before(entry.index) {
             stopped_at = Some(entry.offset);
             break;
         }
@@ -431,9 +433,9 @@ fn decode_chunk(sieve: &mut Sieve<'_>, entries: &mut Entries<'_>) -> Option<Deco
             ..from
         };
         // Only a message that passes is worth copying out of the read buffer.
-        if sieve.is_pending(entry.index)
-            && (sieve.passes_all()
-                || sieve.passes(at, &entry.decode_shared(&mut addresses)?.message))
+        if filter.is_pending(entry.index)
+            && (filter.passes_all()
+                || filter.passes(at, &entry.decode_shared(&mut addresses)?.message))
         {
             found.push(ReadMessage {
                 index: entry.index,

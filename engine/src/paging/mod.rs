@@ -12,9 +12,9 @@ pub(crate) mod intake;
 pub(crate) mod non_destructive;
 mod page_limit;
 pub(crate) mod paged_message;
+mod pass_filter;
 mod read;
 pub(crate) mod search;
-mod sieve;
 pub(crate) mod store;
 
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use hind_model::id::QueueId;
 use super::depage::{Pass, next_place};
 use super::depage_limit::depage_window;
 use super::intake::evict;
-use super::sieve::search_budget;
+use super::pass_filter::search_budget;
 use crate::journal::record::Mark;
 use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;

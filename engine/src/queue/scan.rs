@@ -11,7 +11,7 @@ use super::{Entry, Place, Queue};
 use crate::keys::ConsumerKey;
 
 /// One call's progress of a [`Scan`].
-struct Step<'a> {
+struct ScanRun<'a> {
     queue: &'a Queue,
     key: ConsumerKey,
     /// `None` for the redistributor.
@@ -32,7 +32,7 @@ impl Queue {
         budget: &mut usize,
     ) -> Option<MessageId> {
         let mut index = self.message_index.take();
-        let mut step = Step {
+        let mut run = ScanRun {
             queue: self,
             key,
             consumer: self.consumers.get(&key).map(|it| &**it),
@@ -41,7 +41,7 @@ impl Queue {
             budget,
             owned: Vec::new(),
         };
-        let (next, owned) = (step.first(), step.owned);
+        let (next, owned) = (run.first(), run.owned);
         self.message_index = index;
         self.scanners.as_mut()?.put_scan(key, scan);
         for (id, owner) in owned {
@@ -96,7 +96,7 @@ impl Queue {
     }
 }
 
-impl Step<'_> {
+impl ScanRun<'_> {
     fn first(&mut self) -> Option<MessageId> {
         for level in (0..10u8).rev() {
             let returned = self.first_returned(9 - level);

@@ -35,7 +35,7 @@ pub(super) struct Configured {
 /// The progress of applying the configuration, or a changed setting, to all addresses and queues.
 #[derive(Debug, Default)]
 pub(crate) struct Deployment {
-    step: Option<Step>,
+    stage: Option<DeploymentStage>,
     /// Whether the pass also deletes what has left the configuration.
     undeploys: bool,
     /// The reloads whose end is to be logged.
@@ -45,7 +45,7 @@ pub(crate) struct Deployment {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum DeploymentStage {
     /// Deploys the retroactive resources of the addresses after this one.
     Retroactive(AddressId),
     Undeploy(ScanPosition),
@@ -233,7 +233,7 @@ impl Deployment {
         router.clients.begin_job(from);
         self.waiting.extend(from);
         router.cluster.note_new_settings();
-        self.step = Some(Step::Retroactive(AddressId(0)));
+        self.stage = Some(DeploymentStage::Retroactive(AddressId(0)));
         self.continue_deployment(router, turn);
     }
 
@@ -247,20 +247,22 @@ impl Deployment {
 
     /// Whether a pass is in progress.
     pub(crate) fn is_deploying(&self) -> bool {
-        self.step.is_some()
+        self.stage.is_some()
     }
 
     /// Continues the pass until it or the work budget ends.
     pub(crate) fn continue_deployment(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
-        while let Some(step) = self.step {
+        while let Some(stage) = self.stage {
             if !router.store.refresh_address_settings() || router.store.is_exhausted() {
                 return;
             }
-            self.step = match step {
-                Step::Retroactive(after) => self.deploy_next_retroactive(router, after, turn),
-                Step::Undeploy(position) => {
-                    router.undeploy_next(position, turn).map(Step::Undeploy)
+            self.stage = match stage {
+                DeploymentStage::Retroactive(after) => {
+                    self.deploy_next_retroactive(router, after, turn)
                 }
+                DeploymentStage::Undeploy(position) => router
+                    .undeploy_next(position, turn)
+                    .map(DeploymentStage::Undeploy),
             };
         }
         self.undeploys = false;
@@ -277,7 +279,7 @@ impl Deployment {
         router: &mut Router<'_>,
         after: AddressId,
         turn: &mut Turn<'_>,
-    ) -> Option<Step> {
+    ) -> Option<DeploymentStage> {
         router.store.spend(1);
         let Some(id) = router
             .store
@@ -285,11 +287,11 @@ impl Deployment {
             .next_after(after)
             .map(|it| it.record.id)
         else {
-            let undeploy = Step::Undeploy(ScanPosition::default());
+            let undeploy = DeploymentStage::Undeploy(ScanPosition::default());
             return self.undeploys.then_some(undeploy);
         };
         deploy_retroactive(router, id, turn);
-        Some(Step::Retroactive(id))
+        Some(DeploymentStage::Retroactive(id))
     }
 }
 

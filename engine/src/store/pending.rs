@@ -14,20 +14,20 @@ use crate::journal::Position;
 
 #[derive(Debug, Default)]
 pub(super) struct Pending {
-    to_dispatch: Marked,
-    to_depage: Marked,
+    to_dispatch: PendingQueues,
+    to_depage: PendingQueues,
     /// Expired messages that are still to be moved to their expiry address.
     expired: VecDeque<(QueueId, MessageId)>,
 }
 
 /// Queues that take turns in the order of their ids, also across the end of a work budget.
 #[derive(Debug, Default)]
-pub(crate) struct Marked {
+pub(crate) struct PendingQueues {
     queues: OrderedSet<QueueId>,
     next: QueueId,
 }
 
-impl Marked {
+impl PendingQueues {
     pub fn len(&self) -> usize {
         self.queues.len()
     }
@@ -118,7 +118,7 @@ impl Store {
     }
 
     #[inline]
-    pub(crate) fn dirty(&self) -> &Marked {
+    pub(crate) fn dirty(&self) -> &PendingQueues {
         &self.pending.to_dispatch
     }
 
@@ -141,7 +141,7 @@ impl Store {
     }
 
     #[inline]
-    pub(crate) fn to_depage(&self) -> &Marked {
+    pub(crate) fn to_depage(&self) -> &PendingQueues {
         &self.pending.to_depage
     }
 

@@ -52,6 +52,7 @@ fn each_renamed_type_of_merging_and_storage_keeps_its_old_name() {
     use hind_engine::{merge, storage};
     same!(
         merge::Giving = merge::MergeSource,
+        merge::Step = merge::MergeAction,
         merge::Taking = merge::MergeTarget,
         merge::Taken = merge::MergeCounts,
         storage::Foreign = storage::StreamError,

@@ -10,7 +10,7 @@ use super::{AddressTree, NodeId, Positions, ROOT, after_word, with_skipped_any};
 pub struct Cursor(pub(crate) Vec<Box<str>>);
 
 /// A node on the current path, and the last of its children that was examined.
-struct Step<'t> {
+struct PathNode<'t> {
     at: NodeId,
     /// Which words of the pattern may come next.
     positions: Positions,
@@ -34,27 +34,27 @@ impl<T> AddressTree<T> {
         if after.is_none() {
             self.visit_node(ROOT, &steps[0].positions, &words, &mut visit);
         }
-        while let Some(step) = steps.last_mut() {
+        while let Some(visited) = steps.last_mut() {
             if looks == 0 {
                 return Some(Cursor(path.iter().map(|word| Box::from(*word)).collect()));
             }
-            let Some((word, child)) = self.next_child(step, &words) else {
+            let Some((word, child)) = self.next_child(visited, &words) else {
                 steps.pop();
                 if steps.len() < path.len() + 1 {
                     path.truncate(steps.len().saturating_sub(1));
                 }
                 continue;
             };
-            step.after = Some(word);
+            visited.after = Some(word);
             looks -= 1;
-            let positions = after_word(&words, &step.positions, word);
+            let positions = after_word(&words, &visited.positions, word);
             if positions.is_empty() {
                 continue;
             }
             self.visit_node(child, &positions, &words, &mut visit);
             path.truncate(steps.len() - 1);
             path.push(word);
-            steps.push(Step {
+            steps.push(PathNode {
                 at: child,
                 positions,
                 after: None,
@@ -68,9 +68,9 @@ impl<T> AddressTree<T> {
         &'t self,
         words: &[Word<'_>],
         after: Option<&'t Cursor>,
-    ) -> (Vec<&'t str>, Vec<Step<'t>>) {
+    ) -> (Vec<&'t str>, Vec<PathNode<'t>>) {
         let mut path: Vec<&str> = Vec::new();
-        let mut steps = vec![Step {
+        let mut steps = vec![PathNode {
             at: ROOT,
             positions: with_skipped_any(words, [0]),
             after: None,
@@ -83,7 +83,7 @@ impl<T> AddressTree<T> {
             };
             let positions = after_word(words, &last.positions, word);
             path.push(word);
-            steps.push(Step {
+            steps.push(PathNode {
                 at: child,
                 positions,
                 after: None,
@@ -106,16 +106,20 @@ impl<T> AddressTree<T> {
     }
 
     /// The next child that may be on the way to a match.
-    fn next_child<'t>(&'t self, step: &Step<'t>, words: &[Word<'_>]) -> Option<(&'t str, NodeId)> {
-        let node = self.node(step.at);
-        let expected = step.positions.iter();
+    fn next_child<'t>(
+        &'t self,
+        visited: &PathNode<'t>,
+        words: &[Word<'_>],
+    ) -> Option<(&'t str, NodeId)> {
+        let node = self.node(visited.at);
+        let expected = visited.positions.iter();
         let expected = expected.filter_map(|position| words.get(*position as usize));
         let mut named: Option<&str> = None;
         for word in expected {
             let Word::Literal(word) = word else {
-                return node.literal.next(step.after);
+                return node.literal.next(visited.after);
             };
-            let is_behind = step.after.is_none_or(|after| *word > after);
+            let is_behind = visited.after.is_none_or(|after| *word > after);
             let is_first = named.is_none_or(|first| *word < first);
             if is_behind && is_first && node.literal.get(word).is_some() {
                 named = Some(word);

@@ -54,7 +54,7 @@ pub struct Entry<'a> {
     chunk: &'a Bytes,
 }
 
-enum Step<'a> {
+enum Parsed<'a> {
     Entry(Entry<'a>, usize),
     Header(PageHeader, usize),
     Damaged(usize),
@@ -104,45 +104,45 @@ impl<'a> Entries<'a> {
         self.offset + self.at as u64
     }
 
-    fn step(&self) -> Step<'a> {
+    fn parse_next(&self) -> Parsed<'a> {
         let rest = &self.chunk[self.at..];
         if rest.is_empty() {
-            return Step::Cut(HEAD);
+            return Parsed::Cut(HEAD);
         }
-        let step = if self.place() == 0 {
+        let parsed = if self.place() == 0 {
             self.at_header(rest)
         } else {
             self.at_entry(rest)
         };
-        match step {
-            Step::Cut(_) if self.last => Step::Damaged(rest.len()),
-            step => step,
+        match parsed {
+            Parsed::Cut(_) if self.last => Parsed::Damaged(rest.len()),
+            parsed => parsed,
         }
     }
 
-    fn at_header(&self, rest: &'a [u8]) -> Step<'a> {
+    fn at_header(&self, rest: &'a [u8]) -> Parsed<'a> {
         match PageHeader::find(rest, self.page) {
-            Found::Header(header, size) => Step::Header(header, size),
+            Found::Header(header, size) => Parsed::Header(header, size),
             // The name's length may be what is damaged.
-            Found::Cut(_) if self.last && rest.len() > FIXED => Step::Damaged(FIXED),
-            Found::Cut(size) => Step::Cut(size),
-            Found::Nothing => Step::Damaged(FIXED),
+            Found::Cut(_) if self.last && rest.len() > FIXED => Parsed::Damaged(FIXED),
+            Found::Cut(size) => Parsed::Cut(size),
+            Found::Nothing => Parsed::Damaged(FIXED),
         }
     }
 
-    fn at_entry(&self, rest: &'a [u8]) -> Step<'a> {
+    fn at_entry(&self, rest: &'a [u8]) -> Parsed<'a> {
         if rest.len() < HEAD {
-            return Step::Cut(HEAD);
+            return Parsed::Cut(HEAD);
         }
         let Some(head) = Head::verify(rest, self.page) else {
-            return Step::Damaged(ALIGNMENT);
+            return Parsed::Damaged(ALIGNMENT);
         };
         let size = head.size();
         let Some(whole) = rest.get(..size) else {
-            return Step::Cut(size);
+            return Parsed::Cut(size);
         };
         if crc32c::crc32c(&whole[CHECKED_FROM..]) != head.checksum {
-            return Step::Damaged(size);
+            return Parsed::Damaged(size);
         }
         let mut payload = Reader(&whole[HEAD..HEAD + head.payload]);
         let entry = Entry {
@@ -152,7 +152,7 @@ impl<'a> Entries<'a> {
             payload: payload.0,
             chunk: self.chunk,
         };
-        Step::Entry(entry, size)
+        Parsed::Entry(entry, size)
     }
 
     fn damage(&mut self, length: usize) {
@@ -171,17 +171,17 @@ impl<'a> Iterator for Entries<'a> {
 
     fn next(&mut self) -> Option<Entry<'a>> {
         loop {
-            match self.step() {
-                Step::Entry(entry, size) => {
+            match self.parse_next() {
+                Parsed::Entry(entry, size) => {
                     self.at += size;
                     return Some(entry);
                 }
-                Step::Header(header, size) => {
+                Parsed::Header(header, size) => {
                     self.header = Some(header);
                     self.at += size;
                 }
-                Step::Damaged(length) => self.damage(length),
-                Step::Cut(at_least) => {
+                Parsed::Damaged(length) => self.damage(length),
+                Parsed::Cut(at_least) => {
                     self.at_least = at_least;
                     return None;
                 }

@@ -24,15 +24,15 @@ const RESERVE: u64 = 1_000;
 
 /// What the consumers of a queue want of a link that brings its messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Appetite {
-    /// One of them could take a message, and has none.
+pub(super) enum ConsumerDemand {
+    /// A consumer could take a message, and has none.
     Waiting,
-    /// None could, and no message waits for them.
+    /// No consumer could take a message, and no message waits for them.
     Empty,
     /// A few messages wait, or dispatch is due.
     Unknown,
-    /// None could, and many messages wait, or another site would take further ones away again.
-    Sated,
+    /// No consumer could take a message, and many messages wait, or another site would take further ones away again.
+    Backlogged,
 }
 
 /// What tells a link from the others of its connection.
@@ -166,14 +166,14 @@ impl Demand<'_> {
     }
 
     /// How much the consumers of a link's queue want its messages now, and the number of those that were examined.
-    pub fn appetite(&self, link: &Wanted) -> (Appetite, usize) {
+    pub fn consumer_demand(&self, link: &Wanted) -> (ConsumerDemand, usize) {
         let Some(queue) = link
             .local
             .queue
             .as_ref()
             .and_then(|it| self.store.queues().named(it))
         else {
-            return (Appetite::Empty, 0);
+            return (ConsumerDemand::Empty, 0);
         };
         let (mut is_contested, mut examined) = (false, 0);
         for (&(client, _), consumer) in queue.consumers() {
@@ -192,9 +192,11 @@ impl Demand<'_> {
                 Some(_)
                     if can_receive && is_of_link() && self.store.dirty().contains(queue.id()) =>
                 {
-                    return (Appetite::Unknown, examined);
+                    return (ConsumerDemand::Unknown, examined);
                 }
-                Some(_) if can_receive && is_of_link() => return (Appetite::Waiting, examined),
+                Some(_) if can_receive && is_of_link() => {
+                    return (ConsumerDemand::Waiting, examined);
+                }
                 Some(is_federated) => is_contested |= is_federated,
                 None => is_contested |= self.clients.role_of(client, consumer.session).is_link(),
             }
@@ -204,13 +206,13 @@ impl Demand<'_> {
                 .store
                 .message_count(queue.id())
                 .saturating_sub(queue.len() as u64);
-        let appetite = match waiting {
-            _ if is_contested => Appetite::Sated,
-            0 => Appetite::Empty,
-            1..RESERVE => Appetite::Unknown,
-            _ => Appetite::Sated,
+        let demand = match waiting {
+            _ if is_contested => ConsumerDemand::Backlogged,
+            0 => ConsumerDemand::Empty,
+            1..RESERVE => ConsumerDemand::Unknown,
+            _ => ConsumerDemand::Backlogged,
         };
-        (appetite, examined)
+        (demand, examined)
     }
 
     fn of_consumers(&self, queue: &Queue, wanted: &mut Vec<Wanted>) -> usize {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state of one link to another site.
 
-use super::demand::Appetite;
+use super::demand::ConsumerDemand;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,10 +44,10 @@ pub(crate) struct LinkState {
     pub(super) demand: u32,
     pub(super) due: Option<Instant>,
     failures: u32,
-    /// Set while it waits for its next batch, or is sated: the pause before the next look at its queue.
+    /// Set while the link waits for its next batch, or its queue is backlogged: the pause before the next look at its queue.
     poll: Option<Duration>,
     /// It is paused until its consumers can take messages, and `poll` is set.
-    is_sated: bool,
+    is_backlogged: bool,
 }
 
 /// What follows a change of a [`LinkState`].
@@ -69,12 +69,13 @@ impl LinkState {
             due: None,
             failures: 0,
             poll: None,
-            is_sated: false,
+            is_backlogged: false,
         }
     }
 
     pub(super) fn attach(&mut self) -> Next {
-        (self.stage, self.due, self.poll, self.is_sated) = (Stage::Attaching, None, None, false);
+        (self.stage, self.due, self.poll, self.is_backlogged) =
+            (Stage::Attaching, None, None, false);
         Next::Order(SiteOrder::Attach(Arc::clone(&self.link)))
     }
 
@@ -89,7 +90,7 @@ impl LinkState {
         if self.stage != Stage::Idle {
             return Next::Nothing;
         }
-        if std::mem::take(&mut self.is_sated) {
+        if std::mem::take(&mut self.is_backlogged) {
             self.poll = None;
         }
         (self.stage, self.due) = (Stage::Attached, self.poll.map(|_| now));
@@ -174,29 +175,31 @@ impl LinkState {
         if self.stage == Stage::Attached {
             self.due = Some(now);
         }
-        match std::mem::take(&mut self.is_sated) && self.stage == Stage::Attached {
+        match std::mem::take(&mut self.is_backlogged) && self.stage == Stage::Attached {
             true => Next::Order(SiteOrder::Pause(self.link.id, false)),
             false => Next::Nothing,
         }
     }
 
     /// `due` has passed.
-    pub(super) fn expire(&mut self, appetite: Appetite, now: Instant) -> Next {
+    pub(super) fn expire(&mut self, demand: ConsumerDemand, now: Instant) -> Next {
         self.due = None;
         match (self.stage, self.poll) {
             (Stage::Idle, _) => self.close(),
             (Stage::Failed, _) => self.attach(),
-            (Stage::Attached, None) if appetite == Appetite::Sated => {
-                (self.is_sated, self.poll, self.due) =
+            (Stage::Attached, None) if demand == ConsumerDemand::Backlogged => {
+                (self.is_backlogged, self.poll, self.due) =
                     (true, Some(POLL.0), Some(now.after(POLL.0)));
                 Next::Order(SiteOrder::Pause(self.link.id, true))
             }
-            (Stage::Attached, Some(_)) if self.is_sated && appetite != Appetite::Sated => {
-                (self.is_sated, self.poll) = (false, None);
+            (Stage::Attached, Some(_))
+                if self.is_backlogged && demand != ConsumerDemand::Backlogged =>
+            {
+                (self.is_backlogged, self.poll) = (false, None);
                 Next::Order(SiteOrder::Pause(self.link.id, false))
             }
             (Stage::Attached, Some(_))
-                if matches!(appetite, Appetite::Waiting | Appetite::Empty) =>
+                if matches!(demand, ConsumerDemand::Waiting | ConsumerDemand::Empty) =>
             {
                 self.poll = None;
                 Next::Order(SiteOrder::Pull(self.link.id))

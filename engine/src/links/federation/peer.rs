@@ -12,7 +12,7 @@ use hind_model::site::{
 };
 use hind_model::time::{Instant, Now};
 
-use super::demand::{Appetite, Demand, Wanted};
+use super::demand::{ConsumerDemand, Demand, Wanted};
 use super::link::{LinkState, Next, Stage};
 use crate::address::divert::Diverts;
 use crate::clients::Clients;
@@ -310,13 +310,16 @@ impl Peer {
             && at <= now
             && !store.is_exhausted()
         {
-            let appetite = |(link, _): &(Wanted, _)| {
+            let demand = |(link, _): &(Wanted, _)| {
                 self.demand(store, clients, diverts, link.policy)
-                    .appetite(link)
+                    .consumer_demand(link)
             };
-            let (appetite, examined) = self.links.get(&id).map_or((Appetite::Empty, 0), appetite);
+            let (demand, examined) = self
+                .links
+                .get(&id)
+                .map_or((ConsumerDemand::Empty, 0), demand);
             store.spend(BINDING + examined as u64);
-            self.change(store, clients, id, |it| it.expire(appetite, now), turn);
+            self.change(store, clients, id, |it| it.expire(demand, now), turn);
         }
     }
 

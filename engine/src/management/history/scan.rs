@@ -11,7 +11,7 @@ use hind_model::selector::Selector;
 use crate::address::histories::History;
 use crate::failure::Failure;
 use crate::history::access::DeniedQueues;
-use crate::history::cursor::{CHUNK, Cursor, Found, Step, Wanted, offset_after};
+use crate::history::cursor::{CHUNK, Cursor, Found, HistoryRead, Wanted, offset_after};
 use crate::paging::{Depager, Reader};
 use crate::queue::role_filter::RoleFilter;
 use crate::state::State;
@@ -152,20 +152,20 @@ impl Scan {
                 .then_some(&takes),
         };
         match self.cursor.advance(store, depager, &wanted, turn) {
-            Step::Found(mut found) => {
+            HistoryRead::Found(mut found) => {
                 if let Some(late) = found.iter().position(|it| it.time > self.not_after) {
                     self.end = found[late].offset;
                     found.truncate(late);
                 }
                 self.found = found.into();
             }
-            Step::Deleted(offsets) => self.deleted += offsets.end - offsets.start,
-            Step::Waiting => return Progress::Reading,
-            Step::End if self.offset() == self.end => return Progress::Ended,
-            Step::End if store.histories().get(self.cursor.history()).is_some() => {
+            HistoryRead::Deleted(offsets) => self.deleted += offsets.end - offsets.start,
+            HistoryRead::Waiting => return Progress::Reading,
+            HistoryRead::End if self.offset() == self.end => return Progress::Ended,
+            HistoryRead::End if store.histories().get(self.cursor.history()).is_some() => {
                 return Progress::Early;
             }
-            Step::End => {
+            HistoryRead::End => {
                 self.deleted += self.end - self.offset();
                 self.cursor.seek(self.end);
             }

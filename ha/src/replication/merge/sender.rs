@@ -7,7 +7,7 @@ use hind_engine::journal::Level;
 use hind_engine::journal::file::File;
 use hind_engine::journal::record::Record;
 use hind_engine::journal::request::{Completion, PageCompletion};
-use hind_engine::merge::{Item, MergeSource, Progress, Step, Tail};
+use hind_engine::merge::{Item, MergeAction, MergeSource, Progress, Tail};
 use hind_engine::state::State;
 use hind_model::id::PageId;
 use hind_model::time::Instant;
@@ -103,20 +103,20 @@ impl OutgoingMerge {
         while !self.ended && self.reads.is_none() && self.sent - self.confirmed < WINDOW {
             self.sent += 1;
             match walk.next(state) {
-                Step::Give(Item::Record(Record::History(_))) if level < Level::THIRD => {
+                MergeAction::Give(Item::Record(Record::History(_))) if level < Level::THIRD => {
                     self.sent -= 1
                 }
-                Step::Give(
+                MergeAction::Give(
                     Item::Record(Record::Owner(_) | Record::RemoteBinding(_))
                     | Item::OfBranch(Record::Owner(_))
                     | Item::Forwarded(_),
                 ) if level < Level::FIFTH => self.sent -= 1,
-                Step::Give(item) => items.push(item.encode_at(level)),
-                Step::End => {
+                MergeAction::Give(item) => items.push(item.encode_at(level)),
+                MergeAction::End => {
                     self.ended = true;
                     items.push(bytes::Bytes::new());
                 }
-                Step::Read {
+                MergeAction::Read {
                     page,
                     offset,
                     length,

@@ -37,7 +37,7 @@ pub(super) enum Progress {
 
 /// What a repair waits for.
 #[derive(Debug)]
-enum Step {
+enum RepairStage {
     /// A turn for its next round.
     Round,
     /// The scan that collects the keys in these ranges.
@@ -53,7 +53,7 @@ pub(super) struct Repair {
     queue: QueueId,
     /// The last message that the summary includes.
     last: MessageId,
-    step: Step,
+    stage: RepairStage,
     /// The ranges in which the target has nothing, and the source's messages there.
     empty: (Vec<Bounds>, u64),
     /// The ranges whose keys are still to be listed, each with the source's count.
@@ -86,7 +86,7 @@ impl Repair {
         (empty.1 > 0 || !different.is_empty()).then_some(Self {
             queue,
             last,
-            step: Step::Round,
+            stage: RepairStage::Round,
             empty,
             different,
             is_in_use: verdict.is_in_use,
@@ -95,17 +95,17 @@ impl Repair {
     }
 
     pub fn complete(&mut self, read: Read<'_>) {
-        if let Step::Listing(scan, ..) | Step::Sending(scan, _) = &mut self.step {
+        if let RepairStage::Listing(scan, ..) | RepairStage::Sending(scan, _) = &mut self.stage {
             scan.complete(read);
         }
     }
 
     pub fn is_ready(&self, store: &Store, source: &Source) -> bool {
-        match &self.step {
-            Step::Round => true,
-            Step::Listing(scan, ..) => !scan.is_waiting(),
-            Step::Reconciled(_) => false,
-            Step::Sending(scan, _) => {
+        match &self.stage {
+            RepairStage::Round => true,
+            RepairStage::Listing(scan, ..) => !scan.is_waiting(),
+            RepairStage::Reconciled(_) => false,
+            RepairStage::Sending(scan, _) => {
                 !scan.is_waiting() && store.message_count(source.queue) < WINDOW
             }
         }
@@ -121,16 +121,16 @@ impl Repair {
         let Some(name) = to.store.queue(self.queue).map(|it| Arc::clone(it.name())) else {
             return Progress::Done;
         };
-        self.step = match std::mem::replace(&mut self.step, Step::Round) {
-            Step::Round if !self.different.is_empty() => {
-                Step::Listing(Scan::all(self.queue), self.next_ranges(), Vec::new())
+        self.stage = match std::mem::replace(&mut self.stage, RepairStage::Round) {
+            RepairStage::Round if !self.different.is_empty() => {
+                RepairStage::Listing(Scan::all(self.queue), self.next_ranges(), Vec::new())
             }
-            Step::Round if self.empty.1 > 0 => self.begin_sending(to.store, Vec::new()),
-            Step::Round => return Progress::Done,
-            Step::Listing(mut scan, ranges, mut keys) => {
+            RepairStage::Round if self.empty.1 > 0 => self.begin_sending(to.store, Vec::new()),
+            RepairStage::Round => return Progress::Done,
+            RepairStage::Listing(mut scan, ranges, mut keys) => {
                 match scan.next(to.store, to.depager, turn) {
                     // The target would remove what the keys leave out.
-                    _ if scan.is_incomplete || keys.len() > KEYS_MAX => Step::Round,
+                    _ if scan.is_incomplete || keys.len() > KEYS_MAX => RepairStage::Round,
                     Portion::Messages(found) => {
                         keys.extend(
                             found
@@ -138,9 +138,9 @@ impl Repair {
                                 .filter_map(|it| session.scope.key(&it.0))
                                 .filter(|it| is_within(&ranges, *it)),
                         );
-                        Step::Listing(scan, ranges, keys)
+                        RepairStage::Listing(scan, ranges, keys)
                     }
-                    Portion::Waiting => Step::Listing(scan, ranges, keys),
+                    Portion::Waiting => RepairStage::Listing(scan, ranges, keys),
                     Portion::End => {
                         keys.sort();
                         to.store.spend_each(keys.len() / 16);
@@ -167,30 +167,32 @@ impl Repair {
                             &Request::Reconcile(ranges, certain),
                             turn,
                         );
-                        Step::Reconciled(keys)
+                        RepairStage::Reconciled(keys)
                     }
                 }
             }
-            Step::Sending(mut scan, mut missing) => match scan.next(to.store, to.depager, turn) {
-                Portion::Messages(found) => {
-                    for (message, _) in found {
-                        self.send(to, session, &message, &name, &mut missing, turn);
+            RepairStage::Sending(mut scan, mut missing) => {
+                match scan.next(to.store, to.depager, turn) {
+                    Portion::Messages(found) => {
+                        for (message, _) in found {
+                            self.send(to, session, &message, &name, &mut missing, turn);
+                        }
+                        // Otherwise it would follow the producers for nothing.
+                        scan.last = if self.moves.1 && self.moves.0 > 0 {
+                            MessageId(u64::MAX)
+                        } else {
+                            scan.last.min(to.store.last_id())
+                        };
+                        RepairStage::Sending(scan, missing)
                     }
-                    // Otherwise it would follow the producers for nothing.
-                    scan.last = if self.moves.1 && self.moves.0 > 0 {
-                        MessageId(u64::MAX)
-                    } else {
-                        scan.last.min(to.store.last_id())
-                    };
-                    Step::Sending(scan, missing)
+                    Portion::Waiting => RepairStage::Sending(scan, missing),
+                    Portion::End => {
+                        self.empty = (Vec::new(), 0);
+                        RepairStage::Round
+                    }
                 }
-                Portion::Waiting => Step::Sending(scan, missing),
-                Portion::End => {
-                    self.empty = (Vec::new(), 0);
-                    Step::Round
-                }
-            },
-            waiting @ Step::Reconciled(_) => waiting,
+            }
+            waiting @ RepairStage::Reconciled(_) => waiting,
         };
         Progress::Unfinished
     }
@@ -216,7 +218,7 @@ impl Repair {
         removed: u64,
         unknown: u64,
     ) {
-        let Step::Reconciled(keys) = &self.step else {
+        let RepairStage::Reconciled(keys) = &self.stage else {
             return;
         };
         let is_missing = |index: &usize| {
@@ -230,20 +232,20 @@ impl Repair {
             .filter(|_| removed > 0 || unknown > 0)
             .into_iter()
             .for_each(|it| findings.name(it.name()));
-        self.step = match missing.is_empty() {
-            true => Step::Round,
+        self.stage = match missing.is_empty() {
+            true => RepairStage::Round,
             false => self.begin_sending(store, missing),
         };
     }
 
-    fn begin_sending(&mut self, store: &Store, missing: Vec<Key>) -> Step {
+    fn begin_sending(&mut self, store: &Store, missing: Vec<Key>) -> RepairStage {
         let (lacking, all) = (
             self.empty.1 + missing.len() as u64,
             store.message_count(self.queue),
         );
         let allowed = lacking * MOVES.0 + MOVES.1;
         self.moves = (if all <= allowed { allowed } else { 0 }, false);
-        Step::Sending(Scan::up_to(self.queue, store.last_id()), Ticks::of(missing))
+        RepairStage::Sending(Scan::up_to(self.queue, store.last_id()), Ticks::of(missing))
     }
 
     /// Sends a message if the target lacks it, or has it ahead of one that it lacked.

@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::store::Store;
 
 /// Examines the messages of one [`Pass`] in order. A search evaluates selectors until its budget is spent.
-pub(super) struct Sieve<'a> {
+pub(super) struct PassFilter<'a> {
     state: &'a State,
     queue: &'a Queue,
     page: &'a Page,
@@ -25,8 +25,8 @@ pub(super) struct Sieve<'a> {
     summarizer: Option<Summarizer<'a>>,
 }
 
-/// What a [`Sieve`] leaves to be recorded.
-pub(super) struct Sifted {
+/// What a [`PassFilter`] leaves to be recorded.
+pub(super) struct PassSummary {
     work: usize,
     blocks: Vec<Block>,
 }
@@ -50,7 +50,7 @@ pub(super) fn useful_length(state: &State, queue: &Queue, purpose: Purpose, from
     average.saturating_mul(messages.saturating_add(1))
 }
 
-impl<'a> Sieve<'a> {
+impl<'a> PassFilter<'a> {
     /// `None` if the queue or the page is gone.
     pub fn new(state: &'a State, pass: Pass) -> Option<Self> {
         let queue = state.queues().get(pass.queue)?;
@@ -95,7 +95,7 @@ impl<'a> Sieve<'a> {
         share.is_some_and(|it| it.pending.contains(index))
     }
 
-    /// Whether [`Sieve::passes`] holds for every message.
+    /// Whether [`PassFilter::passes`] holds for every message.
     pub fn passes_all(&self) -> bool {
         self.pass.purpose != Purpose::Search
     }
@@ -115,15 +115,15 @@ impl<'a> Sieve<'a> {
     }
 
     /// Ends the pass before `end`.
-    pub fn finish(self, end: Place) -> Sifted {
-        Sifted {
+    pub fn finish(self, end: Place) -> PassSummary {
+        PassSummary {
             work: search_budget(self.state) - self.budget,
             blocks: self.summarizer.map(|it| it.finish(end)).unwrap_or_default(),
         }
     }
 }
 
-impl Sifted {
+impl PassSummary {
     pub fn record(self, store: &mut Store, id: QueueId) {
         store.spend_each(self.work);
         if let Some(queue) = store.queue_mut(id) {
