@@ -324,6 +324,9 @@ pub enum Notice {
         address: Arc<str>,
         property: &'static str,
     },
+    /// A browser or a management operation has skipped paged messages that it could not read.
+    #[doc(hidden)]
+    UnreadableSkipped { queue: Arc<str>, count: u64 },
 }
 
 /// A condition that may start and end many times a second. Both are logged, at a limited rate.

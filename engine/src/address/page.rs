@@ -128,6 +128,12 @@ impl Page {
         self.shares.binary_search_by_key(&queue, |(id, _)| *id)
     }
 
+    /// Whether the message with this index is still on a queue.
+    pub(crate) fn is_pending(&self, queue: QueueId, index: u32) -> bool {
+        self.share(queue)
+            .is_some_and(|it| it.pending.contains(index))
+    }
+
     /// How many messages are pending for a queue.
     pub fn left(&self, queue: QueueId) -> u32 {
         self.share(queue).map_or(0, |share| share.pending.len())

@@ -243,7 +243,7 @@ impl Consumers {
             && queue.routing() == RoutingType::Multicast
             && split_fqqn(&open.address).1.is_none();
         if open.browse && !is_subscription && !is_stream {
-            let browser = Browser::new(open, selector, roles);
+            let browser = Browser::new(queue_id, open, selector, roles);
             queue.open_browser((from, id), browser);
             register(
                 router.store,

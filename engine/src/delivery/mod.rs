@@ -2,7 +2,6 @@
 //! Consumers and browsers: subscription, credit, settlement and redelivery.
 
 mod browse;
-mod browse_pages;
 pub(crate) mod consumer;
 pub(crate) mod credit;
 pub(crate) mod mqtt_subscription;

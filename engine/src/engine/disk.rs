@@ -11,6 +11,7 @@ use crate::notice::Notice;
 use crate::paging::Reader;
 use crate::paging::chunk::PageChunk;
 use crate::paging::damage::skip_unreadable;
+use crate::queue::cursor::PageRead;
 use crate::turn::Turn;
 
 impl Engine {
@@ -97,36 +98,39 @@ impl Engine {
             offset,
             is_cut_short: cut_short,
         };
+        let result = PageRead {
+            page,
+            offset,
+            bytes,
+            is_cut_short: cut_short,
+        };
         for reader in read.readers {
             match reader {
                 Reader::Queue(id, purpose) => {
                     self.depager
                         .read_chunk(&mut self.store, id, purpose, chunk, bytes, turn)
                 }
-                Reader::Browser(id, key) => {
-                    self.consumers.finish_browser_read();
-                    self.consumers
-                        .browse_chunk(&mut self.store, id, key, chunk, bytes, turn);
-                }
+                Reader::Browser(id, key) => self.consumers.browse_read(
+                    &mut self.store,
+                    &mut self.depager,
+                    (id, key),
+                    result,
+                    turn,
+                ),
                 Reader::Stream(id) => {
                     self.consumers
                         .streams
                         .page_read(id, part, Ok((bytes, cut_short)))
                 }
-                Reader::BulkOperation => {
-                    self.management
-                        .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn)
-                }
+                Reader::BulkOperation => self.management.page_read(result),
                 Reader::HistoryJob => self
                     .management
                     .history_jobs
                     .page_read(part, Ok((bytes, cut_short))),
-                Reader::Mirror => self.mirrors.page_read(
-                    &mut self.store,
-                    &mut self.clients,
-                    (part, Some(bytes)),
-                    turn,
-                ),
+                Reader::Mirror => {
+                    self.mirrors
+                        .page_read(&mut self.store, &mut self.clients, result, turn)
+                }
             }
         }
     }
@@ -140,24 +144,30 @@ impl Engine {
         else {
             return;
         };
+        let result = PageRead {
+            page,
+            offset,
+            bytes: &Bytes::new(),
+            is_cut_short: true,
+        };
         for reader in read.readers {
             match reader {
                 Reader::Queue(id, purpose) => {
                     skip_unreadable(&mut self.store, id, purpose, page, offset, why, turn)
                 }
-                Reader::Browser(id, key) => {
-                    self.consumers.finish_browser_read();
-                    self.consumers.browse_past(&mut self.store, page, id, key);
-                }
+                Reader::Browser(id, key) => self.consumers.browse_read(
+                    &mut self.store,
+                    &mut self.depager,
+                    (id, key),
+                    result,
+                    turn,
+                ),
                 Reader::Stream(id) => self.consumers.streams.page_read(id, part, Err(why)),
-                Reader::BulkOperation => {
-                    self.management
-                        .skip_unreadable_chunk(self.store.state(), page, offset)
-                }
+                Reader::BulkOperation => self.management.page_read(result),
                 Reader::HistoryJob => self.management.history_jobs.page_read(part, Err(why)),
                 Reader::Mirror => {
                     self.mirrors
-                        .page_read(&mut self.store, &mut self.clients, (part, None), turn)
+                        .page_read(&mut self.store, &mut self.clients, result, turn)
                 }
             }
         }

@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Bulk queue operations: a pass over a queue's messages, a portion per turn, that changes or lists them.
 //!
-//! The messages in memory come first, then those in [`pages`]. Messages that a consumer holds are left alone.
+//! The messages in memory come first, then those in pages. A paged message is loaded into its queue only while it is
+//! changed. Messages that a consumer holds are left alone.
 
 mod body_part;
 mod change;
 mod listing;
 mod origins;
-mod pages;
 mod scan;
 
 use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::json::Json;
 use hind_model::message::{LargeBody, Message};
-use hind_model::ordered::OrderedSet;
 
 use super::operation::{Call, Outcome};
 use super::relocate::Subject;
@@ -22,14 +21,16 @@ use super::{Management, reply_waits, send_reply};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::large_message::LargeMessages;
-use crate::paging::Depager;
-use crate::queue::listing::ListPosition;
+use crate::paging::damage::report_skipped;
+use crate::paging::intake::mark_of_absent;
+use crate::paging::paged_message::{deliver_from_page, load_paged, unload_paged};
+use crate::paging::{Depager, Reader};
+use crate::queue::cursor::{Cursor, Filter, Found, Next, PageRead};
 use crate::queue::page_cursor::Place;
 use crate::routing::Router;
-use crate::state::State;
+use crate::store::Store;
 use crate::turn::Turn;
 use change::end_change;
-use pages::has_paged_backlog;
 
 pub(super) use body_part::{BodyPart, BodyReads};
 pub(super) use change::{Action, Change};
@@ -38,6 +39,8 @@ pub(super) use scan::ScanPosition;
 
 /// Messages examined in one turn.
 const PORTION: usize = 1_024;
+/// Bytes of a page that are read at once, unless a message is larger.
+const CHUNK: u64 = 256 * 1024;
 /// Bulk operations that may be in progress at the same time.
 const BULK_OPERATIONS_MAX: usize = 64;
 
@@ -54,40 +57,14 @@ pub(crate) struct BulkOperation {
     from: ConnectionId,
     queue: QueueId,
     task: Task,
-    step: Step,
-    /// Younger messages are left alone.
-    last: MessageId,
-    /// Paged messages that were visited in memory and are still on the queue; their pages show them a second time.
-    visited: OrderedSet<MessageId>,
-}
-
-/// What a bulk operation examines next.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Step {
-    /// Ready and scheduled messages; ends when all have been seen.
-    Memory(ListPosition),
-    /// In a [`scan`], the messages after this one that are not paged; ends with the last of them.
-    Unpaged(MessageId),
-    /// Pages, from this place on; the next read needs this length to hold a whole message. Ends with the last page.
-    Pages(Place, u64),
-    /// Messages after this one that are in memory but wait behind paged ones; ends with the last of them.
-    AfterPages(MessageId),
-    /// The operation has ended.
-    Done,
+    cursor: Cursor,
+    /// Whether no message is left to visit.
+    is_at_end: bool,
 }
 
 impl BulkOperation {
-    /// False for a message that the task would ignore.
-    fn concerns(&self, message: &Message) -> bool {
-        let is_selected = match &self.task {
-            Task::Change(change) => change.selects(message),
-            Task::List(_) => true,
-        };
-        is_selected && message.id <= self.last && !self.visited.contains(&message.id)
-    }
-
     fn is_done(&self) -> bool {
-        self.step == Step::Done
+        self.is_at_end
             || match &self.task {
                 Task::Change(change) => change.is_done(),
                 Task::List(listing) => listing.is_done(),
@@ -105,26 +82,62 @@ impl BulkOperation {
         }
     }
 
-    /// Visits the next portion of the messages in memory.
-    fn scan_memory(&mut self, router: &mut Router<'_>, flow: &FlowControl, turn: &mut Turn<'_>) {
-        let mut examined = 0;
-        while examined < PORTION
-            && !self.is_done()
-            && let Step::Memory(seen) = self.step
-        {
-            let Some(queue) = router.store.queue(self.queue) else {
-                self.step = Step::Done;
-                return;
+    /// Visits the next portion of the messages. Returns the place and the minimum length of a page read, if one is needed next.
+    fn advance(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        turn: &mut Turn<'_>,
+    ) -> Option<(Place, u64)> {
+        for _ in 0..PORTION {
+            if self.is_done() {
+                break;
+            }
+            let filter: Filter<'_> = match &self.task {
+                Task::Change(change) => Some(&|it: &Message| change.selects(it)),
+                Task::List(_) => None,
             };
-            let (found, seen) = queue.list_next(seen, self.last, PORTION - examined);
-            self.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
-            examined += found.len().max(1);
-            for id in found {
-                self.visit(router, flow, id, turn);
-                let queue = router.store.queue(self.queue);
-                let entry = queue.and_then(|queue| queue.entry(id));
-                if entry.is_some_and(|entry| entry.paged.is_some()) {
-                    self.visited.insert(id);
+            let (queue, unreadable) = (router.store.queue(self.queue), self.cursor.unreadable());
+            match self.cursor.next(queue, router.store.pages(), filter) {
+                Next::Message(found) if self.is_scan() => {
+                    self.add_to_scan(router.store.state(), &found)
+                }
+                Next::Message(found) => self.visit_found(router, flow, &found, turn),
+                Next::Skipped => self.add_gap_to_scan(self.cursor.unreadable() - unreadable),
+                Next::Read(place, at_least) => return Some((place, at_least)),
+                Next::Waiting => break,
+                Next::End => self.is_at_end = true,
+            }
+        }
+        None
+    }
+
+    /// Applies the task to a message, in memory or in its page.
+    fn visit_found(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        found: &Found,
+        turn: &mut Turn<'_>,
+    ) {
+        let (queue, id) = (self.queue, found.message.id);
+        let mark = found
+            .place
+            .and_then(|it| mark_of_absent(router.store.state(), queue, it, id));
+        let Some((place, mark)) = found.place.zip(mark) else {
+            return self.visit(router, flow, id, turn);
+        };
+        match &mut self.task {
+            Task::List(listing) => {
+                listing.add(&found.message, mark.count, mark.scheduled > turn.now.wall)
+            }
+            Task::Change(change) if change.delivers() => {
+                deliver_from_page(router.store, queue, place, id, turn);
+            }
+            Task::Change(_) => {
+                if load_paged(router.store, queue, place, &found.message) {
+                    self.visit(router, flow, id, turn);
+                    unload_paged(router.store, queue, id);
                 }
             }
         }
@@ -142,8 +155,7 @@ impl BulkOperation {
         let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
             return;
         };
-        let is_held = entry.place == crate::queue::Place::Delivering;
-        if is_held || self.is_done() || !self.concerns(&entry.message) {
+        if entry.place == crate::queue::Place::Delivering {
             return;
         }
         let is_scheduled = entry.scheduled > turn.now.wall;
@@ -175,47 +187,32 @@ impl Call<'_, '_> {
     /// Starts a bulk operation. A short one ends at once; otherwise the reply is deferred and the returned value is not used.
     pub(super) fn start_bulk_operation(&mut self, queue: QueueId, task: Task) -> Outcome {
         let is_busy = self.management.bulk_operations_in_progress() >= BULK_OPERATIONS_MAX;
-        let (id, is_change, start) = match &task {
-            Task::Change(change) => (change.id(), true, ListPosition::default()),
-            Task::List(it) if it.of_scheduled => {
-                (None, false, ListPosition::Scheduled(0, MessageId(0)))
-            }
-            Task::List(_) => (None, false, ListPosition::default()),
+        let (id, is_change) = match &task {
+            Task::Change(change) => (change.id(), true),
+            Task::List(_) => (None, false),
         };
         // A change must not stop halfway for this reason.
         if is_busy && is_change && id.is_none() {
             return Err(busy());
         }
+        let mut cursor = self.cursor_for(queue, &task).stopping_at_gate();
+        cursor.end_at(self.router.store.last_id());
         let mut bulk = BulkOperation {
             from: self.from,
             queue,
             task,
-            step: Step::Memory(start),
-            last: self.router.store.last_id(),
-            visited: OrderedSet::new(),
-        };
-        bulk.step = match bulk.position() {
-            Some(ScanPosition::Unpaged(id)) => Step::Unpaged(MessageId(id.0.saturating_sub(1))),
-            Some(ScanPosition::Paged(page, index)) => {
-                Step::Pages(self.management.body_reads.place_of(page, index), 0)
-            }
-            None => bulk.step,
+            cursor,
+            is_at_end: false,
         };
         let of = self.router.store.queue(queue);
-        match id {
-            Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
-                bulk.visit(&mut self.router, self.flow, id, self.turn);
-                bulk.step = Step::Done;
-            }
-            Some(_) => bulk.step = Step::Pages(Place::default(), 0),
-            None => bulk.scan_memory(&mut self.router, self.flow, self.turn),
+        if let Some(id) = id.filter(|id| of.is_some_and(|queue| queue.entry(*id).is_some())) {
+            bulk.visit(&mut self.router, self.flow, id, self.turn);
+            bulk.is_at_end = true;
         }
-        let has_seen_memory = !matches!(bulk.step, Step::Memory(_) | Step::Unpaged(_));
-        let has_ended = bulk.is_done()
-            || has_seen_memory && !has_paged_backlog(self.router.store.state(), queue);
-        if has_ended && bulk.wanted_read().is_none() {
-            let (outcome, is_truncated) =
-                finish_bulk_operation(self.router.store.state(), bulk, self.turn);
+        // The cursor asks for a page read again when the operation continues.
+        bulk.advance(&mut self.router, self.flow, self.turn);
+        if bulk.is_done() && bulk.wanted_read().is_none() {
+            let (outcome, is_truncated) = finish_bulk_operation(self.router.store, bulk, self.turn);
             self.is_truncated = is_truncated;
             return outcome;
         }
@@ -225,9 +222,34 @@ impl Call<'_, '_> {
         self.deferred = Some(bulk);
         Ok(Json::Null)
     }
+
+    fn cursor_for(&self, id: QueueId, task: &Task) -> Cursor {
+        match (task, self.router.store.queue(id)) {
+            (Task::List(listing), Some(queue)) => match listing.position {
+                None => Cursor::listing(queue, listing.of_scheduled),
+                Some(ScanPosition::Unpaged(first)) => Cursor::unpaged_first(id, first),
+                Some(ScanPosition::Paged(page, index)) => Cursor::pages_of_queue(id)
+                    .starting_at(self.management.body_reads.place_of(page, index)),
+            },
+            (Task::Change(change), Some(queue)) if change.id().is_none() => {
+                Cursor::listing(queue, false)
+            }
+            // An id finds a message in memory without a walk.
+            _ => Cursor::pages_of_queue(id),
+        }
+    }
 }
 
 impl Management {
+    /// Lets the bulk operations that wait for this read continue.
+    pub(crate) fn page_read(&mut self, read: PageRead<'_>) {
+        let waiting = self.awaiting_read.remove(&(read.page, read.offset));
+        for mut pending in waiting.unwrap_or_default() {
+            pending.bulk.cursor.end_read(read);
+            self.bulk_operations.push_back(pending);
+        }
+    }
+
     /// Continues the oldest bulk operation by one portion, and replies if it has ended.
     pub(crate) fn continue_bulk_operation(
         &mut self,
@@ -241,18 +263,23 @@ impl Management {
             return;
         };
         let bulk = &mut pending.bulk;
-        match bulk.step {
-            _ if bulk.is_done() => {}
-            Step::Memory(_) => bulk.scan_memory(router, flow, turn),
-            Step::Unpaged(after) => bulk.scan_unpaged(router.store.state(), after),
-            Step::Pages(place, at_least) => {
-                if let Some(part) = bulk.scan_pages(router, flow, depager, place, at_least, turn) {
-                    let awaiting_read = &mut self.awaiting_read;
-                    return awaiting_read.entry(part).or_default().push(pending);
-                }
+        if let Some((place, at_least)) = bulk.advance(router, flow, turn) {
+            depager.request_read(
+                router.store.state(),
+                Reader::BulkOperation,
+                place,
+                at_least.max(CHUNK),
+                turn,
+            );
+            bulk.cursor.begin_read();
+            if bulk.is_scan() {
+                self.body_reads.note_chunk(place);
             }
-            Step::AfterPages(after) => bulk.scan_after_pages(router, flow, after, turn),
-            Step::Done => {}
+            return self
+                .awaiting_read
+                .entry((place.page, place.offset))
+                .or_default()
+                .push(pending);
         }
         if !pending.bulk.is_done() {
             self.bulk_operations.push_back(pending);
@@ -262,8 +289,7 @@ impl Management {
             return;
         };
         let from = pending.bulk.from;
-        let (outcome, is_truncated) =
-            finish_bulk_operation(router.store.state(), pending.bulk, turn);
+        let (outcome, is_truncated) = finish_bulk_operation(router.store, pending.bulk, turn);
         if reply_waits(router.store.gate(), pending.is_change) {
             router.store.wait_for_everything(from, turn);
         }
@@ -273,16 +299,21 @@ impl Management {
     }
 }
 
-/// The result, and whether it is truncated.
+/// The result, and whether a limit or an unreadable page has left messages out.
 fn finish_bulk_operation(
-    state: &State,
+    store: &mut Store,
     bulk: BulkOperation,
     turn: &mut Turn<'_>,
 ) -> (Outcome, bool) {
+    let unreadable = bulk.cursor.unreadable();
+    report_skipped(store, bulk.queue, unreadable, turn);
     match bulk.task {
-        Task::Change(change) => (end_change(state, bulk.queue, change, turn), false),
+        Task::Change(change) => (
+            end_change(store.state(), bulk.queue, change, turn),
+            unreadable > 0,
+        ),
         Task::List(listing) => {
-            let is_truncated = listing.is_truncated();
+            let is_truncated = listing.is_truncated() || unreadable > 0;
             (listing.result(turn.now.wall), is_truncated)
         }
     }

@@ -11,15 +11,14 @@ use smallvec::SmallVec;
 
 use super::target::history_address;
 use super::{Item, branches, duplicates, moved, sessions};
-use crate::address::page::Stage;
 use crate::journal::file::FIRST_HISTORY_PAGE;
-use crate::journal::page::Entries;
 use crate::journal::record::merged::Progress;
 use crate::journal::record::{
-    DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, LastAddress,
-    MessageRecord, PagePlace, PagedRecord, Record, Route,
+    DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, MessageRecord,
+    PagePlace, PagedRecord, Record, Route,
 };
 use crate::queue::Queue;
+use crate::queue::cursor::{Cursor, Found, Next, PageRead};
 use crate::state::State;
 
 /// The maximum number of message ids in one [`Item::Left`].
@@ -47,6 +46,8 @@ pub struct MergeSource {
     pages: VecDeque<PageId>,
     /// The paged messages that come with their queues, and so enter a history of the target.
     paged: OrderedSet<MessageId>,
+    /// The position in the current page.
+    cursor: Option<Cursor>,
     /// The page, offset and length of the next read.
     reading: Option<(PageId, u64, u32)>,
     rest: bool,
@@ -147,6 +148,7 @@ impl MergeSource {
             acknowledged: branches::acknowledged(state, highest_id),
             pages,
             paged: OrderedSet::new(),
+            cursor: None,
             reading: None,
             rest: true,
             has_forwarded: duplicates::has_forwarded(state, highest_id),
@@ -167,7 +169,7 @@ impl MergeSource {
         }
     }
 
-    /// How many messages or parts of pages were skipped because they could not be read.
+    /// How many paged messages were skipped because they could not be read.
     pub fn left_out(&self) -> u64 {
         self.left_out
     }
@@ -193,8 +195,10 @@ impl MergeSource {
                 return MergeAction::Give(branches::still_in_doubt(state, self.highest_id));
             } else if let Some(id) = self.messages.pop_front() {
                 self.add_logged(id, state);
+            } else if let Some(cursor) = self.cursor.take() {
+                self.continue_page(cursor, state);
             } else if let Some(page) = self.pages.pop_front() {
-                self.open(page, state);
+                self.cursor = Some(Cursor::page(page, None));
             } else if std::mem::take(&mut self.rest) {
                 self.add_rest(state);
             } else {
@@ -270,48 +274,46 @@ impl MergeSource {
         }
     }
 
-    fn open(&mut self, id: PageId, state: &State) {
-        let Some(page) = state.pages().get(id) else {
-            return;
-        };
-        if page.stage == Stage::Sealed {
-            self.reading = Some((id, 0, CHUNK));
-            return;
+    /// Examines the next message of a page, and keeps the cursor unless the page has ended.
+    fn continue_page(&mut self, mut cursor: Cursor, state: &State) {
+        match cursor.next(None, state.pages(), None) {
+            Next::Message(Found {
+                message,
+                place: Some(place),
+                ..
+            }) => {
+                let routes = SmallVec::new();
+                self.add_paged(place, MessageRecord { message, routes }, state);
+            }
+            Next::Read(place, at_least) => {
+                let length = u32::try_from(at_least).unwrap_or(u32::MAX).max(CHUNK);
+                self.reading = Some((place.page, place.offset, length));
+                cursor.begin_read();
+            }
+            Next::End => {
+                self.left_out += cursor.unreadable();
+                return;
+            }
+            Next::Message(_) | Next::Skipped | Next::Waiting => {}
         }
-        // The journal holds all messages of an unsealed page, and recovery has loaded them.
-        for unwritten in &page.unwritten {
-            self.add_paged(id, unwritten.index, unwritten.record.clone(), state);
-        }
+        self.cursor = Some(cursor);
     }
 
     /// Takes the result of a [`MergeAction::Read`]; `None` if the read failed.
     pub fn read(&mut self, bytes: Option<&Bytes>, state: &State) {
-        let Some((id, offset, length)) = self.reading.take() else {
+        let Some(((page, offset, length), cursor)) = self.reading.take().zip(self.cursor.as_mut())
+        else {
             return;
         };
-        let (Some(bytes), Some(page)) = (bytes, state.pages().get(id)) else {
-            self.left_out += 1;
-            return;
-        };
-        let is_last = offset + bytes.len() as u64 >= page.written || bytes.len() < length as usize;
-        let mut entries = Entries::new(id, offset, bytes, is_last);
-        let mut texts = LastAddress::default();
-        let mut found = Vec::new();
-        for entry in entries.by_ref() {
-            match entry.decode(&mut texts) {
-                Some(record) => found.push((entry.index, record)),
-                None => self.left_out += 1,
-            }
-        }
-        self.left_out += entries.damaged().len() as u64;
-        let resume = entries.resume();
-        for (index, record) in found {
-            self.add_paged(id, index, record, state);
-        }
-        if !is_last {
-            let at_least = u32::try_from(resume.at_least).unwrap_or(u32::MAX);
-            self.reading = Some((id, resume.offset, CHUNK.max(at_least)));
-        }
+        let bytes = &bytes.cloned().unwrap_or_default();
+        let written = state.pages().get(page).map_or(0, |it| it.written);
+        let is_cut_short = (bytes.len() as u64) < written.saturating_sub(offset).min(length.into());
+        cursor.end_read(PageRead {
+            page,
+            offset,
+            bytes,
+            is_cut_short,
+        });
     }
 
     /// Whether a message that only this broker has enters the target's history with its queues.
@@ -334,8 +336,8 @@ impl MergeSource {
     }
 
     /// Queues a paged message that the target lacks: if it is still on a queue, or only in a history.
-    fn add_paged(&mut self, id: PageId, index: u32, record: MessageRecord, state: &State) {
-        let place = PagePlace { page: id, index };
+    fn add_paged(&mut self, place: PagePlace, record: MessageRecord, state: &State) {
+        let PagePlace { page: id, index } = place;
         let is_known = self.known.place.is_some_and(|known| place <= known);
         let Some(page) = state.pages().get(id) else {
             return;
@@ -352,10 +354,7 @@ impl MergeSource {
             };
             if !is_known && !self.is_queued(&record.message, state) {
                 self.name_if_forwarded(&record, state);
-                let content = EntryContent::Own(MessageRecord {
-                    routes: SmallVec::new(),
-                    ..record
-                });
+                let content = EntryContent::Own(record);
                 let entry = HistoryRecord::Entry(HistoryEntry { at, content });
                 self.ready.push_back(Item::Record(Record::History(entry)));
             }

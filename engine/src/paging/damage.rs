@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Unreadable pages: their messages are reported as lost, and their files are kept.
 
+use std::time::Duration;
+
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::ordered::OrderedSet;
 
@@ -16,6 +18,9 @@ use crate::queue_operation::remove::remove_paged;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
+
+/// The shortest time between two warnings of [`report_skipped`] for one queue. Monitoring may list a queue every second.
+const SKIPPED_PERIOD: Duration = Duration::from_secs(60);
 
 impl Depager {
     /// Takes the page in which an intact entry of an unknown format was read. The broker must stop, or it would lose
@@ -90,6 +95,18 @@ pub(super) fn report_lost(
         );
     }
     store.commit(None, &unit, false, turn);
+}
+
+/// Logs that a browser or a management operation has skipped `count` unreadable messages, if any. The messages stay on the queue.
+pub(crate) fn report_skipped(store: &mut Store, id: QueueId, count: u64, turn: &mut Turn<'_>) {
+    if count > 0
+        && let Some(queue) = store.queue_mut(id)
+        && queue.take_unreadable_warning(turn.now.monotonic, SKIPPED_PERIOD)
+    {
+        let queue = queue.name().clone();
+        turn.notices
+            .push(Notice::UnreadableSkipped { queue, count });
+    }
 }
 
 fn log_damage(

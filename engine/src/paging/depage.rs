@@ -327,7 +327,7 @@ fn begin_due_read(store: &mut Store, id: QueueId, page: PageId, wall: u64) -> Pl
 }
 
 /// The first position at or after `from` in a page that has visible messages and pending ones for the queue.
-pub(crate) fn next_place(state: &State, id: QueueId, from: Place) -> Option<Place> {
+pub(super) fn next_place(state: &State, id: QueueId, from: Place) -> Option<Place> {
     let address = state.queues().get(id)?.address_id();
     for (page_id, page) in state.pages().after(address, from.page) {
         let index = if page_id == from.page { from.index } else { 0 };

@@ -8,33 +8,29 @@ use std::sync::Arc;
 
 use hind_model::command::{ConsumerOpen, Credit};
 use hind_model::event::{Delivery, Event};
-use hind_model::id::{ConnectionId, DeliveryId, MessageId, SessionId};
+use hind_model::id::{ConnectionId, DeliveryId, QueueId, SessionId};
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
-use super::message_index::{INDEXED_AFTER, ReadyMessages};
-use super::page_cursor::Place as InPage;
+use super::cursor::{Cursor, Found, Next};
+use super::message_index::INDEXED_AFTER;
 use super::role_filter::RoleFilter;
-use super::{Entry, Place, Queue};
+use super::scan::charge_selector;
+use super::{Place, Queue};
+use crate::address::pages::Pages;
 use crate::keys::ConsumerKey;
 use crate::selector_index::Term;
 
-/// The most messages that one browser examines before the next one runs.
-const PORTION: usize = 2_048;
-
 /// A browser of one queue.
 ///
-/// *Invariant*: it is `busy` exactly if it is queued to run or a page read for it is in progress.
+/// *Invariant*: the browser is `busy` exactly if it is queued to run or a page read for it is in progress.
 #[derive(Debug)]
 pub(crate) struct Browser {
     /// The session that owns the browser.
     pub session: SessionId,
     /// The remaining credit.
     pub credit: Credit,
-    /// The read position in the pages.
-    page: InPage,
-    /// The minimum length of the next read, so that it contains a whole message.
-    at_least: u64,
+    pub cursor: Cursor,
     busy: bool,
     /// Whether the client has been notified that the browser is open.
     active: bool,
@@ -42,12 +38,13 @@ pub(crate) struct Browser {
     terms: Box<[Term]>,
     roles: Option<Box<RoleFilter>>,
     no_local: bool,
-    /// Per priority level: every message up to this id has been examined.
-    seen: [MessageId; 10],
+    /// How many messages in a row the browser has not received.
+    rejected: usize,
 }
 
 impl Browser {
     pub(crate) fn new(
+        queue: QueueId,
         open: &ConsumerOpen,
         selector: Option<Selector>,
         roles: Option<Box<RoleFilter>>,
@@ -55,15 +52,14 @@ impl Browser {
         Self {
             session: open.session,
             credit: open.credit,
-            page: InPage::default(),
-            at_least: 0,
+            cursor: Cursor::browsing(queue),
             busy: false,
             active: false,
             terms: Term::all_of(selector.as_ref()),
             selector,
             roles,
             no_local: open.no_local,
-            seen: Default::default(),
+            rejected: 0,
         }
     }
 
@@ -89,40 +85,40 @@ impl Browser {
         self.busy = false;
     }
 
-    /// The read position in the pages.
-    pub(crate) fn position(&self) -> InPage {
-        self.page
-    }
-
-    /// Makes the browser wait for a page read at `place`. Returns the minimum length of that read.
-    pub(crate) fn begin_read(&mut self, place: InPage) -> u64 {
-        self.busy = true;
-        self.page = place;
-        self.at_least
-    }
-
-    /// Ends a page read at `to`. The next one must be `at_least` bytes long.
-    pub(crate) fn end_read(&mut self, to: InPage, at_least: u64) {
-        self.page = to;
-        self.at_least = at_least;
-        self.busy = false;
-    }
-
-    /// Marks a message from `origin` as examined, and returns whether the browser is to receive it.
-    pub(crate) fn examine(
+    /// Examines the next message, and returns it if the browser on connection `own` is to receive it.
+    pub(crate) fn next(
         &mut self,
-        message: &Message,
-        origin: ConnectionId,
+        queue: &Queue,
+        pages: &Pages,
         own: ConnectionId,
         wall: u64,
-    ) -> bool {
-        let seen = &mut self.seen[usize::from(message.priority.min(9))];
-        let is_new = message.id > *seen;
-        *seen = message.id.max(*seen);
-        let is_own = self.no_local && origin == own;
-        let selected = self.selector.as_ref().is_none_or(|it| it.matches(message))
-            && self.roles.as_ref().is_none_or(|it| it.permits(message));
-        is_new && !is_own && !message.is_expired(wall) && selected
+    ) -> Next {
+        let selects = |message: &Message| {
+            !message.is_expired(wall)
+                && self.selector.as_ref().is_none_or(|it| it.matches(message))
+                && self.roles.as_ref().is_none_or(|it| it.permits(message))
+        };
+        let next = self.cursor.next(Some(queue), pages, Some(&selects));
+        self.rejected += 1;
+        if let Next::Message(found) = &next {
+            if origin_if_deliverable(queue, pages, found, wall)
+                .is_none_or(|it| self.no_local && it == own)
+            {
+                return Next::Skipped;
+            }
+            self.rejected = 0;
+        }
+        next
+    }
+
+    /// Takes the work of [`Browser::next`] from `budget`. After many rejected messages, skips more by the queue's index.
+    pub(crate) fn charge_and_skip(&mut self, queue: &mut Queue, budget: &mut usize) {
+        *budget -= 1;
+        charge_selector(self.selector.as_ref(), budget);
+        if self.rejected > INDEXED_AFTER && !self.terms.is_empty() {
+            self.rejected = 0;
+            self.cursor.skip_by_index(queue, &self.terms, budget);
+        }
     }
 
     /// Charges the browser's credit, and returns the delivery event.
@@ -143,87 +139,35 @@ impl Browser {
     }
 }
 
-/// Why a browser stopped reading the messages in memory.
-pub(crate) enum BrowseEnd {
-    /// It has examined all of them.
-    EndOfQueue,
-    /// It has no credit left.
-    NoCredit,
-    /// It has used up its batch or the turn's budget.
-    BudgetSpent,
+/// The connection that has sent a message; `None` if the message is with a consumer, or is not due.
+fn origin_if_deliverable(
+    queue: &Queue,
+    pages: &Pages,
+    found: &Found,
+    wall: u64,
+) -> Option<ConnectionId> {
+    if let Some(entry) = queue.entry(found.message.id) {
+        let is_deliverable = match entry.place {
+            Place::Ready | Place::Ahead => true,
+            Place::Held => entry.paged.is_none() && entry.scheduled <= wall,
+            Place::Scheduled | Place::Delivering => false,
+        };
+        return is_deliverable.then_some(entry.origin);
+    }
+    let place = found.place?;
+    let page = pages.get(place.page)?;
+    let mark = page.share(queue.id())?.marks.get(&place.index);
+    mark.is_none_or(|it| it.scheduled <= wall)
+        .then(|| page.origins.of(place.index))
 }
 
 impl Queue {
-    /// Delivers the ready messages that a browser has not examined: highest priority first, then oldest first.
-    pub(crate) fn browse(
-        &mut self,
-        key: ConsumerKey,
-        wall: u64,
-        events: &mut Vec<(ConnectionId, Event)>,
-        budget: &mut usize,
-    ) -> BrowseEnd {
-        let Some(browser) = self.browsers.get_mut(&key) else {
-            return BrowseEnd::NoCredit;
-        };
-        let mut portion = PORTION;
-        for level in (0..10).rev() {
-            let mut rejected = 0;
-            while let Some(id) = self.ready.after(level, browser.seen[level]).next() {
-                if !browser.credit.is_left() {
-                    return BrowseEnd::NoCredit;
-                }
-                if portion == 0 || *budget == 0 {
-                    return BrowseEnd::BudgetSpent;
-                }
-                (portion, *budget) = (portion - 1, *budget - 1);
-                let entry = self.entries.get(id).expect("ready ids have entries");
-                if browser.examine(&entry.message, entry.origin, key.0, wall) {
-                    events.push(browser.deliver(key, entry.message.clone()));
-                    rejected = 0;
-                } else {
-                    rejected += 1;
-                }
-                super::scan::charge_selector(browser.selector.as_ref(), budget);
-                if rejected > INDEXED_AFTER && !browser.terms.is_empty() {
-                    let index = self.message_index.get_or_insert_default();
-                    let (ready, seen) = (
-                        ReadyMessages {
-                            ids: &self.ready,
-                            entries: &self.entries,
-                        },
-                        &mut browser.seen[level],
-                    );
-                    (*seen, rejected) =
-                        (index.skip(ready, &browser.terms, level, *seen, budget), 0);
-                }
-            }
-        }
-        BrowseEnd::EndOfQueue
+    /// Takes a browser out, so that it can walk the queue. [`Queue::put_browser`] returns it.
+    pub(crate) fn take_browser(&mut self, key: ConsumerKey) -> Option<Browser> {
+        self.browsers.remove(&key)
     }
 
-    /// Delivers the messages before `up_to` that are held behind pages. Returns whether the browser has credit left.
-    pub(crate) fn browse_behind_pages(
-        &mut self,
-        key: ConsumerKey,
-        up_to: MessageId,
-        wall: u64,
-        events: &mut Vec<(ConnectionId, Event)>,
-    ) -> bool {
-        let Some(browser) = self.browsers.get_mut(&key) else {
-            return false;
-        };
-        for id in self.cursor.after.range(..up_to) {
-            if !browser.credit.is_left() {
-                return false;
-            }
-            let entry = self.entries.get(*id);
-            let is_due = |entry: &&Entry| entry.place == Place::Held && entry.scheduled <= wall;
-            if let Some(entry) = entry.filter(is_due)
-                && browser.examine(&entry.message, entry.origin, key.0, wall)
-            {
-                events.push(browser.deliver(key, entry.message.clone()));
-            }
-        }
-        browser.credit.is_left()
+    pub(crate) fn put_browser(&mut self, key: ConsumerKey, browser: Browser) {
+        self.browsers.insert(key, browser);
     }
 }

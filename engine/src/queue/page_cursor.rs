@@ -73,6 +73,8 @@ pub struct PageCursor {
     pub after: BTreeSet<MessageId>,
     /// When it was last logged that depaging waits for acknowledgements.
     pub(crate) held_warned: Option<Instant>,
+    /// When it was last logged that a browser or an operation has skipped unreadable messages.
+    pub(crate) unreadable_warned: Option<Instant>,
     /// The minimum length of the next read, so that it contains a whole message.
     pub(crate) at_least: u64,
     pub(crate) parts: DueParts,

@@ -104,6 +104,18 @@ impl Queue {
         is_restarted
     }
 
+    /// Whether to warn now that unreadable messages were skipped: at most once in `period`.
+    pub(crate) fn take_unreadable_warning(&mut self, now: Instant, period: Duration) -> bool {
+        let is_due = self
+            .cursor
+            .unreadable_warned
+            .is_none_or(|at| now.since(at) >= period);
+        if is_due {
+            self.cursor.unreadable_warned = Some(now);
+        }
+        is_due
+    }
+
     /// Whether to warn now that a consumer starves while depaged messages fill the window: at most once in `period`.
     pub(crate) fn take_starvation_warning(&mut self, now: Instant, period: Duration) -> bool {
         let is_recent = self

@@ -173,6 +173,10 @@ impl Announcer {
             Notice::RemoteQueueIgnored { node_id, queue, why } => messages::REMOTE_QUEUE_IGNORED.line(format!(
                 "Queue {queue} of cluster node {node_id} gets no messages from this broker: {why} (logged once per connection)"
             )),
+            Notice::UnreadableSkipped { queue, count } => messages::UNREADABLE_SKIPPED.line(format!(
+                "A browser or management operation skipped {count} messages of queue {queue}, because their page file is damaged \
+                 or cannot be read. The result is incomplete; check the disk and try again (logged once a minute per queue)"
+            )),
             Notice::MessagesNotMoved {
                 queue,
                 count,

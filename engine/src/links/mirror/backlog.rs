@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Gives a new mirror the messages that were there before it: address by address, and within one in the order of their ids.
 //!
-//! The pass follows an address until it has caught up with its producers; from then on routing makes the events. It pauses
+//! The pass follows an address until it has caught up with its producers; from then on routing makes the events. The pass pauses
 //! while the mirror's queue is long, so a backlog is not stored twice while the target is down.
 
 use std::collections::VecDeque;
@@ -12,11 +12,12 @@ use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
 use hind_model::site::mirror::{MirrorId, Traits};
 
-use super::reader::{Found, PageReader, Read, Step, is_pending};
-use crate::address::pages::Page;
+use super::reader::{Paged, Portion, Read, next_portion};
 use crate::links::mirror::source::progress_record;
 use crate::paging::Depager;
 use crate::queue::Queue;
+use crate::queue::cursor::Cursor;
+use crate::queue::page_cursor::Place;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::mirror::{To, repetition, send_event};
@@ -30,8 +31,8 @@ pub(super) const WINDOW: u64 = 4_096;
 /// The position of a pass within the pages of its address.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
-    reader: Option<PageReader>,
-    read: VecDeque<Found>,
+    reader: Option<Cursor>,
+    read: VecDeque<Paged>,
 }
 
 /// What comes next on an address.
@@ -44,13 +45,13 @@ enum Next {
 
 impl Backlog {
     pub fn complete(&mut self, read: Read<'_>) {
-        self.reader.iter_mut().for_each(|it| it.complete(read));
+        self.reader.iter_mut().for_each(|it| _ = it.end_read(read));
     }
 
     /// Whether [`Backlog::advance`] would make progress.
     pub fn is_ready(&self, store: &Store, source: &Source) -> bool {
         source.backlog.is_some()
-            && !self.reader.as_ref().is_some_and(PageReader::is_waiting)
+            && !self.reader.as_ref().is_some_and(Cursor::is_waiting)
             && store.message_count(source.queue) < WINDOW
     }
 
@@ -139,7 +140,7 @@ impl Backlog {
         let in_memory = queues().filter_map(|it| it.entries_after(after).next());
         let in_memory = in_memory.min_by_key(|(id, _)| *id).map(|(_, entry)| entry);
         let is_older =
-            |it: &mut Found| in_memory.is_none_or(|entry| it.message.id <= entry.message.id);
+            |it: &mut Paged| in_memory.is_none_or(|entry| it.message.id <= entry.message.id);
         let (message, place) = match (self.read.pop_front_if(is_older), in_memory) {
             (Some(found), _) => (found.message, Some(found.place)),
             (None, Some(entry)) => (Arc::clone(&entry.message), entry.paged),
@@ -148,7 +149,7 @@ impl Backlog {
         let page = place.and_then(|it| Some((store.page(it.page)?, it.index)));
         let holders = queues().filter(|it| {
             it.entry(message.id).is_some()
-                || page.is_some_and(|(page, index)| is_pending(page, it.id(), index))
+                || page.is_some_and(|(page, index)| page.is_pending(it.id(), index))
         });
         let holders = holders.map(|it| it.id()).collect();
         Next::Message(message, holders)
@@ -163,36 +164,25 @@ impl Backlog {
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) -> bool {
+        let cursor = self.reader.get_or_insert_with(|| {
+            // After a restart, the pages before that of the last message are done.
+            let pages = store.pages().after(address, PageId(0));
+            let begun = pages.take_while(|(_, it)| it.first <= after).last();
+            let page = begun.map_or(PageId(0), |(id, _)| id);
+            Cursor::pages_of_address(address).starting_at(Place {
+                page,
+                ..Place::default()
+            })
+        });
         while self.read.is_empty() {
             if store.is_exhausted() {
                 return false;
             }
-            let wanted =
-                |page: &Page, index| page.shares().any(|(_, it)| it.pending.contains(index));
-            let step = (self.reader.as_mut()).map(|it| it.next(store, depager, wanted, turn));
-            let next = match step {
-                Some(Step::Waiting) => return false,
-                Some(Step::Messages(found)) => {
-                    self.read
-                        .extend(found.into_iter().filter(|it| it.message.id > after));
-                    continue;
-                }
-                Some(Step::End) => {
-                    let from = self.reader.as_ref().map_or(0, |it| it.page().0 + 1);
-                    store.pages().after(address, PageId(from)).next()
-                }
-                // After a restart, the pages before that of the last message are done.
-                None => {
-                    let pages = || store.pages().after(address, PageId(0));
-                    pages()
-                        .take_while(|(_, it)| it.first <= after)
-                        .last()
-                        .or_else(|| pages().next())
-                }
-            };
-            match next {
-                Some((page, _)) => self.reader = Some(PageReader::at(page, 0, 0)),
-                None => break,
+            let newer = |found| Paged::of(found).filter(|it| it.message.id > after);
+            match next_portion(cursor, store, depager, newer, turn) {
+                Portion::Messages(found) => self.read.extend(found),
+                Portion::Waiting => return false,
+                Portion::End => break,
             }
         }
         true

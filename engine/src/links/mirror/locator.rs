@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Finds a paged message by its identity.
 //!
-//! The [spans](crate::store::mirror_spans) name the page. That is read only as far as the message, and the messages that were
+//! The [spans](crate::store::mirror_spans) name the page. The page is read only as far as the message, and the messages that were
 //! passed are indexed. So acknowledgements in any order read each page once, and those in order need memory for one chunk.
 
 use std::sync::Arc;
@@ -11,9 +11,11 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::MirrorId;
 
-use super::reader::{Found, PageReader, Read, Step, is_pending};
+use super::reader::{Paged, Portion, Read, next_portion};
 use crate::journal::record::PagePlace;
 use crate::paging::Depager;
+use crate::queue::cursor::Cursor;
+use crate::queue::page_cursor::Place;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -24,7 +26,7 @@ const INDICES_MAX: usize = 16_384;
 /// The outcome of a search.
 #[derive(Debug)]
 pub(super) enum Located {
-    /// Its id here, its place, and the message if that was asked for.
+    /// The message's id here, its place, and the message if that was asked for.
     At(MessageId, PagePlace, Option<Arc<Message>>),
     /// Search again after the next read.
     Reading,
@@ -37,11 +39,11 @@ type IndexKey = (PageId, QueueId);
 /// Why a message is searched.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Purpose {
-    /// It is about to leave its queue, and so leaves the index.
+    /// The message is about to leave its queue, and so leaves the index.
     Remove,
     /// The same, and the result has the message.
     Expire,
-    /// It may stay.
+    /// The message may stay.
     Look,
 }
 
@@ -53,7 +55,7 @@ pub(super) struct Locator {
     indices: OrderedMap<IndexKey, Index>,
     messages: usize,
     /// The latest chunk whose messages were needed themselves.
-    loaded: Vec<Found>,
+    loaded: Vec<Paged>,
     /// The queue and the id of a search that waits for a read, and its page. The indices of the earlier pages may be evicted by then.
     waiting: Option<(QueueId, u64, PageId)>,
 }
@@ -61,9 +63,9 @@ pub(super) struct Locator {
 /// The messages before the reader's position that were on one queue.
 #[derive(Debug)]
 struct Index {
-    reader: PageReader,
+    reader: Cursor,
     /// Reads an indexed message again.
-    loader: Option<PageReader>,
+    loader: Option<Cursor>,
     /// By their id at their origin, and their index in the page.
     messages: OrderedMap<(u64, u32), Indexed>,
 }
@@ -77,12 +79,12 @@ struct Indexed {
 
 impl Index {
     fn is_waiting(&self) -> bool {
-        self.reader.is_waiting() || self.loader.as_ref().is_some_and(PageReader::is_waiting)
+        self.reader.is_waiting() || self.loader.as_ref().is_some_and(Cursor::is_waiting)
     }
 
-    fn add(&mut self, found: &[Found], node: &Arc<str>) {
+    fn add(&mut self, found: &[Paged], node: &Arc<str>) {
         let mut origin = Arc::clone(node);
-        for Found {
+        for Paged {
             place,
             offset,
             message,
@@ -105,14 +107,14 @@ impl Index {
 
 impl Locator {
     pub fn complete(&mut self, read: Read<'_>) {
-        let ((page, _), _) = read;
+        let page = read.page;
         let of_page = self
             .indices
             .range((page, QueueId(0))..=(page, QueueId(u64::MAX)));
         for key in Vec::from_iter(of_page.map(|(key, _)| *key)) {
             if let Some(index) = self.indices.get_mut(&key) {
-                index.reader.complete(read);
-                index.loader.iter_mut().for_each(|it| it.complete(read));
+                index.reader.end_read(read);
+                index.loader.iter_mut().for_each(|it| _ = it.end_read(read));
             }
         }
     }
@@ -182,20 +184,19 @@ impl Locator {
         turn: &mut Turn<'_>,
     ) -> Located {
         let index = self.indices.entry((page, queue)).or_insert_with(|| Index {
-            reader: PageReader::at(page, 0, 0),
+            reader: Cursor::page(page, Some(queue)),
             loader: None,
             messages: OrderedMap::new(),
         });
         let loads = purpose == Purpose::Expire;
-        let is_wanted = |page: &_, index| is_pending(page, queue, index);
         loop {
             let mut known = index.messages.range((wanted.id, 0)..=(wanted.id, u32::MAX));
             let known = known.find(|(_, it)| *it.origin == *wanted.origin);
             let Some((key, id, offset)) = known.map(|(key, it)| (*key, it.id, it.offset)) else {
-                match index.reader.next(store, depager, is_wanted, turn) {
-                    Step::Waiting => return Located::Reading,
-                    Step::End => return Located::Nowhere,
-                    Step::Messages(found) => {
+                match next_portion(&mut index.reader, store, depager, Paged::of, turn) {
+                    Portion::Waiting => return Located::Reading,
+                    Portion::End => return Located::Nowhere,
+                    Portion::Messages(found) => {
                         self.messages += found.len();
                         index.add(&found, store.node_id());
                         self.loaded = if loads { found } else { Vec::new() };
@@ -206,23 +207,29 @@ impl Locator {
             let place = PagePlace { page, index: key.1 };
             let is_there = store
                 .page(page)
-                .is_some_and(|it| is_wanted(it, place.index));
+                .is_some_and(|it| it.is_pending(queue, place.index));
             let loaded = self.loaded.binary_search_by_key(&place, |it| it.place).ok();
             let message = loaded.map(|at| Arc::clone(&self.loaded[at].message));
             if is_there && loads && message.is_none() {
-                let loader = index
-                    .loader
-                    .get_or_insert_with(|| PageReader::at(page, place.index, offset));
-                match loader.next(store, depager, is_wanted, turn) {
-                    Step::Waiting => return Located::Reading,
-                    Step::Messages(found) => {
+                let loader = index.loader.get_or_insert_with(|| {
+                    Cursor::page(page, Some(queue)).starting_at(Place {
+                        page,
+                        index: place.index,
+                        offset,
+                    })
+                });
+                match next_portion(loader, store, depager, Paged::of, turn) {
+                    Portion::Waiting => return Located::Reading,
+                    Portion::Messages(found)
+                        if loader.unreadable() == 0 || found.iter().any(|it| it.place == place) =>
+                    {
                         // Without any, the message is longer than the chunk.
                         index.loader.take_if(|_| !found.is_empty());
                         self.loaded = found;
                         continue;
                     }
-                    // It cannot be read any more.
-                    Step::End => index.loader = None,
+                    // The message cannot be read any more.
+                    Portion::Messages(_) | Portion::End => index.loader = None,
                 }
             }
             if !is_there || purpose != Purpose::Look {

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Purges the pages of a mirrored queue message by message, because the target must be told of each.
 
-use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::id::{MessageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
-use super::reader::{Found, PageReader, Read, Step, is_pending};
+use super::reader::{Paged, Portion, Read, next_portion};
 use crate::keys::QueuedMessage;
 use crate::paging::Depager;
 use crate::queue::Place;
+use crate::queue::cursor::Cursor;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
@@ -15,11 +16,13 @@ use crate::turn::{Turn, Unit};
 /// The purge that is under way, of those in [`MirrorWatch::purges`](crate::store::mirrors::MirrorWatch::purges): its
 /// queue, its last message and its position.
 #[derive(Debug, Default)]
-pub(super) struct Purge(Option<(QueueId, MessageId, PageReader)>);
+pub(super) struct Purge(Option<(QueueId, MessageId, Cursor)>);
 
 impl Purge {
     pub fn complete(&mut self, read: Read<'_>) {
-        self.0.iter_mut().for_each(|(_, _, it)| it.complete(read));
+        self.0
+            .iter_mut()
+            .for_each(|(_, _, it)| _ = it.end_read(read));
     }
 
     pub fn is_ready(&self, store: &Store) -> bool {
@@ -30,14 +33,14 @@ impl Purge {
     fn remove<'a>(
         store: &mut Store,
         queue: QueueId,
-        found: impl Iterator<Item = &'a Found>,
+        found: impl Iterator<Item = &'a Paged>,
         turn: &mut Turn<'_>,
     ) {
         let Some(&(_, fate)) = store.mirrors().purges.get(&queue) else {
             return;
         };
         let mut unit = Unit::new();
-        for Found { place, message, .. } in found {
+        for Paged { place, message, .. } in found {
             let entry = store.queue(queue).and_then(|it| it.entry(message.id));
             match entry.map(|it| it.place) {
                 Some(Place::Delivering) => {}
@@ -68,47 +71,28 @@ impl Purge {
             let Some((&queue, &(last, _))) = store.mirrors().purges.first_key_value() else {
                 return;
             };
-            let (queue, last, reader) = self
+            let (queue, last, cursor) = self
                 .0
-                .get_or_insert_with(|| (queue, last, PageReader::at(PageId(0), 0, 0)));
+                .get_or_insert_with(|| (queue, last, Cursor::pages_of_queue(queue)));
             let (queue, last) = (*queue, *last);
-            match reader.next(
-                store,
-                depager,
-                |page, index| is_pending(page, queue, index),
-                turn,
-            ) {
-                Step::Waiting => return,
-                Step::Messages(found) => Self::remove(
-                    store,
-                    queue,
-                    found.iter().filter(|it| it.message.id <= last),
-                    turn,
-                ),
-                Step::End => match next_page(store, queue, last, reader.page()) {
-                    Some(page) => *reader = PageReader::at(page, 0, 0),
-                    None => {
-                        self.0 = None;
-                        // Unless it was purged again meanwhile.
-                        if store
-                            .mirrors()
-                            .purges
-                            .get(&queue)
-                            .is_some_and(|it| it.0 == last)
-                        {
-                            store.mirrors_mut().purges.remove(&queue);
-                            store.resume_queues(vec![queue]);
-                        }
+            cursor.end_at(last);
+            match next_portion(cursor, store, depager, Paged::of, turn) {
+                Portion::Waiting => return,
+                Portion::Messages(found) => Self::remove(store, queue, found.iter(), turn),
+                Portion::End => {
+                    self.0 = None;
+                    // The queue may have been purged again meanwhile.
+                    if store
+                        .mirrors()
+                        .purges
+                        .get(&queue)
+                        .is_some_and(|it| it.0 == last)
+                    {
+                        store.mirrors_mut().purges.remove(&queue);
+                        store.resume_queues(vec![queue]);
                     }
-                },
+                }
             }
         }
     }
-}
-
-fn next_page(store: &Store, queue: QueueId, last: MessageId, after: PageId) -> Option<PageId> {
-    let address = store.queue(queue)?.address_id();
-    let mut pages = store.pages().after(address, PageId(after.0 + 1));
-    let (id, page) = pages.find(|(_, it)| it.left(queue) > 0)?;
-    (page.first <= last).then_some(id)
 }

@@ -10,7 +10,6 @@ use hind_model::site::mirror::{Action, MirrorEvent, MirrorId, Traits};
 use super::duplicates::has_seen;
 use super::locator::{Located, Locator, Purpose};
 use super::log;
-use super::reader::is_pending;
 use crate::delivery::redelivery::expire_message;
 use crate::fate::{Counter, Fate};
 use crate::journal::record::{PagePlace, PendingAcknowledgement, Record, Row, RowKey, Table};
@@ -310,7 +309,7 @@ pub(super) fn remove_at(
     {
         remove_message(store, queue, message, fate, unit, turn);
     } else if let Some((place, page)) =
-        page.filter(|(place, page)| is_pending(page, queue, place.index))
+        page.filter(|(place, page)| page.is_pending(queue, place.index))
     {
         let identity = Some((identity, page.is_durable(place.index)));
         remove_paged(

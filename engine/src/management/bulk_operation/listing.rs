@@ -27,7 +27,7 @@ const COUNTED_VALUE_BYTES_MIN: usize = 128;
 pub(in crate::management) enum Form {
     /// A list of maps.
     Maps,
-    /// That list as JSON text.
+    /// The list of maps as JSON text.
     MapsAsText,
     /// A list as consoles show it, with bodies.
     Composites,
@@ -167,6 +167,14 @@ impl Listing {
             members.push(("position".to_owned(), position.to_string().into()));
             self.scanned_bytes += content(message).len();
         }
+    }
+
+    /// Adds the row that stands for `count` unreadable messages of a scan, which end at `position`.
+    pub(super) fn add_gap(&mut self, position: ScanPosition, count: u64) {
+        self.rows.push(Json::object([
+            ("unreadable", count.into()),
+            ("position", position.to_string().into()),
+        ]));
     }
 
     fn include(&mut self, message: &Message, attempts: u32) {

@@ -7,9 +7,10 @@ use std::fmt;
 
 use hind_model::id::{MessageId, PageId};
 
-use super::{BulkOperation, PORTION, Step, Task};
+use super::{BulkOperation, Task};
 use crate::failure::Failure;
-use crate::queue::page_cursor::Place;
+use crate::paging::intake::mark_of_absent;
+use crate::queue::cursor::Found;
 use crate::state::State;
 
 /// Where a message is in a scan.
@@ -53,27 +54,34 @@ impl fmt::Display for ScanPosition {
 }
 
 impl BulkOperation {
-    /// `None` unless it is a scan.
-    pub(super) fn position(&self) -> Option<ScanPosition> {
-        match &self.task {
-            Task::List(listing) => listing.position,
-            Task::Change(_) => None,
+    pub(super) fn is_scan(&self) -> bool {
+        matches!(&self.task, Task::List(listing) if listing.position.is_some())
+    }
+
+    /// Lists a message in any state, with its position.
+    pub(super) fn add_to_scan(&mut self, state: &State, found: &Found) {
+        let id = found.message.id;
+        let entry = state.queues().get(self.queue).and_then(|it| it.entry(id));
+        let in_page = || Some(mark_of_absent(state, self.queue, found.place?, id)?.count);
+        if let Some(attempts) = entry.map(|it| it.attempts).or_else(in_page)
+            && let Task::List(listing) = &mut self.task
+        {
+            let position = found.place.map_or(ScanPosition::Unpaged(id), |it| {
+                ScanPosition::Paged(it.page, it.index)
+            });
+            listing.add_at(position, &found.message, attempts);
         }
     }
 
-    /// Visits the next portion of the messages that are not paged.
-    pub(super) fn scan_unpaged(&mut self, state: &State, after: MessageId) {
-        self.step = Step::Pages(Place::default(), 0);
-        let (Some(queue), Task::List(listing)) = (state.queues().get(self.queue), &mut self.task)
-        else {
-            return;
-        };
-        let entries = queue.entries_after(after).take(PORTION);
-        for (id, entry) in entries.take_while(|(id, _)| *id <= self.last) {
-            self.step = Step::Unpaged(id);
-            if entry.paged.is_none() {
-                listing.add_at(ScanPosition::Unpaged(id), &entry.message, entry.attempts);
-            }
+    /// In a scan of all messages: lists that the cursor has just skipped `count` unreadable ones, if any.
+    pub(super) fn add_gap_to_scan(&mut self, count: u64) {
+        if count > 0
+            && self.is_scan()
+            && let Task::List(listing) = &mut self.task
+            && listing.only.is_none()
+        {
+            let next = self.cursor.position_in_pages();
+            listing.add_gap(ScanPosition::Paged(next.page, next.index - 1), count);
         }
     }
 }

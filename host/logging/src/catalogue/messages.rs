@@ -60,6 +60,10 @@ subject! {
     LARGE_BODY_SET_ASIDE = HIND3005, Warn,
         meaning: "The damaged body file of a large message is kept under another name.",
         action: "Delete the file when you no longer need it.";
+    UNREADABLE_SKIPPED = HIND3006, Warn,
+        meaning: "A browser or a management operation skipped paged messages, because their file is damaged or cannot be read. \
+            The messages stay on their queue. Logged once a minute per queue.",
+        action: "Check the disk and the paging directory, then repeat the operation.";
     SCHEDULE_IGNORED = HIND3010, Warn,
         meaning: "A message has `AMQ_SCHEDULED_REPEAT` or `AMQ_SCHEDULED_CRON` of ActiveMQ Classic. As in Artemis, they and \
             `AMQ_SCHEDULED_PERIOD` have no effect. Logged once per address and property, and at most 100 times.",

@@ -130,7 +130,7 @@ impl Repair {
             RepairStage::Listing(mut scan, ranges, mut keys) => {
                 match scan.next(to.store, to.depager, turn) {
                     // The target would remove what the keys leave out.
-                    _ if scan.is_incomplete || keys.len() > KEYS_MAX => RepairStage::Round,
+                    _ if scan.is_incomplete() || keys.len() > KEYS_MAX => RepairStage::Round,
                     Portion::Messages(found) => {
                         keys.extend(
                             found
