@@ -65,6 +65,7 @@ use hind_model::terminus::TerminusCommand;
 
 use crate::audit_log::commands::audit_command;
 use crate::bindings::delete_address::AddressDeletions;
+use crate::bindings::duplicate_names::rename_duplicates;
 use crate::bindings::temporary::delete_temporary_addresses;
 use crate::clients::Clients;
 use crate::clients::session::Session;
@@ -248,6 +249,7 @@ impl Engine {
                 self.store.mark_dirty(queue);
             }
         }
+        rename_duplicates(&mut self.store, turn);
         self.mirrors.restore(&mut self.store, turn);
         self.deploy_mirrors(turn);
         restart_client_sessions(&mut self.store, turn);

@@ -324,6 +324,14 @@ pub enum Notice {
         address: Arc<str>,
         property: &'static str,
     },
+    /// A stored queue had the name of an older one, and has got another.
+    #[doc(hidden)]
+    DuplicateQueueRenamed {
+        queue: Arc<str>,
+        address: Arc<str>,
+        renamed: Arc<str>,
+        messages: u64,
+    },
     /// A browser or a management operation has skipped paged messages that it could not read.
     #[doc(hidden)]
     UnreadableSkipped { queue: Arc<str>, count: u64 },

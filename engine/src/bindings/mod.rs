@@ -2,6 +2,7 @@
 //! Creates and deletes addresses and queues, explicitly or on first use. Each change appends a [`Fact`], and routes nothing.
 
 pub(crate) mod delete_address;
+pub(crate) mod duplicate_names;
 pub(crate) mod mirror;
 pub(crate) mod queue_configuration;
 pub(crate) mod queue_json;
@@ -85,7 +86,7 @@ pub(crate) fn ensure_address(
     id
 }
 
-/// Creates a durable queue for messages that the broker itself routes, with the defaults of its address.
+/// Creates a durable queue for messages that the broker itself routes, with the defaults of its address, unless the name is taken.
 pub(crate) fn create_broker_queue(
     store: &mut Store,
     address: AddressId,
@@ -146,9 +147,7 @@ pub(crate) fn auto_create_queue(
         &address_name,
         &name,
     )?;
-    if store.queues().named(&name).is_some() {
-        return Err(Refusal::QueueExists(name));
-    }
+
     check_queue_limit(store, clients, caller.connection, caller.session)?;
     let options = QueueOptionsOverrides::default().resolve(&settings);
     let user = clients.user_of(caller.connection, caller.session);
@@ -163,16 +162,72 @@ pub(crate) fn auto_create_queue(
         durable: true,
         auto_created: true,
     };
-    Ok(create_queue(store, Some(caller.connection), new, turn))
+    try_create_queue(store, Some(caller.connection), new, turn)
 }
 
-/// Creates a queue. A non-durable one is not journalled.
+/// Creates a queue that a client or an operator asks for.
+///
+/// # Errors
+/// A queue has that name, or the existing addresses and queues have reached their memory limit.
+pub(crate) fn try_create_queue(
+    store: &mut Store,
+    from: Option<ConnectionId>,
+    new: NewQueue,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, Refusal> {
+    check_binding_memory(store)?;
+    let name = Arc::clone(&new.name);
+    insert_queue(store, from, new, turn).map_err(|_| Refusal::QueueExists(name))
+}
+
+/// Creates a queue that the broker needs, whatever the memory limit. If a queue has that name, returns that queue unchanged.
 pub(crate) fn create_queue(
     store: &mut Store,
     from: Option<ConnectionId>,
     new: NewQueue,
     turn: &mut Turn<'_>,
 ) -> QueueId {
+    insert_queue(store, from, new, turn).unwrap_or_else(|existing| existing)
+}
+
+/// The broker's own queue of this name. A missing queue is created on an address of the same name.
+pub(crate) fn ensure_own_queue(
+    store: &mut Store,
+    name: &Arc<str>,
+    routing: RoutingType,
+    options: QueueOptions,
+    durable: bool,
+    turn: &mut Turn<'_>,
+) -> QueueId {
+    if let Some(queue) = store.queues().named(name) {
+        return queue.id();
+    }
+    let new = NewQueue {
+        name: Arc::clone(name),
+        address: ensure_address(store, None, name, &[routing], false, turn),
+        routing,
+        filter: Arc::default(),
+        user: Arc::default(),
+        options,
+        durable,
+        auto_created: false,
+    };
+    create_queue(store, None, new, turn)
+}
+
+/// The only function that adds a named queue, so names are unique. A non-durable queue is not journalled.
+///
+/// # Errors
+/// The queue that has the name already.
+fn insert_queue(
+    store: &mut Store,
+    from: Option<ConnectionId>,
+    new: NewQueue,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, QueueId> {
+    if let Some(existing) = store.queues().named(&new.name) {
+        return Err(existing.id());
+    }
     let id = QueueId(store.new_id(turn));
     let record = QueueRecord {
         id,
@@ -199,7 +254,7 @@ pub(crate) fn create_queue(
             is_moved,
         });
     }
-    id
+    Ok(id)
 }
 
 /// Deletes a queue with its messages, and detaches its consumers.
@@ -344,10 +399,7 @@ pub(crate) fn delete_address_of(
 /// # Errors
 /// The name is invalid, or the existing addresses and queues have reached their memory limit.
 pub(crate) fn check_new_binding(store: &Store, name: &str) -> Result<(), Refusal> {
-    let weight = store.queues().weight() + store.addresses().weight();
-    if weight >= store.settings().limits.binding_bytes {
-        return Err(Refusal::LimitReached("addresses and queues"));
-    }
+    check_binding_memory(store)?;
     if let Some((address, _)) = store.state().stream_in(name) {
         let why = format!("the options after {address} are for consumers of a queue destination");
         return Err(Refusal::InvalidStream(why));
@@ -357,6 +409,14 @@ pub(crate) fn check_new_binding(store: &Store, name: &str) -> Result<(), Refusal
         return Err(Refusal::InvalidName(why.to_owned()));
     }
     check_name(name)
+}
+
+fn check_binding_memory(store: &Store) -> Result<(), Refusal> {
+    let weight = store.queues().weight() + store.addresses().weight();
+    match weight < store.settings().limits.binding_bytes {
+        true => Ok(()),
+        false => Err(Refusal::LimitReached("addresses and queues")),
+    }
 }
 
 /// Checks that the session's user may create another queue (manual, chapter Resource Limits).

@@ -14,7 +14,9 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::no_local;
 
 use super::mqtt_subscription::make_queue_durable;
-use crate::bindings::{MissingQueue, NewQueue, auto_create_queue, check_queue_limit, create_queue};
+use crate::bindings::{
+    MissingQueue, NewQueue, auto_create_queue, check_queue_limit, try_create_queue,
+};
 use crate::clients::Clients;
 use crate::keys::SessionKey;
 use crate::routing::Router;
@@ -279,7 +281,7 @@ fn subscription_queue(
         durable,
         auto_created: false,
     };
-    let id = create_queue(router.store, Some(from), new, turn);
+    let id = try_create_queue(router.store, Some(from), new, turn)?;
     if !durable && let Some(queue) = router.store.queue_mut(id) {
         queue.end_with_last_consumer();
     }

@@ -13,7 +13,7 @@ use hind_model::ordered::OrderedMap;
 use super::branches::Branches;
 use super::moved::SourceBindings;
 use super::{Item, Tail};
-use crate::bindings::{NewQueue, create_queue, ensure_address};
+use crate::bindings::{NewQueue, create_queue, ensure_address, ensure_own_queue};
 use crate::cluster::Cluster;
 use crate::fate::Fate;
 use crate::journal::index_set::IndexSet;
@@ -431,22 +431,8 @@ pub(super) fn release_body(store: &mut Store, body: Option<LargeId>) {
 /// The [`PARKED`] queue for a queue's messages; created if necessary.
 fn parking_queue(store: &mut Store, queue: &str, turn: &mut Turn<'_>) -> QueueId {
     let name: Arc<str> = format!("{PARKED}{queue}").into();
-    if let Some(queue) = store.queues().named(&name) {
-        return queue.id();
-    }
-    let routing = RoutingType::Anycast;
-    let address = ensure_address(store, None, &name, &[routing], false, turn);
-    let queue = NewQueue {
-        name,
-        address,
-        routing,
-        filter: "".into(),
-        user: "".into(),
-        options: QueueOptions::from_record(&[]),
-        durable: true,
-        auto_created: false,
-    };
-    create_queue(store, None, queue, turn)
+    let options = QueueOptions::from_record(&[]);
+    ensure_own_queue(store, &name, RoutingType::Anycast, options, true, turn)
 }
 
 /// Removes the common messages of an id range that are not in `left`, unless they are being delivered here. Returns their

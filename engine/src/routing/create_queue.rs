@@ -15,7 +15,7 @@ use super::Router;
 use super::plan::naming::Requested;
 use crate::bindings::temporary::{end_with_connection, end_with_last_consumer};
 use crate::bindings::{
-    NewQueue, check_new_binding, check_queue_limit, create_queue, ensure_address,
+    NewQueue, check_new_binding, check_queue_limit, ensure_address, try_create_queue,
 };
 use crate::clients::Clients;
 use crate::cluster::outbound::reserve_for_feed;
@@ -65,6 +65,7 @@ impl Router<'_> {
             .authorize_queue(self.store, from, session, permission, &address, &name)?;
         self.clients
             .check_not_private(self.store, caller, permission, &address)?;
+        // Clients expect this refusal before any other, and without a new address.
         if existing.is_some() {
             return Err(match create.shared {
                 true => Refusal::SubscriptionInUse(name),
@@ -96,7 +97,7 @@ impl Router<'_> {
             auto_created: create.auto_created,
         };
         let is_lasting = new.durable;
-        let id = create_queue(self.store, Some(from), new, turn);
+        let id = try_create_queue(self.store, Some(from), new, turn)?;
         if create.shared {
             self.note_joined(caller, Some(id));
         }

@@ -177,6 +177,10 @@ impl Announcer {
                 "A browser or management operation skipped {count} messages of queue {queue}, because their page file is damaged \
                  or cannot be read. The result is incomplete; check the disk and try again (logged once a minute per queue)"
             )),
+            Notice::DuplicateQueueRenamed { queue, address, renamed, messages: count } => messages::DUPLICATE_QUEUE_RENAMED.line(format!(
+                "The journal has two queues named {queue}. The newer one, on address {address} with {count} messages, is now named \
+                 {renamed} and still receives messages. If it is not needed, consume or move its messages and delete it"
+            )),
             Notice::MessagesNotMoved {
                 queue,
                 count,

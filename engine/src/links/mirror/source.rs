@@ -16,7 +16,7 @@ use super::backlog::Backlog;
 use super::compare::Schedule;
 use super::log;
 use crate::bindings::mirror::announce_binding;
-use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
+use crate::bindings::{delete_queue, ensure_own_queue};
 use crate::clients::Clients;
 use crate::journal::record::{MirrorProgress, Record, Row, RowKey, Table};
 use crate::journal::{Level, Position};
@@ -123,21 +123,14 @@ impl Jobs {
         durable: bool,
         turn: &mut Turn<'_>,
     ) -> QueueId {
-        let existing = store.queues().named(name).map(|it| it.id());
-        let id = existing.unwrap_or_else(|| {
-            let routing = RoutingType::Anycast;
-            let new = NewQueue {
-                name: Arc::clone(name),
-                address: ensure_address(store, None, name, &[routing], false, turn),
-                routing,
-                filter: Arc::default(),
-                user: Arc::default(),
-                options: QueueOptions::of_broker(),
-                durable,
-                auto_created: false,
-            };
-            create_queue(store, None, new, turn)
-        });
+        let id = ensure_own_queue(
+            store,
+            name,
+            RoutingType::Anycast,
+            QueueOptions::of_broker(),
+            durable,
+            turn,
+        );
         store.reserve_for_broker(id);
         id
     }

@@ -12,7 +12,7 @@ use hind_model::selector::Selector;
 use crate::bindings::queue_configuration::{QueueConfiguration, describe};
 use crate::bindings::queue_json::to_json;
 use crate::bindings::{
-    NewQueue, check_new_binding, create_queue, delete_address, delete_queue, ensure_address,
+    NewQueue, check_new_binding, delete_address, delete_queue, ensure_address, try_create_queue,
 };
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
@@ -229,12 +229,12 @@ impl Call<'_, '_> {
             durable: config.durable.unwrap_or(true),
             auto_created: config.auto_created,
         };
-        Ok(create_queue(
+        Ok(try_create_queue(
             self.router.store,
             Some(self.from),
             new,
             self.turn,
-        ))
+        )?)
     }
 
     fn update_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {

@@ -9,7 +9,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
 
-use crate::bindings::{NewQueue, create_queue, delete_address, delete_queue, ensure_address};
+use crate::bindings::{delete_address, delete_queue, ensure_own_queue};
 use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
 use crate::routing::Router;
@@ -178,21 +178,14 @@ pub(crate) fn name_prefix(settings: &ClusteredSettings, connection: usize) -> St
 /// The store-and-forward queue of this name, created if it is missing.
 pub(super) fn ensure_queue(store: &mut Store, name: &Arc<str>, turn: &mut Turn<'_>) -> QueueId {
     store.separate_ids(turn.now.wall);
-    let existing = store.queues().named(name).map(|it| it.id());
-    let id = existing.unwrap_or_else(|| {
-        let routing = RoutingType::Multicast;
-        let new = NewQueue {
-            name: name.clone(),
-            address: ensure_address(store, None, name, &[routing], false, turn),
-            routing,
-            filter: Arc::default(),
-            user: Arc::default(),
-            options: QueueOptions::of_broker(),
-            durable: true,
-            auto_created: false,
-        };
-        create_queue(store, None, new, turn)
-    });
+    let id = ensure_own_queue(
+        store,
+        name,
+        RoutingType::Multicast,
+        QueueOptions::of_broker(),
+        true,
+        turn,
+    );
     store.reserve_for_broker(id);
     id
 }

@@ -20,6 +20,8 @@ use crate::queue::{Queue, scoped_name};
 pub struct Queues {
     by_id: IndexedMap<QueueId, Box<Queue>>,
     by_name: OrderedMap<Arc<str>, QueueId>,
+    /// The queues whose name `by_name` gives to another one. Only a replayed journal has any: activation renames them.
+    hidden: OrderedSet<(Arc<str>, QueueId)>,
     by_user: OrderedMap<Arc<str>, usize>,
     /// The user and the name of each queue that may have a [scoped name](scoped_name).
     scoped: OrderedSet<(Arc<str>, Arc<str>)>,
@@ -91,9 +93,28 @@ impl Queues {
         Some(self.by_id.get_mut(id)?)
     }
 
-    /// All queues, sorted by name.
+    /// All queues, sorted by name. Before activation, queues that repeat a name come last.
     pub fn iter(&self) -> impl Iterator<Item = &Queue> {
-        self.by_name_from(Unbounded)
+        let hidden = self.hidden.iter().filter_map(|(_, id)| self.get(*id));
+        self.by_name_from(Unbounded).chain(hidden)
+    }
+
+    /// The queues that have the name of an older queue.
+    pub(crate) fn duplicates(&self) -> Vec<QueueId> {
+        let indexed = self
+            .hidden
+            .iter()
+            .filter_map(|(name, _)| Some((name, *self.by_name.get(name)?)));
+        let mut all = Vec::from_iter(
+            self.hidden
+                .iter()
+                .map(|(name, id)| (name, *id))
+                .chain(indexed),
+        );
+        all.sort_unstable();
+        all.dedup();
+        let repeated = all.windows(2).filter(|pair| pair[0].0 == pair[1].0);
+        repeated.map(|pair| pair[1].1).collect()
     }
 
     /// The queues from this name on, sorted by name.
@@ -167,7 +188,7 @@ impl Queues {
         self.by_user.get(user).copied().unwrap_or(0)
     }
 
-    /// Adds a queue. It is found by name only after [`Queues::index_name`].
+    /// Adds a queue. The queue is found by name only after [`Queues::index_name`].
     pub(super) fn insert(&mut self, mut queue: Queue) {
         if let Some(newest) = self.by_id.last() {
             queue.share_texts_with(newest);
@@ -179,6 +200,8 @@ impl Queues {
 
     /// Replaces the record of an existing queue.
     pub(super) fn replace_record(&mut self, record: QueueRecord) {
+        let (id, name) = (record.id, Arc::clone(&record.name));
+        let is_renamed = self.get(id).is_some_and(|it| *it.name() != name) && self.unindex_name(id);
         let Some(queue) = self.by_id.get_mut(record.id) else {
             return;
         };
@@ -190,6 +213,9 @@ impl Queues {
         }
         queue.replace_record(record);
         self.uncount(&former);
+        if is_renamed {
+            self.index_name(name, id);
+        }
     }
 
     pub(super) fn index_name(&mut self, name: Arc<str>, id: QueueId) {
@@ -202,19 +228,36 @@ impl Queues {
             self.scoped
                 .insert((queue.record().user.clone(), name.clone()));
         }
-        if self.by_name.insert(name, id).is_none() {
-            self.names += length;
+        match self.by_name.insert(Arc::clone(&name), id) {
+            None => self.names += length,
+            Some(other) if other != id => _ = self.hidden.insert((name, other)),
+            Some(_) => {}
         }
     }
 
-    pub(super) fn remove(&mut self, id: QueueId) -> Option<Box<Queue>> {
-        let queue = self.by_id.remove(id)?;
-        if self.by_name.get(queue.name()) == Some(&id) {
-            self.by_name.remove(queue.name());
-            self.scoped
-                .remove(&(queue.record().user.clone(), queue.name().clone()));
-            self.names -= queue.name().len() as u64;
+    /// Takes a queue out of the index of names, which uncovers any other queue of that name. Returns whether the queue was indexed.
+    fn unindex_name(&mut self, id: QueueId) -> bool {
+        let Some(queue) = self.get(id) else {
+            return false;
+        };
+        let (name, user) = (queue.name().clone(), queue.record().user.clone());
+        if self.by_name.get(&name) != Some(&id) {
+            return self.hidden.remove(&(name, id));
         }
+        self.by_name.remove(&name);
+        self.names -= name.len() as u64;
+        self.scoped.remove(&(user, name.clone()));
+        let first = self.hidden.range((name.clone(), QueueId(0))..).next();
+        if let Some(other) = first.filter(|it| it.0 == name).cloned() {
+            self.hidden.remove(&other);
+            self.index_name(name, other.1);
+        }
+        true
+    }
+
+    pub(super) fn remove(&mut self, id: QueueId) -> Option<Box<Queue>> {
+        self.unindex_name(id);
+        let queue = self.by_id.remove(id)?;
         self.uncount(&queue.record().user);
         self.streams -= usize::from(queue.is_stream());
         Some(queue)

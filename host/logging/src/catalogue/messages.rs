@@ -64,6 +64,10 @@ subject! {
         meaning: "A browser or a management operation skipped paged messages, because their file is damaged or cannot be read. \
             The messages stay on their queue. Logged once a minute per queue.",
         action: "Check the disk and the paging directory, then repeat the operation.";
+    DUPLICATE_QUEUE_RENAMED = HIND3007, Warn,
+        meaning: "The journal had two queues of one name, which versions up to 0.4.0 could create. The older queue keeps the \
+            name. The newer one is now `NAME.duplicate-ID`, with its messages and on its address.",
+        action: "If the renamed queue is not needed, consume or move its messages and delete it.";
     SCHEDULE_IGNORED = HIND3010, Warn,
         meaning: "A message has `AMQ_SCHEDULED_REPEAT` or `AMQ_SCHEDULED_CRON` of ActiveMQ Classic. As in Artemis, they and \
             `AMQ_SCHEDULED_PERIOD` have no effect. Logged once per address and property, and at most 100 times.",
