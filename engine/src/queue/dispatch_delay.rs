@@ -17,6 +17,9 @@ pub(super) struct DispatchDelay {
 impl Queue {
     /// When the next scheduled message is due, in memory or in a page, or the dispatch delay ends; ms since 1970.
     pub(crate) fn next_scheduled(&self) -> Option<u64> {
+        if self.is_rescheduling() {
+            return Some(0);
+        }
         let in_memory = self.scheduled.first().map(|(at, _)| *at);
         let times = in_memory.into_iter().chain(self.cursor.next_due());
         times.chain(self.dispatch_delay.until).min()

@@ -18,6 +18,7 @@ impl Queue {
         self.cursor.read_before = None;
         self.scanners.iter_mut().for_each(|it| it.wake_all());
         self.is_handed_over = true;
+        self.rescheduling = None;
         let options = &mut self.options;
         (options.max_consumers, options.consumers_before_dispatch) = (None, 0);
         (options.non_destructive, options.purge_on_no_consumers) = (false, false);
@@ -26,20 +27,44 @@ impl Queue {
         self.apply_options();
     }
 
-    /// Restores what [`Queue::begin_hand_over`] has suspended. The caller sets the alarm for its schedules.
-    pub(crate) fn end_hand_over(&mut self, wall: u64) {
+    /// Restores what [`Queue::begin_hand_over`] has suspended. Dispatch waits until [`Queue::reschedule`] has examined the entries
+    /// up to `last`.
+    pub(crate) fn end_hand_over(&mut self, last: MessageId) {
         self.is_handed_over = false;
-        let early = self
-            .entries()
-            .filter(|(_, it)| it.place == Place::Ready && it.scheduled > wall);
-        for id in Vec::from_iter(early.map(|(id, _)| id)) {
-            self.hold(id);
-            self.release(id, wall);
-        }
+        self.rescheduling = Some(Box::new((MessageId(0), last)));
         // The hand-over's reads have not noted when messages expire.
         self.cursor.forget_expiry_scans();
         self.options = QueueOptions::from_record(&self.record.options);
         self.apply_options();
+    }
+
+    /// Whether messages that a hand-over has released before their time may still be ready.
+    pub(crate) fn is_rescheduling(&self) -> bool {
+        self.rescheduling.is_some()
+    }
+
+    /// Schedules such messages again, among the next `limit` entries. Returns the number of examined entries.
+    pub(crate) fn reschedule(&mut self, wall: u64, limit: usize) -> usize {
+        let Some((after, last)) = self.rescheduling.as_deref().copied() else {
+            return 0;
+        };
+        let ids = Vec::from_iter(
+            self.entries_after(after)
+                .map(|(id, _)| id)
+                .take_while(|id| *id <= last)
+                .take(limit),
+        );
+        self.rescheduling = ids
+            .last()
+            .filter(|_| ids.len() == limit)
+            .map(|id| Box::new((*id, last)));
+        for &id in &ids {
+            if self.entries[id].place == Place::Ready && self.entries[id].scheduled > wall {
+                self.hold(id);
+                self.release(id, wall);
+            }
+        }
+        ids.len()
     }
 
     /// The oldest message in any state; `None` while older ones may have to be read from pages.
@@ -73,5 +98,34 @@ impl Queue {
             self.release(id, END_OF_TIME);
         }
         self.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hind_model::id::QueueId;
+    use hind_model::message::Kind;
+
+    use super::*;
+
+    #[test]
+    fn after_a_hand_over_schedules_return_in_portions_and_dispatch_waits_for_the_last() {
+        let mut queue = Queue::unnamed(QueueId(1));
+        queue.begin_hand_over();
+        for id in 1..=10 {
+            let mut message = Message::new("q".into(), Kind::Text, bytes::Bytes::new());
+            message.id = MessageId(id);
+            queue.put(Arc::new(message), 0, id % 2 * 500);
+            queue.release(MessageId(id), 100);
+        }
+        assert_eq!(queue.ready_len(), 10);
+        queue.end_hand_over(MessageId(10));
+        for examined in [4, 4, 2] {
+            assert!(queue.is_suspended());
+            assert_eq!(queue.next_scheduled(), Some(0), "the timer fires at once");
+            assert_eq!(queue.reschedule(100, 4), examined);
+        }
+        assert!(!queue.is_suspended());
+        assert_eq!((queue.ready_len(), queue.next_scheduled()), (5, Some(500)));
     }
 }

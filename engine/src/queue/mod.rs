@@ -161,6 +161,8 @@ with_released_fields! {
         is_unroutable: bool,
         /// Whether its messages are being handed to another node.
         is_handed_over: bool,
+        /// After a hand-over: [`Queue::reschedule`] has yet to examine the entries after the first id and up to the second.
+        rescheduling: Option<Box<(MessageId, MessageId)>>,
         incidents: Incidents,
         /// Created by its first sample or listing.
         message_counter: Option<Box<message_counter::MessageCounter>>,
@@ -189,7 +191,7 @@ with_released_fields! {
         /// `None` while no consumer scans.
         scanners: Option<Box<Scanners>>,
         round_robin: RoundRobin,
-        /// It outlasts the consumers that need it, because a client may open one for each message.
+        /// The index outlasts the consumers that need it, because a client may open one for each message.
         message_index: Option<Box<MessageIndex>>,
         entries: IdMap<MessageId, Entry>,
         ready: Ready,
@@ -217,6 +219,7 @@ impl Queue {
             configured: false,
             internal: false,
             is_handed_over: false,
+            rescheduling: None,
             is_unroutable: false,
             options: queue_options::QueueOptions::from_record(&record.options),
             filter,

@@ -28,7 +28,9 @@ impl Queue {
     pub(crate) fn is_suspended(&self) -> bool {
         match self.is_handed_over {
             true => self.pauses.purge || self.pauses.returning > 0,
-            false => self.record.paused || self.pauses != Pauses::default(),
+            false => {
+                self.record.paused || self.pauses != Pauses::default() || self.is_rescheduling()
+            }
         }
     }
 

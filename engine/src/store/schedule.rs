@@ -16,10 +16,13 @@ impl Store {
         self.alarms.first().map(|(at, _)| *at)
     }
 
-    /// Ends the hand-over of a queue, whose remaining messages keep their schedules.
+    /// Ends the hand-over of a queue, whose remaining messages keep their schedules. The queue's timer continues that work.
     pub(crate) fn end_hand_over(&mut self, id: QueueId, wall: u64) {
+        let (last, portion) = (self.last_id(), SCHEDULE_PORTION.min(self.portion()));
         if let Some(queue) = self.queue_mut(id) {
-            queue.end_hand_over(wall);
+            queue.end_hand_over(last);
+            let examined = queue.reschedule(wall, portion);
+            self.spend_each(examined);
         }
         self.set_alarm(id);
     }
@@ -56,8 +59,9 @@ impl Store {
         let queues: Vec<QueueId> = due.map(|(_, queue)| *queue).take(portion).collect();
         for id in queues {
             if let Some(queue) = self.state.queues.get_mut(id) {
+                let examined = queue.reschedule(now.wall, portion);
                 let released = queue.release_due(now.wall, portion);
-                self.state.work.spend_each(1 + 2 * released);
+                self.state.work.spend_each(1 + examined + 2 * released);
             }
             self.mark_dirty(id);
             self.set_alarm(id);

@@ -117,7 +117,7 @@ impl Removals {
                 || **router.store.node_id() == *wanted.origin
                 || has_seen(router.store, wanted))
         {
-            // It has been here, and has left.
+            // The message has been here, and has left.
         } else if located.is_some() && !is_held(router.store, queue, message) {
             let fate = if event.has(Traits::CHANGED) {
                 Fate::Replaced
@@ -232,18 +232,36 @@ impl Removals {
     }
 }
 
-/// After a comparison with `source`: forgets some of its acknowledgements whose messages never came. `is_behind` tells whether only
+/// After a comparison with `source`: forgets its acknowledgements whose messages never came. `is_behind` tells whether only
 /// that source brings the messages of an origin.
+///
+/// Examines one portion of the rows with ids after `after` and up to `until`. Returns the last examined id; `None` at the end.
 pub(super) fn forget_early(
     store: &mut Store,
     source: &str,
+    (after, until): (u64, u64),
     is_behind: impl Fn(&str) -> bool,
     turn: &mut Turn<'_>,
-) {
+) -> Option<u64> {
     let all = store.cluster_entries().of(Table::MirrorAcknowledgements);
-    let needless = all.after(0).take(store.portion()).filter(|entry| matches!(&*entry.row, Row::MirrorAcknowledgement(it) if it.message.0 == 0 && *it.via == *source && is_behind(&it.identity.0)));
-    let unit = Unit::from_iter(needless.map(|it| Record::SettingRemoved(it.id)));
+    let (mut unit, mut last, mut examined) = (Unit::new(), None, 0);
+    for entry in all
+        .after(after)
+        .take_while(|it| it.id.0 <= until)
+        .take(store.portion())
+    {
+        (last, examined) = (Some(entry.id.0), examined + 1);
+        if let Row::MirrorAcknowledgement(it) = &*entry.row
+            && it.message.0 == 0
+            && *it.via == *source
+            && is_behind(&it.identity.0)
+        {
+            unit.push(Record::SettingRemoved(entry.id));
+        }
+    }
+    store.spend(examined);
     store.commit(None, &unit, false, turn);
+    last
 }
 
 /// Marks in `chosen` the queues on which the message was acknowledged before it arrived, and returns them. One that has

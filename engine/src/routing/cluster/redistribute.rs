@@ -268,9 +268,9 @@ impl Cluster {
 pub(crate) fn redistribute(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let is_suspended = router.cluster.redistribution.is_suspended;
     let queue = router.store.queue(id);
-    let Some(queue) =
-        queue.filter(|it| it.is_redistributing() && !it.is_handed_over() && !is_suspended)
-    else {
+    let Some(queue) = queue.filter(|it| {
+        it.is_redistributing() && !it.is_handed_over() && !it.is_rescheduling() && !is_suspended
+    }) else {
         return;
     };
     let cost = 1 + queue.redistribution_cost() / 4;

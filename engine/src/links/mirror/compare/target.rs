@@ -34,22 +34,24 @@ type Tally = (Scan, Vec<Range>, Vec<Range>);
 /// What the target is doing.
 #[derive(Debug)]
 enum Work {
-    /// It waits for the next request.
+    /// The target waits for the next request.
     Nothing,
-    /// It judges these items. The last of the verdicts may await a scan.
+    /// The target judges these items. The last of the verdicts may await a scan.
     Judging {
         items: VecDeque<(u32, Item)>,
         verdicts: Vec<Verdict>,
         scan: Option<Tally>,
     },
     Reconciling(Scan, Reconciliation),
-    /// It reconciles the queues that the source has not named, from this one on.
+    /// The target reconciles the queues that the source has not named, from this one on.
     Clearing {
         after: QueueId,
         scan: Option<Scan>,
         reconciliation: Reconciliation,
     },
-    /// It replies when the source has its events up to this id.
+    /// The target forgets the early acknowledgements in the rows between these ids.
+    Forgetting((u64, u64), Reconciliation),
+    /// The target replies when the source has its events up to this id.
     Replying(Reply, MessageId),
 }
 
@@ -93,7 +95,7 @@ impl Responder {
     /// Takes a request. One of another comparison than the link's last is ignored.
     ///
     /// # Errors
-    /// It is malformed.
+    /// The request is malformed.
     pub fn receive(
         current: &mut Option<Self>,
         store: &mut Store,
@@ -243,7 +245,7 @@ impl Responder {
             | Work::Clearing {
                 scan: Some(scan), ..
             } => !scan.is_waiting(),
-            Work::Judging { .. } | Work::Clearing { .. } => true,
+            Work::Judging { .. } | Work::Clearing { .. } | Work::Forgetting(..) => true,
             Work::Replying(_, event) => {
                 event.0 == 0
                     || !store
@@ -297,13 +299,7 @@ impl Responder {
                 } => match to.store.queues().next_after(after) {
                     None => {
                         self.named.clear();
-                        forget_early(
-                            to.store,
-                            &self.source,
-                            |it| !self.scope.excluded.contains(&origin_hash(it)),
-                            turn,
-                        );
-                        reconciled(reconciliation, MessageId(0))
+                        Work::Forgetting((0, to.store.last_id().0), reconciliation)
                     }
                     Some(queue) => {
                         let id = queue.id();
@@ -321,6 +317,13 @@ impl Responder {
                         }
                     }
                 },
+                Work::Forgetting(rows, reconciliation) => {
+                    let is_behind = |it: &str| !self.scope.excluded.contains(&origin_hash(it));
+                    match forget_early(to.store, &self.source, rows, is_behind, turn) {
+                        Some(after) => Work::Forgetting((after, rows.1), reconciliation),
+                        None => reconciled(reconciliation, MessageId(0)),
+                    }
+                }
                 Work::Replying(reply, _) => {
                     send(
                         to.store,
