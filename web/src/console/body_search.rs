@@ -35,6 +35,8 @@ pub struct BodySearch {
     pub excerpts: Vec<String>,
     /// The messages that were not read to their end, and do not match so far.
     pub incomplete: Vec<Record>,
+    /// The messages that the broker could not read from their page files.
+    pub unreadable: u64,
     pub messages: u64,
     pub bytes: u64,
     /// Where the next step continues; `None` at the end of the queue.
@@ -108,6 +110,10 @@ impl BodySearch {
                     });
                 }
                 after = message.text("position");
+                if let count @ 1.. = message.number("unreadable") {
+                    search.unreadable += count;
+                    continue;
+                }
                 search.messages += 1;
                 match search.examine(management, queue, &message, &wanted).await? {
                     Verdict::Found(excerpt) => {

@@ -146,6 +146,13 @@ async fn add_found(
             ),
         ),
     });
+    if search.unreadable > 0 {
+        let text = format!(
+            "This step skipped {} in a damaged or unreadable page file. Check the disk, and search again.",
+            text::counted(search.unreadable, "message")
+        );
+        page.add(&Notice::new("warning", text));
+    }
     let fixed = Parameters::naming(&queue.name).with("return", &cx.parameters.encode());
     let actions = Actions::new(cx, queue, &search.found, &fixed);
     let mut found = table(cx, queue, &search.found, actions.is_some());
