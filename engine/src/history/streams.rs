@@ -223,7 +223,7 @@ impl Streams {
     ) {
         if (self.readers.get_mut(&id)).is_some_and(|it| it.cursor.page_read(part, result)) {
             self.reading.retain(|it| *it != id);
-            // It goes first, so that its chunk leaves memory.
+            // The stream goes first, so that its chunk leaves memory.
             self.runnable.push_front(id);
             self.release_held();
         }

@@ -46,7 +46,7 @@ pub(crate) struct LinkState {
     failures: u32,
     /// Set while the link waits for its next batch, or its queue is backlogged: the pause before the next look at its queue.
     poll: Option<Duration>,
-    /// It is paused until its consumers can take messages, and `poll` is set.
+    /// The link is paused until its consumers can take messages, and `poll` is set.
     is_backlogged: bool,
 }
 

@@ -35,7 +35,7 @@ const START: (AddressId, MessageId) = (AddressId(0), MessageId(0));
 pub(super) struct Jobs {
     /// The last address or queue that was announced, while others are still to come.
     pub announced: Option<Subject>,
-    /// It announces no queues but those of the configuration. The other half of a dual mirror may have deleted one meanwhile,
+    /// The mirror announces no queues but those of the configuration. The other half of a dual mirror may have deleted one meanwhile,
     /// and would get it back.
     is_resumed: bool,
     pub backlog: Backlog,

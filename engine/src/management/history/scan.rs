@@ -47,9 +47,9 @@ pub(super) struct Scan {
 /// The result of [`Scan::advance`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Progress {
-    /// It has examined further messages.
+    /// The scan has examined further messages.
     Made,
-    /// It waits for a page read.
+    /// The scan waits for a page read.
     Reading,
     /// Its last messages are not durable yet.
     Early,
