@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Browsers see the messages of a queue, paged ones included, without affecting its consumers.
 
+use hind_engine::notice::Notice;
 use hind_ha::input::Input;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
@@ -260,6 +261,11 @@ fn a_browser_goes_on_behind_a_part_of_a_page_that_cannot_be_read() {
         (14, "1 m26 #0"),
         "one page is missing"
     );
+    let skipped = Notice::UnreadableSkipped {
+        queue: "q".into(),
+        count: 23,
+    };
+    assert!(broker.noticed().contains(&skipped));
     broker.consume(1, 2, "q", None);
     assert_eq!(
         broker.drain(1, 2),
@@ -292,4 +298,34 @@ fn a_browser_on_a_topic_reads_it_as_a_subscriber() {
     assert!(told.contains(&"1 x #1".to_owned()), "{told:?}");
     broker.settle(1, 1, 1, Outcome::Accepted);
     assert!(broker.told(1)[0].starts_with("done"));
+}
+
+#[test]
+fn a_browser_sees_the_paged_messages_that_consumers_of_a_non_destructive_queue_have_passed() {
+    let mut broker = paging();
+    broker.connect(1, "a");
+    let mut kept = queue("q");
+    kept.options.non_destructive = Some(true);
+    broker.create(1, kept);
+    broker.send_many(1, "q", 0..40);
+    broker.consume(1, 1, "q", None);
+    (0..50).for_each(|_| broker.pass(0));
+    assert_eq!(broker.drain(1, 1), bodies(0..40));
+    assert!(broker.queue_len("q") < Some(12), "the others are evicted");
+    broker.consume_with(1, 2, "q", None, browser);
+    assert_eq!(broker.see(1, 2), bodies(0..40));
+}
+
+#[test]
+fn a_browser_gets_its_page_read_although_the_browsers_before_it_have_closed() {
+    let mut broker = paging();
+    broker.connect(1, "a");
+    broker.send_many(1, "q", 0..40);
+    broker.page_answers = Some(Vec::new());
+    for consumer in 1..=8 {
+        broker.consume_with(1, consumer, "q", None, browser);
+    }
+    (1..8).for_each(|consumer| broker.close(1, consumer));
+    (0..5).for_each(|_| broker.answer_pages());
+    assert_eq!(broker.see(1, 8), bodies(0..40));
 }

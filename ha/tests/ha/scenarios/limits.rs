@@ -529,3 +529,18 @@ fn amqp_producers_have_a_second_limit_on_a_blocking_address() {
     assert!((2..=3).contains(&taken), "{taken} of 1,000 bytes each");
     assert!(!send(false), "it waits, and nothing of it is lost");
 }
+
+#[test]
+fn subscriptions_of_one_address_count_against_the_memory_of_addresses_and_queues() {
+    let mut settings = Settings::default();
+    settings.engine.limits.binding_bytes = 15_000;
+    let mut broker = Broker::start(settings);
+    broker.connect(1, "a");
+    let routing = Some(Multicast);
+    for consumer in 1..=20 {
+        broker.consume(1, consumer, "t", routing);
+    }
+    let told = broker.told(1);
+    assert!(told[10].starts_with("done"), "{told:?}");
+    assert!(told[19].contains("addresses and queues"), "{told:?}");
+}

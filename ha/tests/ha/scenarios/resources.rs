@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Queues and addresses that clients create and query explicitly, as Core clients do.
 
+use hind_engine::journal::record::{QueueRecord, Record};
+use hind_engine::journal::{Content, Replay, Storage};
+use hind_engine::notice::Notice;
 use hind_ha::input::Input;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
@@ -12,6 +15,7 @@ use hind_model::security::permissions::Permission;
 
 use crate::scenarios::access::secured;
 use crate::scenarios::broker::*;
+use crate::scenarios::pairs::Pair;
 
 /// A durable anycast queue of that name on the address of the same name.
 pub(crate) fn queue(name: &str) -> CreateQueue {
@@ -436,4 +440,88 @@ fn attaching_to_an_anycast_address_that_cannot_have_a_queue_is_refused() {
             "{address} {routing:?}: {told}"
         );
     }
+}
+
+/// Appends to the journal what version 0.4.0 could write: a second queue `q`, with a copy of the last message.
+fn store_second_queue(broker: &mut Broker) -> QueueId {
+    let id = QueueId(broker.node.engine().state().next_free_id());
+    let (mut queue, mut last) = (None, None);
+    let mut replay = Replay::new(broker.files.keys().copied().collect());
+    while let Some(segment) = replay.next_segment() {
+        let content = Content::of(segment, broker.files[&segment].clone().into());
+        let read = replay.segment(segment, content, &mut |_, _, record| match record {
+            Record::Queue(it) if &*it.name == "q" => queue = Some(QueueRecord { id, ..it }),
+            Record::Message(it) => last = Some(it),
+            _ => {}
+        });
+        read.expect("an intact segment");
+    }
+    let mut storage = Storage::new(broker.settings.journal.clone());
+    replay.finish(&mut storage).expect("an intact journal");
+    let mut copy = last.expect("a message");
+    std::sync::Arc::make_mut(&mut copy.message).id = MessageId(id.0 + 1);
+    copy.routes[0].queue = id;
+    storage.append(&Record::Queue(queue.expect("a queue")), false, true);
+    storage.append(&Record::Message(copy), false, true);
+    for write in &storage.take_batch().expect("a batch").writes {
+        let (size, bytes) = (
+            broker.settings.journal.file_size as usize,
+            write.pieces.concat(),
+        );
+        let file = broker
+            .files
+            .entry(write.segment)
+            .or_insert_with(|| vec![0; size]);
+        file[write.offset as usize..][..bytes.len()].copy_from_slice(&bytes);
+    }
+    id
+}
+
+#[test]
+fn two_stored_queues_of_one_name_are_both_reachable_also_after_a_failover() {
+    let mut pair = Pair::start();
+    pair.pass(500);
+    pair.kill(1);
+    pair.pass(1_000);
+    pair.brokers[0].connect(1, "a");
+    pair.brokers[0].send_many(1, "q", 0..2);
+    let renamed = format!("q.duplicate-{}", store_second_queue(&mut pair.brokers[0]));
+    let notice = Notice::DuplicateQueueRenamed {
+        queue: "q".into(),
+        address: "q".into(),
+        renamed: renamed.as_str().into(),
+        messages: 1,
+    };
+    pair.start_alone(0);
+    pair.pass(5_000);
+    let noticed = pair.brokers[0].noticed();
+    assert!(
+        noticed.contains(&notice),
+        "{noticed:?} {:?}",
+        pair.brokers[0].ha_events
+    );
+    pair.restart(1);
+    if !pair.is_linked() {
+        pair.connect();
+    }
+    pair.pass(5_000);
+    let events = pair.brokers.each_ref().map(|it| &it.ha_events);
+    assert_eq!(pair.digest(0), pair.digest(1), "{events:?}");
+    for broker in &pair.brokers {
+        assert_eq!((broker.count("q"), broker.count(&renamed)), (2, 1));
+    }
+    pair.kill(0);
+    let backup = &mut pair.brokers[1];
+    assert!(!backup.noticed().contains(&notice), "renamed only once");
+    backup.connect(1, "admin");
+    backup.consume(1, 1, "replies", Some(Anycast));
+    backup.told(1);
+    assert_eq!(
+        backup.attribute(&format!("queue.{renamed}"), "MessageCount"),
+        "[1]"
+    );
+    backup.consume_with(1, 2, "q", None, existing);
+    assert_eq!(backup.drain(1, 2), ["m0", "m1"]);
+    backup.consume_with(1, 3, &renamed, None, existing);
+    assert_eq!(backup.drain(1, 3), ["m1"]);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Message operations of management also reach paged messages.
 
+use hind_engine::notice::Notice;
 use hind_ha::Settings;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::address::settings::AddressSettingsOverrides;
@@ -166,4 +167,74 @@ fn a_paged_message_is_found_by_its_id() {
     assert_eq!(broker.all_of("other"), ["m30"]);
     assert_eq!(broker.all_of("q").len(), 58);
     assert_eq!(broker.pages_left(), 0);
+}
+
+#[test]
+fn a_search_and_a_count_report_the_messages_of_a_damaged_page_and_remove_none() {
+    let damages: [fn(&mut Vec<u8>); 3] =
+        [|file| file[700] ^= 1, |file| file.truncate(701), Vec::clear];
+    for damage in damages {
+        let mut broker = broker();
+        damage(broker.pages.values_mut().next().expect("a page"));
+        let rows = broker.in_time("browseMessageBodies", r#"[""]"#);
+        let rows: serde_json::Value = serde_json::from_str(&rows).expect("JSON");
+        let rows = rows[0].as_array().expect("an array");
+        let gaps = Vec::from_iter(rows.iter().filter_map(|it| it["unreadable"].as_u64()));
+        let count = u64::from(COUNT) + 1 - rows.len() as u64;
+        assert_eq!(gaps, [count]);
+        let skipped = Notice::UnreadableSkipped {
+            queue: "q".into(),
+            count,
+        };
+        assert!(broker.noticed().contains(&skipped));
+
+        let counting = Operation("countMessages", r#"["colour = 'red'"]"#);
+        broker.send(1, super::request("queue.q", &counting), None);
+        (0..50).for_each(|_| broker.pass(0));
+        let reply = broker.reply().expect("an answer");
+        assert!(reply.properties.get("_AMQ_ResultTruncated").is_some());
+        assert!(!broker.noticed().contains(&skipped), "once a minute");
+        assert_eq!(broker.count("q"), u64::from(COUNT));
+    }
+}
+
+#[test]
+fn a_removal_reaches_the_held_messages_that_depaging_releases_meanwhile() {
+    use hind_model::command::{Credit, Outcome};
+
+    let mut broker = Broker::with(&[(
+        "q",
+        AddressSettingsOverrides {
+            page_size_bytes: Some(100),
+            ..small()
+        },
+    )]);
+    broker.connect(1, "a");
+    broker.send_many(1, "q", 0..5);
+    broker.consume(1, 1, "q", None);
+    for delivery in 1..4 {
+        broker.settle(1, 1, delivery, Outcome::Accepted);
+    }
+    broker.send_many(1, "q", 5..9);
+    broker.crash_and_restart();
+    let held = |broker: &Broker| {
+        broker
+            .node
+            .engine()
+            .state()
+            .queues
+            .named("q")
+            .expect("there")
+            .cursor
+            .after
+            .len()
+    };
+    assert!(held(&broker) > 0);
+    broker.connect(1, "admin");
+    broker.page_answers = Some(Vec::new());
+    let removal = Operation("removeMessages", r#"["AMQPriority >= 0"]"#);
+    broker.send(1, super::request("queue.q", &removal), None);
+    broker.consume_with(1, 2, "q", None, |open| open.credit = Credit::messages(0));
+    (0..50).for_each(|_| broker.answer_pages());
+    assert_eq!((held(&broker), broker.count("q")), (0, 0));
 }
