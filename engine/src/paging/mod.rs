@@ -11,9 +11,9 @@ pub(crate) mod intake;
 pub(crate) mod non_destructive;
 
 pub(crate) mod paged_message;
+mod pass_filter;
 mod read;
 pub(crate) mod search;
-mod sieve;
 pub(crate) mod store;
 
 use std::sync::Arc;

@@ -6,6 +6,7 @@ pub(crate) mod admission;
 pub(crate) mod browse;
 pub mod consumer;
 mod consumers;
+pub(crate) mod cursor;
 mod deliver;
 pub(crate) mod depage_limit;
 mod direct_delivery;
@@ -21,7 +22,7 @@ mod hand_over;
 mod invariants;
 mod last_value;
 mod lifetime;
-pub(crate) mod listing;
+mod listing;
 pub(crate) mod message_counter;
 mod message_index;
 mod mirrored;
@@ -160,6 +161,8 @@ with_released_fields! {
         is_unroutable: bool,
         /// Whether its messages are being handed to another node.
         is_handed_over: bool,
+        /// After a hand-over: [`Queue::reschedule`] has yet to examine the entries after the first id and up to the second.
+        rescheduling: Option<Box<(MessageId, MessageId)>>,
         incidents: Incidents,
         /// Created by its first sample or listing.
         message_counter: Option<Box<message_counter::MessageCounter>>,
@@ -188,7 +191,7 @@ with_released_fields! {
         /// `None` while no consumer scans.
         scanners: Option<Box<Scanners>>,
         round_robin: RoundRobin,
-        /// It outlasts the consumers that need it, because a client may open one for each message.
+        /// The index outlasts the consumers that need it, because a client may open one for each message.
         message_index: Option<Box<MessageIndex>>,
         entries: IdMap<MessageId, Entry>,
         ready: Ready,
@@ -216,6 +219,7 @@ impl Queue {
             configured: false,
             internal: false,
             is_handed_over: false,
+            rescheduling: None,
             is_unroutable: false,
             options: queue_options::QueueOptions::from_record(&record.options),
             filter,

@@ -308,11 +308,7 @@ impl Router<'_> {
                 filter,
                 ..
             } => {
-                // An earlier creation may have caused this one, through a divert of notifications or a retroactive address.
-                let address = self.store.addresses().id(&address);
-                if let Some(address) =
-                    address.filter(|_| self.store.queues().named(&name).is_none())
-                {
+                if let Some(address) = self.store.addresses().id(&address) {
                     create_broker_queue(self.store, cause, address, &name, routing, &filter, turn);
                 }
             }

@@ -222,16 +222,6 @@ impl Store {
         self.state.client_sessions.set_times(id, will_at, ends_at);
     }
 
-    /// See [`ClientSessions::recall`](crate::mqtt_state::sessions::ClientSessions::recall).
-    #[inline]
-    pub(crate) fn recall_packet(
-        &mut self,
-        queue: QueueId,
-        message: MessageId,
-    ) -> Option<(ClientSessionId, PacketId)> {
-        self.state.client_sessions.recall(queue, message)
-    }
-
     /// See [`References::acquire`](crate::body_references::References::acquire).
     pub(crate) fn acquire_body(&mut self, body: LargeId) {
         self.state.large.acquire(body);

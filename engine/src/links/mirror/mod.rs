@@ -318,7 +318,7 @@ impl Mirrors {
         }
         let to = &mut Parts {
             store: router.store,
-            pages: router.pages,
+
             depager,
         };
         for (connection, link) in &mut self.links {

@@ -15,7 +15,7 @@ use hind_model::time::Instant;
 use super::backlog::Backlog;
 use super::compare::Schedule;
 use super::log;
-use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
+use crate::bindings::{delete_queue, ensure_own_queue};
 use crate::clients::Clients;
 use crate::journal::record::{MirrorProgress, Record, Row, RowKey, Table};
 use crate::journal::{Level, Position};
@@ -35,7 +35,7 @@ const START: (AddressId, MessageId) = (AddressId(0), MessageId(0));
 pub(super) struct Jobs {
     /// The last address or queue that was announced, while others are still to come.
     pub announced: Option<Subject>,
-    /// It announces no queues but those of the configuration. The other half of a dual mirror may have deleted one meanwhile,
+    /// The mirror announces no queues but those of the configuration. The other half of a dual mirror may have deleted one meanwhile,
     /// and would get it back.
     is_resumed: bool,
     pub backlog: Backlog,
@@ -123,21 +123,14 @@ impl Jobs {
         durable: bool,
         turn: &mut Turn<'_>,
     ) -> QueueId {
-        let existing = store.queues().named(name).map(|it| it.id());
-        let id = existing.unwrap_or_else(|| {
-            let routing = RoutingType::Anycast;
-            let new = NewQueue {
-                name: Arc::clone(name),
-                address: ensure_address(store, None, name, &[routing], false, turn),
-                routing,
-                filter: Arc::default(),
-                user: Arc::default(),
-                options: QueueOptions::of_broker(),
-                durable,
-                auto_created: false,
-            };
-            create_queue(store, None, new, turn)
-        });
+        let id = ensure_own_queue(
+            store,
+            name,
+            RoutingType::Anycast,
+            QueueOptions::of_broker(),
+            durable,
+            turn,
+        );
         store.reserve_for_broker(id);
         id
     }

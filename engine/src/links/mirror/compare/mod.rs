@@ -37,7 +37,7 @@ use hind_model::time::Instant;
 use super::log;
 use super::reader::Read;
 use crate::notice::site::MirrorNotice;
-use crate::paging::{Depager, PageStore};
+use crate::paging::Depager;
 use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::mirrors::{Findings, Source};
@@ -45,6 +45,7 @@ use crate::turn::Turn;
 use message::Reply;
 use source::Comparison;
 use summary::Certain;
+
 pub(super) use target::{Responder, ask_for_comparison};
 
 /// The pause before a comparison that checks a repair. It doubles while repairs follow each other.
@@ -77,7 +78,7 @@ impl Equality {
 /// What a comparison reads and changes.
 pub(super) struct Parts<'a> {
     pub store: &'a mut Store,
-    pub pages: &'a mut PageStore,
+
     pub depager: &'a mut Depager,
 }
 
