@@ -4,7 +4,9 @@
 pub(crate) mod delete_address;
 pub(crate) mod duplicate_names;
 
+pub(crate) mod auto_deleted;
 pub(crate) mod queue_configuration;
+pub(crate) mod scan;
 pub(crate) mod temporary;
 
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use super::traces::trace_deliveries;
 use crate::audit_log::messages::audit_delivered;
 use crate::fate::Fate;
 use crate::keys::ConsumerKey;
-use crate::lifetime::dead_letter::expire_message;
+use crate::lifetime::expiry::expire_message;
 use crate::paging::depage_limit::depage_window;
 use crate::queue::dispatch::{Guarded, RoundLimits, all_deliveries};
 use crate::queue_operation::packet_id::deliver_packets;

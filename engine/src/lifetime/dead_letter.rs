@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_model::id::{ConnectionId, MessageId, QueueId};
+use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::Message;
 use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, ORIGINAL_ADDRESS, Value};
 use hind_model::site::mirror::MirrorId;
@@ -15,7 +15,6 @@ use crate::notice::Notice;
 use crate::routing::origin::{Custody, Origin};
 use crate::routing::plan::admission::Refused;
 use crate::routing::plan::{Arrival, Given};
-use crate::routing::plugin_events::report_expiry;
 use crate::routing::undelivered::{
     Undeliverable, copy_of, dead_copy_of, is_own_expiry_queue, undelivered_settings,
 };
@@ -28,7 +27,7 @@ use crate::turn::Turn;
 
 /// What happened to a dead or expired message.
 #[derive(Debug)]
-enum Undelivered {
+pub(super) enum Undelivered {
     /// The message was copied to this address.
     Copied(Arc<str>),
     /// The message was dropped: no address is configured, or the configured one has no matching queue.
@@ -75,37 +74,12 @@ pub(crate) fn dead_letter(
     turn.notices.extend(notice);
 }
 
-/// Moves an expired message to the expiry address, or drops it.
-pub(crate) fn expire_message(
-    router: &mut Router<'_>,
-    cause: Cause<'_>,
-    queue_id: QueueId,
-    message: MessageId,
-    turn: &mut Turn<'_>,
-) {
-    if !router.store.plugins().is_empty() {
-        report_expiry(router, queue_id, message, turn);
-    }
-    let moved = move_undelivered(
-        router,
-        cause,
-        QueuedMessage::new(queue_id, message),
-        None,
-        None,
-        turn,
-    );
-    if let Some(Undelivered::Dropped(expiry_address)) = moved
-        && let Some(queue) = first_dropped(router.store, queue_id, Undeliverable::Expired)
-    {
-        turn.notices.push(Notice::DroppedExpired {
-            queue,
-            expiry_address,
-        });
-    }
-}
-
 /// Counts a dropped message. Returns the queue's name for the first one of its address, so that it is logged only once.
-fn first_dropped(store: &mut Store, queue: QueueId, cause: Undeliverable) -> Option<Arc<str>> {
+pub(super) fn first_dropped(
+    store: &mut Store,
+    queue: QueueId,
+    cause: Undeliverable,
+) -> Option<Arc<str>> {
     let address = store.queue(queue)?.address_id();
     let address = store.address_mut(address)?;
     let dropped = match cause {
@@ -148,7 +122,7 @@ pub(crate) fn admit_undelivered(
 
 /// Moves a message atomically to the dead-letter or expiry address, or drops it if no queue there takes it. `None` if
 /// the message is not on the queue. Without a reason for a dead letter, the message has expired.
-fn move_undelivered(
+pub(super) fn move_undelivered(
     router: &mut Router<'_>,
     cause: Cause<'_>,
     queued: QueuedMessage,

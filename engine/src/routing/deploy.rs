@@ -10,9 +10,9 @@ use hind_model::ordered::OrderedSet;
 use hind_model::selector::Selector;
 
 use super::Router;
-use super::auto_delete::{ScanPosition, next_binding};
 use crate::address::divert::Diverts;
 use crate::address::registry::Address;
+use crate::bindings::scan::{ScanPosition, next_binding};
 use crate::bindings::{NewQueue, create_queue, delete_queue, ensure_address};
 use crate::clients::Clients;
 use crate::journal::record::Record;

@@ -3,7 +3,6 @@
 
 pub(crate) mod address_stamps;
 pub(crate) mod advisory;
-pub(crate) mod auto_delete;
 pub(crate) mod bridge_id;
 pub(crate) mod classic_schedule;
 pub(crate) mod cluster;
@@ -42,6 +41,7 @@ use hind_model::address::name::WildcardSyntax;
 use hind_model::id::{AddressId, QueueId};
 
 use crate::address::divert::Diverts;
+use crate::bindings::auto_deleted::AutoDeleted;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::flow_control::FlowControl;
@@ -75,7 +75,7 @@ pub(crate) struct RoutingState {
     pub fan_outs: FanOuts,
     pub ignored_schedules: classic_schedule::IgnoredSchedules,
     pub advisories: Advisories,
-    pub auto_deleted: auto_delete::AutoDeleted,
+    pub auto_deleted: AutoDeleted,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
     configured: Configured,
@@ -88,7 +88,7 @@ impl RoutingState {
             fan_outs: FanOuts::default(),
             ignored_schedules: classic_schedule::IgnoredSchedules::default(),
             advisories: Advisories::default(),
-            auto_deleted: auto_delete::AutoDeleted::default(),
+            auto_deleted: AutoDeleted::default(),
             retroactive: VecDeque::new(),
             configured: Configured::default(),
         }

@@ -4,6 +4,12 @@
 //! An event is a copy of its message that shares the body and has no priority or expiry. That of an acknowledgement is
 //! written unpaged, so that it is atomic with its cause where the pages are out of reach.
 
+pub(crate) mod moves;
+pub(crate) mod mqtt;
+pub(crate) mod record;
+pub(crate) mod spans;
+pub(crate) mod transit;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -16,10 +22,6 @@ use hind_model::site::mirror::{Extension, MirrorEvent, MirrorId, Traits};
 use super::Store;
 use super::causes::Cause;
 use super::facts::Subject;
-use super::mirror_moves::Moves;
-use super::mirror_mqtt::{MqttChange, MqttItem};
-use super::mirror_spans::Spans;
-use super::mirror_transit::InTransit;
 use super::own_address::is_announced;
 use crate::address::registry::Address;
 use crate::fate::Fate;
@@ -28,6 +30,10 @@ use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
 use crate::queue::standby::Standby;
 use crate::store::state::State;
+use moves::Moves;
+use mqtt::{MqttChange, MqttItem};
+use spans::Spans;
+use transit::InTransit;
 
 /// The mirrors, and the events that are on their way to the mirrors' queues.
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Finds a paged message by its identity.
 //!
-//! The [spans](crate::store::mirror_spans) name the page. The page is read only as far as the message, and the messages that were
+//! The [spans](crate::store::mirrors::spans) name the page. The page is read only as far as the message, and the messages that were
 //! passed are indexed. So acknowledgements in any order read each page once, and those in order need memory for one chunk.
 
 use std::sync::Arc;

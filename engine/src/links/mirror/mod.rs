@@ -39,7 +39,7 @@ use crate::routing::Router;
 use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::commit::mirror_command::release_events;
-use crate::store::mirror_spans::restore_spans;
+use crate::store::mirrors::spans::restore_spans;
 use crate::turn::Turn;
 use compare::{Parts, Verified};
 use link::Link;

@@ -30,7 +30,7 @@ use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::commit::mirror_command::send_command;
 use crate::store::commit::mirror_send::{To, repetition, send_event};
-use crate::store::mirror_mqtt::{MqttChange, MqttItem};
+use crate::store::mirrors::mqtt::{MqttChange, MqttItem};
 use crate::store::own_address::is_announced;
 use crate::turn::{Turn, Unit};
 

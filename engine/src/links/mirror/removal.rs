@@ -11,7 +11,7 @@ use super::log;
 use crate::fate::{Counter, Fate};
 use crate::journal::record::{PagePlace, PendingAcknowledgement, Record, Row, RowKey, Table};
 use crate::keys::QueuedMessage;
-use crate::lifetime::dead_letter::expire_message;
+use crate::lifetime::expiry::expire_message;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::paging::paged_message::load_paged;

@@ -7,10 +7,10 @@ use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject, similar};
 use crate::address::registry::Address;
+use crate::bindings::auto_deleted::Deletion;
 use crate::cluster::outbound::is_announced;
 use crate::fate::{Counter, DeadReason, Fate};
 use crate::incident::{Incident, RECENT, REDELIVERIES, Recent};
-use crate::routing::auto_delete::Deletion;
 use crate::routing::undelivered::Undeliverable;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {

@@ -16,11 +16,11 @@ use crate::keys::QueuedMessage;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::store::Store;
 use crate::store::causes::Cause;
-use crate::store::mirror_moves::DeferredRemoval;
+use crate::store::mirrors::moves::DeferredRemoval;
 use crate::turn::Turn;
 
 /// The copy on a store-and-forward queue whose departure a synchronous mirror awaits before it is told of a move; see
-/// [`mirror_moves`](crate::store::mirror_moves).
+/// [`moves`](crate::store::mirrors::moves).
 pub(super) fn awaited_copy(
     store: &Store,
     copies: &[Placement],

@@ -20,7 +20,7 @@ use crate::state::Queues;
 use crate::store::Store;
 use crate::store::chosen::Chosen;
 use crate::store::duplicate_id::SeenId;
-use crate::store::mirror_spans::note_span;
+use crate::store::mirrors::spans::note_span;
 use crate::store::paged::page_for;
 use crate::tracer::Tracer;
 use crate::turn::{Turn, Unit};

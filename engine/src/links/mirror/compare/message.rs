@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::summary::{ALL, Bounds, Certain, Key, RANGES_MAX, Range};
 use crate::journal::layout::{Reader, Sink};
 use crate::journal::record::{decode_runs, encode_runs};
-use crate::store::mirror_mqtt::MqttItem;
+use crate::store::mirrors::mqtt::MqttItem;
 
 /// The body of a source's [`Action::Compare`](hind_model::site::mirror::Action::Compare).
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -18,7 +18,7 @@ use crate::links::mirror::scan::{Portion, Scan};
 use crate::store::Store;
 use crate::store::commit::mirror_command::{announce_binding, definition, send_command};
 use crate::store::facts::Subject;
-use crate::store::mirror_mqtt::{MqttChange, MqttItem};
+use crate::store::mirrors::mqtt::{MqttChange, MqttItem};
 use crate::store::mirrors::{Announcement, Findings, Source};
 use crate::turn::Turn;
 

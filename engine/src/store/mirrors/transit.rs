@@ -8,7 +8,7 @@ use std::time::Duration;
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::time::Instant;
 
-use super::state::State;
+use crate::store::state::State;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 /// The awaited messages on store-and-forward queues.
@@ -37,7 +37,7 @@ impl InTransit {
     }
 
     /// A message leaves its queue.
-    pub(super) fn depart(&mut self, message: (QueueId, MessageId)) {
+    pub(in crate::store) fn depart(&mut self, message: (QueueId, MessageId)) {
         self.released
             .extend(self.awaited.remove(&message).map(|it| it.0));
     }

@@ -1,86 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deletes unused addresses and queues (manual, chapter Address Settings).
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
-use hind_model::id::{AddressId, QueueId};
-
-use super::Router;
-use super::cluster::remote_address::has_remote_queues;
 use crate::address::registry::Address;
+use crate::bindings::scan::{ScanPosition, next_binding};
 use crate::bindings::{delete_address, delete_queue};
 use crate::notice::Notice;
 use crate::queue::Queue;
+use crate::routing::Router;
+use crate::routing::cluster::remote_address::has_remote_queues;
 use crate::state::State;
-use crate::store::Store;
 use crate::store::queue_json::is_auto_delete;
 use crate::turn::Turn;
-
-/// The most deletions of each kind that [`AutoDeleted`] remembers.
-const REMEMBERED_MAX: usize = 1_000;
-
-/// The latest queues that were deleted, the newest first, for `why`. The many empty ones must not displace the others.
-#[derive(Debug, Default)]
-pub(crate) struct AutoDeleted {
-    pub with_messages: VecDeque<Deletion>,
-    empty: VecDeque<Deletion>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Deletion {
-    pub queue: Arc<str>,
-    pub address: Arc<str>,
-    pub messages: u64,
-    /// In ms since 1970.
-    pub at: u64,
-}
-
-impl AutoDeleted {
-    fn note(&mut self, queue: &Queue, messages: u64, turn: &mut Turn<'_>) {
-        let (name, address) = (Arc::clone(queue.name()), Arc::clone(queue.address_name()));
-        let list = match messages {
-            0 => &mut self.empty,
-            _ => &mut self.with_messages,
-        };
-        list.truncate(REMEMBERED_MAX - 1);
-        list.push_front(Deletion {
-            queue: Arc::clone(&name),
-            address: Arc::clone(&address),
-            messages,
-            at: turn.now.wall,
-        });
-        turn.notices.push(Notice::QueueAutoDeleted {
-            queue: name,
-            id: queue.id().0,
-            address,
-            messages,
-        });
-    }
-
-    /// The last deletion that took messages, and the last that took none, of a queue with this name or address.
-    pub fn last(&self, name: &str) -> impl Iterator<Item = &Deletion> {
-        [&self.with_messages, &self.empty]
-            .into_iter()
-            .filter_map(move |list| {
-                list.iter()
-                    .find(|it| *it.queue == *name || *it.address == *name)
-            })
-    }
-}
-
-/// The position of a scan: first through all queues, then through all addresses.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ScanPosition {
-    AfterQueue(QueueId),
-    AfterAddress(AddressId),
-}
-
-impl Default for ScanPosition {
-    fn default() -> Self {
-        Self::AfterQueue(QueueId(0))
-    }
-}
 
 impl Router<'_> {
     /// Deletes the unused queues and addresses whose auto-delete settings allow it. Returns where to continue if the work
@@ -120,19 +52,6 @@ impl Router<'_> {
             }
         }
         Some(position)
-    }
-}
-
-/// Advances a scan by one queue or address. `None` at its end.
-pub(super) fn next_binding(store: &mut Store, position: ScanPosition) -> Option<ScanPosition> {
-    store.spend(1);
-    let address = |after| store.addresses().next_after(after).map(|it| it.record.id);
-    match position {
-        ScanPosition::AfterQueue(after) => match store.queues().next_after(after) {
-            Some(queue) => Some(ScanPosition::AfterQueue(queue.id())),
-            None => address(AddressId(0)).map(ScanPosition::AfterAddress),
-        },
-        ScanPosition::AfterAddress(after) => address(after).map(ScanPosition::AfterAddress),
     }
 }
 

@@ -8,9 +8,9 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::MirrorId;
 
-use super::Store;
 use crate::address::pages::Stage;
 use crate::journal::record::{Row, RowKey, Span, Table};
+use crate::store::Store;
 use crate::turn::Turn;
 
 /// How far a span grows beyond the id that it must cover, so that few messages need a record.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use hind_model::address::name::split_fqqn;
 use hind_model::id::ClientSessionId;
 
-use super::Store;
 use crate::journal::record::Record;
+use crate::store::Store;
 
 /// A part of MQTT's state, which is mirrored as a whole.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -38,7 +38,12 @@ pub(crate) struct MqttChange {
 
 impl Store {
     /// Notes what a record is about to change.
-    pub(super) fn note_mqtt_change(&mut self, record: &Record, via: Option<&str>, wall: u64) {
+    pub(in crate::store) fn note_mqtt_change(
+        &mut self,
+        record: &Record,
+        via: Option<&str>,
+        wall: u64,
+    ) {
         let sessions = self.state.client_sessions();
         match record {
             Record::ClientSession(it) if sessions.get(it.id).is_none() => {
@@ -71,7 +76,7 @@ impl Store {
     }
 
     /// Notes that a session is about to change, if it is persistent.
-    pub(super) fn note_session_change(&mut self, id: ClientSessionId, via: Option<&str>) {
+    pub(in crate::store) fn note_session_change(&mut self, id: ClientSessionId, via: Option<&str>) {
         let Some(session) = self.state.client_sessions().get(id).filter(|it| it.kept) else {
             return;
         };

@@ -4,9 +4,9 @@
 use hind_model::id::{QueueId, SettingId};
 use std::sync::Arc;
 
-use super::Store;
 use crate::journal::record::{MirrorsRecord, Record, Runs, Standing};
 use crate::queue::standby::Standby;
+use crate::store::Store;
 
 use crate::turn::Turn;
 
@@ -83,7 +83,7 @@ impl Store {
     }
 
     /// Ends the last run with this id, and begins another with the next free one.
-    pub(super) fn break_run(&mut self, last: u64, turn: &mut Turn<'_>) {
+    pub(in crate::store) fn break_run(&mut self, last: u64, turn: &mut Turn<'_>) {
         let next = self.next_id;
         if self.has_runs() {
             self.change_mirrors_record(turn, |record| {

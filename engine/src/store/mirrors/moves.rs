@@ -18,7 +18,7 @@ use crate::state::State;
 const WAITING_MAX: usize = 100_000;
 
 #[derive(Debug)]
-pub(super) struct DeferredRemoval {
+pub(in crate::store) struct DeferredRemoval {
     pub of: QueuedMessage,
     pub origin: Arc<str>,
     pub id: u64,
@@ -35,7 +35,7 @@ pub(crate) struct Moves {
 }
 
 impl Moves {
-    pub(super) fn defer(&mut self, copy: QueuedMessage, removal: DeferredRemoval) {
+    pub(in crate::store) fn defer(&mut self, copy: QueuedMessage, removal: DeferredRemoval) {
         self.last
             .insert((removal.of.queue, copy.queue), copy.message);
         if self.waiting.len() < WAITING_MAX {
@@ -44,7 +44,7 @@ impl Moves {
     }
 
     /// A message leaves its queue. Returns the removal that has waited for that.
-    pub(super) fn depart(&mut self, copy: QueuedMessage) -> Option<DeferredRemoval> {
+    pub(in crate::store) fn depart(&mut self, copy: QueuedMessage) -> Option<DeferredRemoval> {
         let removal = self.waiting.remove(&copy)?;
         let way = (removal.of.queue, copy.queue);
         if self.last.get(&way) == Some(&copy.message) {
