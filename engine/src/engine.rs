@@ -195,12 +195,12 @@ impl Engine {
 
     /// Applies a record that was read from the journal.
     pub fn replay(&mut self, record: &Record, live: &mut Liveness) {
-        self.store.apply(record, live);
+        self.store.state_mut().apply(record, live);
     }
 
     /// Applies a record from the active broker. It may leave work for [`Engine::continue_following`].
     pub fn follow(&mut self, record: &Record, live: &mut Liveness) {
-        self.store.follow(record, live);
+        self.store.state_mut().follow(record, live);
     }
 
     /// Whether [`Engine::follow`] has left work.
@@ -210,17 +210,17 @@ impl Engine {
 
     /// Does one turn's share of the work that [`Engine::follow`] has left: frees messages of deleted queues.
     pub fn continue_following(&mut self, live: &mut Liveness) {
-        self.store.clear_deleted_backlog(live);
+        self.store.state_mut().clear_deleted_backlog(live);
     }
 
     /// Call after the last intact record of a damaged journal was replayed: see [`State::restore_bindings`].
     pub fn salvaged(&mut self, removed: &BTreeSet<QueueId>) {
-        self.store.restore_bindings(removed, |_| None);
+        self.store.state_mut().restore_bindings(removed, |_| None);
     }
 
     /// Call after the last record was replayed: drops records that refer to deleted resources.
     pub fn replayed(&mut self, live: &mut Liveness) {
-        self.store.remove_orphans(live);
+        self.store.state_mut().remove_orphans(live);
     }
 
     /// Starts to serve from a replayed journal that is durable up to `durable`: deploys the configured addresses, queues
@@ -230,15 +230,15 @@ impl Engine {
     }
 
     fn start_serving(&mut self, durable: Position, turn: &mut Turn<'_>) {
-        self.store.open_gate(durable);
+        self.store.gate_mut().open_to(durable);
         self.management.record_start(turn.now.wall);
         self.replayed(turn.storage.live());
         self.store.resume_ids(turn);
-        self.store.refresh_address_settings();
+        self.store.state_mut().refresh_address_settings();
         find_large_files(&mut self.store, turn);
-        self.store.recount();
-        self.store.reserve_acknowledged();
-        self.store.release_all(turn.now.wall);
+        self.store.state_mut().recount();
+        self.store.state_mut().reserve_acknowledged();
+        self.store.state_mut().release_all(turn.now.wall);
         self.pages.start_paging(&mut self.store, turn);
         for queue in Vec::from_iter(self.store.queues().by_id().map(Queue::id)) {
             self.store.set_alarm(queue);
@@ -289,7 +289,7 @@ impl Engine {
             resolve_alias(&self.store, &mut command);
         }
         self.publish_facts(turn);
-        let before = self.store.work_done();
+        let before = self.store.work().done();
         self.store.spend(1);
         let Some(command) = self.await_mirror(from, command, turn) else {
             return;
@@ -300,7 +300,7 @@ impl Engine {
             self.dispatch_command(from, command, turn);
         }
         self.publish_facts(turn);
-        let excess = (self.store.work_done() - before).saturating_sub(self.store.budget());
+        let excess = (self.store.work().done() - before).saturating_sub(self.store.work().budget());
         if excess > 0 {
             self.deferred.add_debt(from, excess);
         }
@@ -385,7 +385,7 @@ impl Engine {
 
     /// Reports that the journal is durable up to `position`, and carries out the effects that waited for it.
     pub fn durable(&mut self, position: Position, turn: &mut Turn<'_>) {
-        self.store.open_gate(position);
+        self.store.gate_mut().open_to(position);
         if let Some((tracer, ..)) = self.store.tracer() {
             tracer.durable(position, turn.now);
         }
@@ -415,7 +415,7 @@ impl Engine {
     /// Reports a disk failure: nothing more is acknowledged or delivered.
     pub fn storage_failed(&mut self, turn: &mut Turn<'_>) {
         self.failed = true;
-        self.store.shut_gate();
+        self.store.gate_mut().shut_for_ever();
         self.stop(turn);
     }
 

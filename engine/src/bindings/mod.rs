@@ -253,7 +253,7 @@ fn insert_queue(
     if new.durable {
         store.write(from, &[Record::Queue(record)], true, turn);
     } else {
-        store.put_queue(record, false);
+        store.state_mut().put_queue(record, false);
     }
     log_queue(store, id, true, turn);
     if let Some(queue) = Binding::of(store.state(), id) {
@@ -286,7 +286,7 @@ pub(crate) fn delete_queue<'a>(
     detach_consumers(store, clients, id, turn);
     let mut change = Change::new(cause, true);
     change.remove(Removal::Queue(id));
-    if store.stream_queue_mut(id).is_some() {
+    if store.queues_mut().stream_mut(id).is_some() {
         store.mark_dirty(id);
         return store.commit(change, turn);
     }

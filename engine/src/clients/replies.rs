@@ -113,7 +113,7 @@ fn hold_for_journal(store: &mut Store, to: ConnectionId) -> bool {
     if store.gate().is_open(position) {
         return false;
     }
-    let until = store.hold(position, Held::NextReply(to));
+    let until = store.gate_mut().hold(position, Held::NextReply(to));
     if until > position {
         store.wait_for(to, until);
     }

@@ -54,7 +54,7 @@ impl Cluster {
             client.attached_at = mqtt.time_after_claims(turn.now.wall);
             if let Some(session) = client
                 .client_session
-                .and_then(|it| store.client_session_mut(it))
+                .and_then(|it| store.client_sessions_mut().get_mut(it))
             {
                 (session.claimed_at, session.is_clean) = (client.attached_at, is_clean);
             }
@@ -195,7 +195,7 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) {
         let id = store.client_sessions().of_client(client_id).map(|it| it.id);
-        let Some(session) = id.and_then(|id| store.client_session_mut(id)) else {
+        let Some(session) = id.and_then(|id| store.client_sessions_mut().get_mut(id)) else {
             return;
         };
         let (id, holder, ends_at) = (session.id, session.connection, session.ends_at);
@@ -206,7 +206,7 @@ impl Cluster {
             clients.send_event(store, holder, Event::TakenOver, turn);
         } else if cancelled.is_some() {
             let left = session.logged.then(|| session.left_record());
-            store.set_session_times(id, None, ends_at);
+            store.client_sessions_mut().set_times(id, None, ends_at);
             store.write(None, left.as_slice(), false, turn);
         }
     }

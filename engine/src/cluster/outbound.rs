@@ -313,7 +313,7 @@ pub(crate) fn reserve_for_feed(store: &mut Store, id: QueueId) {
     queue.close_to_routing();
     let mut record = queue.record().clone();
     record.options = QueueOptions::default().to_record();
-    store.put_queue(record, false);
+    store.state_mut().put_queue(record, false);
 }
 
 /// The text of the selector that other brokers are told for a consumer; empty for none.

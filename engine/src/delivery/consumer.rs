@@ -78,7 +78,7 @@ impl Consumers {
                 self.activate_consumer(router.store, (from, id), queue, turn);
             } else {
                 let held = Held::Consumer((from, id), queue);
-                router.store.hold(position, held);
+                router.store.gate_mut().hold(position, held);
             }
         }
     }

@@ -87,7 +87,7 @@ impl Consumers {
         if store.gate().is_open(position) {
             self.begin_flush(store, clients, key, ticket);
         } else {
-            let until = store.hold(position, Held::Flush(key, ticket));
+            let until = store.gate_mut().hold(position, Held::Flush(key, ticket));
             store.wait_for(from, until);
         }
     }

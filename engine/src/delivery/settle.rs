@@ -225,7 +225,8 @@ fn settle_portion(
 ) {
     let declined = router
         .store
-        .stream_queue_mut(queue)
+        .queues_mut()
+        .stream_mut(queue)
         .and_then(|it| it.stream())
         .map(|it| &it.declined);
     let others: Vec<MessageId>;

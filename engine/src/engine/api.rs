@@ -109,7 +109,7 @@ impl Engine {
 
     /// Records the state of the other broker of the pair, for management and flow control.
     pub fn set_backup_state(&mut self, backup: Backup) {
-        self.store.stall_gate(backup.is_awaited());
+        self.store.gate_mut().set_stalled(backup.is_awaited());
         self.management.set_backup_state(backup);
     }
 
@@ -274,7 +274,7 @@ impl Engine {
     /// deletes its files this way.
     pub fn take_unneeded_files(&mut self) -> Vec<File> {
         let pages = self.store.take_done_pages().into_iter();
-        let bodies = self.store.take_unneeded_bodies().into_iter();
+        let bodies = self.store.state_mut().take_unneeded_bodies().into_iter();
         let pages = pages.map(|(id, _)| File::Page(id));
         pages.chain(bodies.map(File::Body)).collect()
     }

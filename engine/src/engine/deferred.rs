@@ -192,7 +192,7 @@ impl Engine {
         }
         let waiting = self.deferred.ready.len();
         let shares = waiting.clamp(1, SHARES_MAX) as u64;
-        let share = self.store.budget().div_ceil(shares);
+        let share = self.store.work().budget().div_ceil(shares);
         for _ in 0..waiting {
             let all = &self.deferred.ready;
             let next = all.range(self.deferred.next..).next();
@@ -202,14 +202,14 @@ impl Engine {
             if self.store.is_exhausted() {
                 return;
             }
-            let (left, before) = (self.store.allow(share), self.store.work_done());
+            let (left, before) = (self.store.work_mut().allow(share), self.store.work().done());
             self.deferred.next = ConnectionId(client.0.wrapping_add(1));
             self.continue_input_of(client, turn);
             if self.clients.jobs_of(client) > 0 {
                 self.deferred.ready.remove(&client);
             }
-            self.store
-                .allow(left.saturating_sub(self.store.work_done() - before));
+            let units = left.saturating_sub(self.store.work().done() - before);
+            self.store.work_mut().allow(units);
         }
     }
 

@@ -36,9 +36,10 @@ impl Engine {
             self.dispatch(turn);
             let other_reads = self.other_page_reads();
             // Depaging has a budget of its own, or busy queues would keep it from running.
-            let left = self.store.allow(self.store.budget() / ROUNDS);
+            let units = self.store.work().budget() / ROUNDS;
+            let left = self.store.work_mut().allow(units);
             let depaged = self.depager.depage(&mut self.store, other_reads, turn);
-            self.store.allow(left);
+            self.store.work_mut().allow(left);
             if !self.store.has_expired() && !depaged || self.store.is_exhausted() {
                 break;
             }

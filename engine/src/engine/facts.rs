@@ -18,7 +18,7 @@ impl Engine {
     fn publish_each(&mut self, turn: &mut Turn<'_>) {
         loop {
             router!(self).follow_retroactive(turn);
-            let Some(fact) = self.store.take_fact() else {
+            let Some(fact) = self.store.facts_mut().take() else {
                 return;
             };
             self.sites.note(&fact);

@@ -21,7 +21,8 @@ impl Engine {
     ) {
         let units = self.flat_cost(&query);
         self.store.spend(units);
-        let left = self.store.allow(self.store.budget());
+        let units = self.store.work().budget();
+        let left = self.store.work_mut().allow(units);
         let from = self.clients.add_caller(caller.clone());
         let call = self.management.call(managed!(self), from, SESSION, turn);
         let begun = call.begin_query(caller, query, availability);
@@ -34,7 +35,7 @@ impl Engine {
             }
             Err(_) => {}
         }
-        self.store.allow(left);
+        self.store.work_mut().allow(left);
     }
 
     /// The units that a query costs besides those that it counts itself. Many attributes and operations of the broker pass

@@ -13,12 +13,12 @@ use crate::turn::Turn;
 impl Engine {
     /// Takes the Core bridges, connectors and discovery groups for the next [`Engine::configure`] or [`Engine::reconfigure`].
     pub fn configure_cluster(&mut self, anew: ClusterSettings) {
-        self.store.configure_cluster(anew);
+        self.store.state_mut().configure_cluster(anew);
     }
 
     /// Stores a new configuration for when the node becomes active. Creates and deletes nothing.
     pub fn configure(&mut self, anew: Reloadable) {
-        self.store.configure(anew);
+        self.store.state_mut().configure(anew);
     }
 
     /// Applies a new configuration as a restart would: creates the new resources, and deletes the removed ones if their

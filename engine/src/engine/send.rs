@@ -349,7 +349,9 @@ fn count_refusal(
             }
         }
         Refusal::AddressFull(name) if let Some(id) = store.addresses().id(split_fqqn(name).0) => {
-            store.count_incident(id, Incident::Refused, turn.now.wall)
+            store
+                .addresses_mut()
+                .count_incident(id, Incident::Refused, turn.now.wall)
         }
         _ => {}
     }

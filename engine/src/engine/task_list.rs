@@ -311,7 +311,12 @@ pub(super) const TASKS: &[Task] = &[
     Task {
         has_work: |engine| engine.store.state().has_deleted_backlog(),
         turns: Turns::UntilDone,
-        step: |engine, turn| engine.store.clear_deleted_backlog(turn.storage.live()),
+        step: |engine, turn| {
+            engine
+                .store
+                .state_mut()
+                .clear_deleted_backlog(turn.storage.live())
+        },
     },
     // Expired messages that dispatch has had no budget for.
     Task {

@@ -139,14 +139,14 @@ impl Engine {
     /// budget.
     #[inline]
     pub fn begin_turn(&mut self, budget: u64) {
-        self.store.begin_turn(budget);
+        self.store.work_mut().begin_turn(budget);
         self.shares = Shares::new(budget, self.shares.unfinished);
         self.deferred.pay_debts(budget);
     }
 
     /// The units of [work](crate::work) that the engine has done.
     pub fn work_done(&self) -> u64 {
-        self.store.work_done()
+        self.store.work().done()
     }
 
     /// Runs the timers that are due.
@@ -188,23 +188,29 @@ impl Engine {
         step: fn(&mut Self, &mut Turn<'_>),
         turn: &mut Turn<'_>,
     ) {
-        let allowance = self.shares.allowance(place, self.store.budget());
-        let (left, before) = (self.store.allow(allowance), self.store.work_done());
+        let allowance = self.shares.allowance(place, self.store.work().budget());
+        let (left, before) = (
+            self.store.work_mut().allow(allowance),
+            self.store.work().done(),
+        );
         step(self, turn);
         self.publish_facts(turn);
-        let units = self.store.work_done() - before;
+        let units = self.store.work().done() - before;
         if units > 0 {
             self.shares.charge(place, units, allowance);
         }
-        self.store.allow(left);
+        self.store.work_mut().allow(left);
     }
 
     /// Runs work that must not be interrupted. It still counts against the caller's budget.
     pub(super) fn unmetered<T>(&mut self, action: impl FnOnce(&mut Self) -> T) -> T {
-        let (left, before) = (self.store.allow(u64::MAX), self.store.work_done());
+        let (left, before) = (
+            self.store.work_mut().allow(u64::MAX),
+            self.store.work().done(),
+        );
         let result = action(self);
-        self.store
-            .allow(left.saturating_sub(self.store.work_done() - before));
+        let units = left.saturating_sub(self.store.work().done() - before);
+        self.store.work_mut().allow(units);
         result
     }
 }

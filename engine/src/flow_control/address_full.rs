@@ -100,7 +100,7 @@ impl FlowControl {
         if !is_closed {
             self.behind_global.insert(id);
         }
-        store.watch_address(id);
+        store.addresses_mut().watch(id);
         is_closed || store.is_globally_full()
     }
 
@@ -111,7 +111,8 @@ impl FlowControl {
         clients: &mut Clients,
         turn: &mut Turn<'_>,
     ) {
-        let mut candidates = Vec::from_iter(std::iter::from_fn(|| store.next_changed_address()));
+        let mut candidates =
+            Vec::from_iter(std::iter::from_fn(|| store.addresses_mut().next_changed()));
         if !store.is_globally_full() {
             candidates.extend(std::mem::take(&mut self.behind_global));
         }
@@ -153,7 +154,9 @@ pub(crate) fn note_dropped(
     fill: Option<Fill>,
     turn: &mut Turn<'_>,
 ) {
-    store.count_incident(id, Incident::Dropped, turn.now.wall);
+    store
+        .addresses_mut()
+        .count_incident(id, Incident::Dropped, turn.now.wall);
     store.count_dropped(|it| &mut it.full);
     let Some(address) = store.address_mut(id) else {
         return;

@@ -124,7 +124,7 @@ pub(super) fn expire_offsets(
             .get(id)
             .and_then(|it| histories.next_offset(it, it.examined.as_deref()))
             .map(|it| (it.id, Arc::clone(&it.name)));
-        if let Some(history) = store.history_mut(id) {
+        if let Some(history) = store.histories_mut().get_mut(id) {
             history.examined = next.as_ref().map(|it| Arc::clone(&it.1));
         }
         let Some((offset, name)) = next else {

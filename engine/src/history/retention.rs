@@ -225,7 +225,7 @@ impl Retention {
             return;
         };
         let settings = history_settings(store.settings(), &history.bounds().address);
-        let Some(history) = store.history_mut(id) else {
+        let Some(history) = store.histories_mut().get_mut(id) else {
             return;
         };
         let before = std::mem::replace(&mut history.settings, settings);
@@ -247,7 +247,7 @@ impl Retention {
             };
             due = Some(due.map_or(next, |it| it.min(next)));
         }
-        let Some(history) = store.history_mut(id) else {
+        let Some(history) = store.histories_mut().get_mut(id) else {
             return;
         };
         history.due = due;

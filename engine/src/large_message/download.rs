@@ -137,7 +137,7 @@ impl LargeMessages {
             held: 0,
         };
         client.downloads.insert(id, download);
-        store.acquire_body(open.body.id);
+        store.bodies_mut().acquire(open.body.id);
         let last = Chunks(open.body).count() - 1;
         self.read_body_chunk(open.body, last, Reader::Probe(from, id), turn);
     }
@@ -184,7 +184,7 @@ impl LargeMessages {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        store.acquire_body(body.id);
+        store.bodies_mut().acquire(body.id);
         let (chunk, skipped) = Chunks::locate(offset);
         self.read_body_chunk(body, chunk, Reader::Management(ticket, skipped), turn);
     }
@@ -227,7 +227,7 @@ impl LargeMessages {
         let (from, id) = match of.reader {
             Reader::Download(from, id) | Reader::Probe(from, id) => (from, id),
             Reader::Management(ticket, skipped) => {
-                store.release_body(body);
+                store.bodies_mut().release(body);
                 return Some((ticket, opened().map(|bytes| bytes.slice(skipped..))));
             }
         };
@@ -260,7 +260,7 @@ impl LargeMessages {
         let Some(download) = client.downloads.remove(&id) else {
             return;
         };
-        store.release_body(download.body.id);
+        store.bodies_mut().release(download.body.id);
         if !download.begun {
             return;
         }
@@ -282,6 +282,6 @@ pub(crate) fn close_downloads(store: &mut Store, clients: &mut Clients, from: Co
     };
     client.downloading = 0;
     for download in std::mem::take(&mut client.downloads).into_values() {
-        store.release_body(download.body.id);
+        store.bodies_mut().release(download.body.id);
     }
 }

@@ -97,13 +97,13 @@ impl LargeMessages {
 
 /// Requests the list of body files after replay, in order to delete the unreferenced ones.
 pub(crate) fn find_large_files(store: &mut Store, turn: &mut Turn<'_>) {
-    store.take_unneeded_bodies();
+    store.state_mut().take_unneeded_bodies();
     turn.storage.ask(Request::Large(LargeRequest::List));
 }
 
 /// Deletes each unreferenced body as soon as that state is durable. Runs at the end of a turn.
 pub(crate) fn delete_unreferenced(store: &mut Store, turn: &mut Turn<'_>) {
-    let unneeded = store.take_unneeded_bodies();
+    let unneeded = store.state_mut().take_unneeded_bodies();
     if unneeded.is_empty() {
         return;
     }
@@ -114,7 +114,7 @@ pub(crate) fn delete_unreferenced(store: &mut Store, turn: &mut Turn<'_>) {
         if store.gate().is_open(position) {
             delete_large(store.state(), body, turn);
         } else {
-            store.hold(position, Held::LargeMessage(body));
+            store.gate_mut().hold(position, Held::LargeMessage(body));
         }
     }
 }

@@ -325,7 +325,7 @@ impl LargeMessages {
             return Ok(Some(Body::default()));
         }
         // The file is deleted if no queue takes the message.
-        store.body_offered(body.id);
+        store.bodies_mut().offered(body.id);
         Ok(Some(Body::Large(body)))
     }
 

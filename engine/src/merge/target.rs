@@ -423,7 +423,7 @@ fn remove_consumed(
 /// Lets the body be deleted unless a message refers to it by the end of the turn.
 pub(super) fn release_body(store: &mut Store, body: Option<LargeId>) {
     if let Some(body) = body {
-        store.body_offered(body);
+        store.bodies_mut().offered(body);
     }
 }
 

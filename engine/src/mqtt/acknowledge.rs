@@ -74,7 +74,7 @@ fn end_packet(
         Reply::PubAck { confirmed } => (false, confirmed),
         Reply::PubRec => (true, true),
     };
-    let session = store.client_session_mut(id).ok_or(UNKNOWN)?;
+    let session = store.client_sessions_mut().get_mut(id).ok_or(UNKNOWN)?;
     let flight = session.packets.flight(packet).ok_or(UNKNOWN)?;
     let kept = session.kept;
     if store
@@ -105,7 +105,7 @@ fn end_packet(
             let removal = Removal::Message(queued, Fate::Acknowledged);
             store.commit_removal(Some(from), removal, confirmed, turn);
         }
-        if let Some(session) = store.client_session_mut(id) {
+        if let Some(session) = store.client_sessions_mut().get_mut(id) {
             match received {
                 true => session.packets.received(packet),
                 false => session.packets.completed(packet),
@@ -128,7 +128,7 @@ pub(super) fn complete_packet(
     packet: PacketId,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let session = store.client_session_mut(id).ok_or(UNKNOWN)?;
+    let session = store.client_sessions_mut().get_mut(id).ok_or(UNKNOWN)?;
     if !session.packets.is_received(packet) {
         return Err(UNKNOWN);
     }
@@ -151,7 +151,7 @@ pub(super) fn release_packet(
     packet: PacketId,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let session = store.client_session_mut(id).ok_or(UNKNOWN)?;
+    let session = store.client_sessions_mut().get_mut(id).ok_or(UNKNOWN)?;
     if !session.packets.is_inbound(packet) {
         return Err(UNKNOWN);
     }
@@ -168,7 +168,7 @@ pub(super) fn release_packet(
 
 /// Resumes the stalled consumers of a session that accepts packets again.
 fn resume_stalled(store: &mut Store, id: ClientSessionId, turn: &mut Turn<'_>) {
-    let Some(session) = store.client_session_mut(id) else {
+    let Some(session) = store.client_sessions_mut().get_mut(id) else {
         return;
     };
     if session.stalled.is_empty() || !session.packets.has_room() {

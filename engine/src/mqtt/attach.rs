@@ -117,7 +117,7 @@ impl MqttSessions {
                     .answer(router.store, caller.connection, Some(ticket), end, turn);
             }
             ClientSessionCommand::Leave { will, expiry } => {
-                if let Some(session) = router.store.client_session_mut(id) {
+                if let Some(session) = router.store.client_sessions_mut().get_mut(id) {
                     session.expiry = expiry.unwrap_or(session.expiry);
                     if !will {
                         session.will = None;
@@ -202,7 +202,7 @@ impl MqttSessions {
         for consumer in consumers {
             close_consumer(router, purges, (from, consumer), false, turn);
         }
-        let Some(session) = router.store.client_session_mut(id) else {
+        let Some(session) = router.store.client_sessions_mut().get_mut(id) else {
             return;
         };
         session.connection = None;
@@ -212,7 +212,10 @@ impl MqttSessions {
         let left = session.kept.then(|| session.left_record());
         let (will_at, ends_at) = times(session);
         release_in_flight(router.store, id, turn);
-        router.store.set_session_times(id, will_at, ends_at);
+        router
+            .store
+            .client_sessions_mut()
+            .set_times(id, will_at, ends_at);
         if let Some(left) = left {
             router.store.write(Some(from), &[left], false, turn);
         }
@@ -308,10 +311,14 @@ fn try_attach(
         will,
         turn,
     );
-    let packets = router.store.client_session_mut(id).map(|session| {
-        session.packets.resume(attach.window);
-        session.packets.all_received()
-    });
+    let packets = router
+        .store
+        .client_sessions_mut()
+        .get_mut(id)
+        .map(|session| {
+            session.packets.resume(attach.window);
+            session.packets.all_received()
+        });
     let subscriptions = router.store.client_sessions().subscriptions_of(id);
     Ok(Attached {
         present,
@@ -327,7 +334,7 @@ fn new_client_session(store: &mut Store, attach: &Attach, turn: &mut Turn<'_>) -
     let id = ClientSessionId(store.new_id(turn));
     let kept = attach.expiry != SessionExpiry::AT_ONCE;
     let session = ClientSession::new(id, attach.client_id.clone(), kept);
-    store.add_client_session(session);
+    store.client_sessions_mut().insert(session);
     id
 }
 
@@ -341,9 +348,9 @@ fn connect_session(
     will: Option<Arc<SignedWill>>,
     turn: &mut Turn<'_>,
 ) {
-    store.set_session_times(id, None, None);
+    store.client_sessions_mut().set_times(id, None, None);
     drop_lost_packets(store, id);
-    let Some(session) = store.client_session_mut(id) else {
+    let Some(session) = store.client_sessions_mut().get_mut(id) else {
         return;
     };
     session.connection = Some(from);
@@ -377,7 +384,7 @@ fn drop_lost_packets(store: &mut Store, id: ClientSessionId) {
     for (_, flight) in &lost {
         store.clear_away((flight.queue, flight.message));
     }
-    if let Some(session) = store.client_session_mut(id) {
+    if let Some(session) = store.client_sessions_mut().get_mut(id) {
         for (packet, flight) in lost {
             match flight.qos {
                 Qos::ExactlyOnce => session.packets.received(packet),
@@ -433,7 +440,10 @@ pub(crate) fn run_session_timers(
     let has_come = |at: Option<u64>| at.is_some_and(|at| at <= wall);
     if has_come(will_at) {
         send_will_of(router, id, turn);
-        router.store.set_session_times(id, None, ends_at);
+        router
+            .store
+            .client_sessions_mut()
+            .set_times(id, None, ends_at);
     }
     if has_come(ends_at) {
         end_client_session(router, id, turn);
@@ -475,7 +485,7 @@ fn end_client_session(router: &mut Router<'_>, id: ClientSessionId, turn: &mut T
         let removed = Record::ClientSessionRemoved(id);
         router.store.write(None, &[removed], true, turn);
     } else {
-        router.store.remove_client_session(id);
+        router.store.client_sessions_mut().remove(id);
     }
     if kept {
         // A client that got Session Present 0 must not find this session after a crash.
@@ -527,7 +537,7 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
     let sessions = store.client_sessions().iter();
     let sessions: Vec<ClientSessionId> = sessions.map(|session| session.id).collect();
     for id in sessions {
-        let Some(session) = store.client_session_mut(id) else {
+        let Some(session) = store.client_sessions_mut().get_mut(id) else {
             continue;
         };
         let was_connected = session.left == 0;
@@ -548,7 +558,7 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
 pub(crate) fn set_session_timers(store: &mut Store, id: ClientSessionId) {
     if let Some(session) = store.client_sessions().get(id) {
         let (will_at, ends_at) = times(session);
-        store.set_session_times(id, will_at, ends_at);
+        store.client_sessions_mut().set_times(id, will_at, ends_at);
     }
 }
 

@@ -34,7 +34,7 @@ pub(super) fn has_surplus(state: &State, id: ClientSessionId) -> bool {
 
 /// Marks a disconnected session as expired.
 pub(crate) fn mark_expired(store: &mut Store, id: ClientSessionId, turn: &mut Turn<'_>) {
-    let session = store.client_session_mut(id);
+    let session = store.client_sessions_mut().get_mut(id);
     let Some(session) =
         session.filter(|it| (it.left, it.expiry) != (LONG_AGO, SessionExpiry::AT_ONCE))
     else {

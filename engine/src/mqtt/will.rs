@@ -18,7 +18,7 @@ use crate::turn::{Turn, Unit};
 
 /// Sends the will of a session, if it has one that has not been sent.
 pub(super) fn send_will_of(router: &mut Router<'_>, id: ClientSessionId, turn: &mut Turn<'_>) {
-    let Some(session) = router.store.client_session_mut(id) else {
+    let Some(session) = router.store.client_sessions_mut().get_mut(id) else {
         return;
     };
     let Some(will) = session.will.take() else {
@@ -41,7 +41,7 @@ pub(crate) fn sign_again(
     let roles =
         client.and_then(|it| Some(Arc::clone(&it.sessions.values().next()?.identity.roles)));
     if let Some((id, roles)) = clients.client_session_of(from).zip(roles)
-        && let Some(session) = store.client_session_mut(id)
+        && let Some(session) = store.client_sessions_mut().get_mut(id)
         && let Some(will) = &mut session.will
     {
         Arc::make_mut(will).identity.roles = roles;

@@ -228,7 +228,7 @@ impl PageStore {
             newest.into_iter().for_each(|it| self.close_soon(store, it));
             open_since(PageId(FIRST_HISTORY_PAGE.0 + store.new_id(turn)), wall)
         });
-        store.history_mut(history)?.open = Some(open);
+        store.histories_mut().get_mut(history)?.open = Some(open);
         self.appends.to_review.push(history);
         Some(open.id)
     }
@@ -283,7 +283,7 @@ impl PageStore {
 
     /// After replay: lets the newest page of each history take more messages, and closes the other unsealed ones.
     pub(super) fn resume_histories(&mut self, store: &mut Store) {
-        store.make_histories_durable();
+        store.histories_mut().make_all_durable();
         let unsealed = store
             .pages()
             .of_histories()
@@ -327,7 +327,7 @@ impl PageStore {
             self.touched.insert(place.page);
             match store.gate().is_open(position) {
                 true => make_visible(store, place),
-                false => drop(store.hold(position, Held::Paged(place))),
+                false => drop(store.gate_mut().hold(position, Held::Paged(place))),
             }
         }
     }

@@ -366,7 +366,7 @@ pub(crate) fn make_visible(store: &mut Store, place: PagePlace) {
         match &page.history {
             Some(part) => {
                 let (history, end) = (part.history, part.first + u64::from(page.visible()));
-                store.make_history_durable(history, end);
+                store.histories_mut().make_durable(history, end);
             }
             None => schedule_depage(store, place.page),
         }

@@ -45,7 +45,7 @@ pub(crate) fn record_packet(
     let Some(id) = client.and_then(|client| client.client_session) else {
         return;
     };
-    let Some(session) = store.client_session_mut(id) else {
+    let Some(session) = store.client_sessions_mut().get_mut(id) else {
         return;
     };
     if session.kept {
@@ -74,9 +74,9 @@ pub(crate) fn deliver_packets(store: &mut Store, given: Vec<Guarded>, turn: &mut
         if store.gate().is_open(given) {
             turn.events.push((guarded.to, event));
         } else {
-            given = store.hold(given, Held::Reply(guarded.to, event));
+            given = store.gate_mut().hold(given, Held::Reply(guarded.to, event));
         }
-        if let Some(session) = store.client_session_mut(guarded.session) {
+        if let Some(session) = store.client_sessions_mut().get_mut(guarded.session) {
             session.given = given;
         }
     }
@@ -142,7 +142,7 @@ fn send_again(
         return true;
     };
     let (message, attempts) = (entry.message.clone(), entry.attempts);
-    if let Some(session) = store.client_session_mut(owner) {
+    if let Some(session) = store.client_sessions_mut().get_mut(owner) {
         if !session.packets.has_open_room() {
             // [MQTT-3.3.4-9] The rest follows when the client acknowledges its open packets.
             session.stalled.push((flight.queue, key));

@@ -45,7 +45,7 @@ pub(crate) fn pause_address(store: &mut Store, id: AddressId, persist: bool, tur
     if persist {
         record_pause_of_address(store, id, true, turn);
     }
-    store.propagate_pause(id);
+    store.state_mut().propagate_pause(id);
 }
 
 /// Resumes delivery from the queues of an address, except those that are paused themselves.
@@ -54,7 +54,7 @@ pub(crate) fn resume_address(store: &mut Store, id: AddressId, turn: &mut Turn<'
         address.paused = false;
     }
     record_pause_of_address(store, id, false, turn);
-    store.propagate_pause(id);
+    store.state_mut().propagate_pause(id);
     let address = store.address(id);
     let queues = address.map_or_else(Vec::new, |address| address.queues.clone());
     queues.into_iter().for_each(|queue| store.mark_dirty(queue));

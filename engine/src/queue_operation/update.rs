@@ -62,7 +62,7 @@ pub(crate) fn update_queue(
     }
     match durable {
         true => store.write(None, &[Record::Queue(record)], true, turn),
-        false => store.put_queue(record, false),
+        false => store.state_mut().put_queue(record, false),
     }
     store
         .mirrors_mut()

@@ -320,7 +320,7 @@ impl Router<'_> {
 /// Lets the next plans for these addresses find their queues at once.
 #[cold]
 fn cache_reach(store: &mut Store, hop: &Hop) {
-    store.reach(hop.arrival.target.address);
+    store.addresses_mut().reach(hop.arrival.target.address);
     for copy in hop.next_hops() {
         cache_reach(store, copy);
     }

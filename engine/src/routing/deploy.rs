@@ -217,7 +217,7 @@ impl Deployment {
         // A retroactive address must not miss messages until the pass reaches it.
         for divert in former.iter() {
             if let Some(id) = router.store.addresses().id(&divert.deployment.address) {
-                router.store.refresh_settings_of(id);
+                router.store.state_mut().refresh_settings_of(id);
                 deploy_retroactive(router, id, turn);
             }
         }
@@ -253,7 +253,7 @@ impl Deployment {
     /// Continues the pass until it or the work budget ends.
     pub(crate) fn continue_deployment(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         while let Some(stage) = self.stage {
-            if !router.store.refresh_address_settings() || router.store.is_exhausted() {
+            if !router.store.state_mut().refresh_address_settings() || router.store.is_exhausted() {
                 return;
             }
             self.stage = match stage {
@@ -319,7 +319,7 @@ fn redeploy(
     if record != *existing.record() {
         match existing.is_durable() {
             true => store.write(None, &[Record::Queue(record)], true, turn),
-            false => store.put_queue(record, false),
+            false => store.state_mut().put_queue(record, false),
         }
         store.mark_dirty(id);
         store.note(Fact::QueueChanged(id));

@@ -145,7 +145,7 @@ fn receive_from_site(
     router.send(&sender, send, Unit::new(), turn)?;
     for record in &unit {
         match record {
-            Record::DuplicateId(_) => router.store.apply(record, turn.storage.live()),
+            Record::DuplicateId(_) => router.store.state_mut().apply(record, turn.storage.live()),
             _ => router
                 .store
                 .write(None, std::slice::from_ref(record), false, turn),
@@ -462,6 +462,8 @@ fn dead_letter(
 /// Counts a forwarded message whose queues are gone or no longer take it.
 fn count_unrouted(store: &mut Store, message: &Message, wall: u64) {
     if let Some(address) = store.addresses().id(split_fqqn(&message.address).0) {
-        store.count_incident(address, Incident::Unrouted, wall);
+        store
+            .addresses_mut()
+            .count_incident(address, Incident::Unrouted, wall);
     }
 }

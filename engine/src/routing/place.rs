@@ -191,7 +191,9 @@ fn mirrored(store: &Store, hop: &Hop, is_recorded: bool) -> MirroredSend {
 pub(super) fn count(store: &mut Store, hop: &Hop, is_kept: bool, turn: &mut Turn<'_>) {
     let id = hop.arrival.target.address;
     if hop.is_taken {
-        store.count_incident(id, Incident::Diverted, turn.now.wall);
+        store
+            .addresses_mut()
+            .count_incident(id, Incident::Diverted, turn.now.wall);
     }
     let is_diverted = || {
         hop.copies
@@ -199,7 +201,9 @@ pub(super) fn count(store: &mut Store, hop: &Hop, is_kept: bool, turn: &mut Turn
             .any(|it| it.divert.is_some() && it.hop.is_ok())
     };
     if hop.outcome == Outcome::Duplicate {
-        store.count_incident(id, Incident::Duplicate, turn.now.wall);
+        store
+            .addresses_mut()
+            .count_incident(id, Incident::Duplicate, turn.now.wall);
     } else if hop.is_dropped {
         let fill = (hop.limits.disk != Admission::Drop).then(|| store.fill(id));
         note_dropped(store, id, fill, turn);
@@ -224,7 +228,9 @@ pub(crate) fn note_unrouted(
     is_expected: bool,
     turn: &mut Turn<'_>,
 ) {
-    store.count_incident(id, Incident::Unrouted, turn.now.wall);
+    store
+        .addresses_mut()
+        .count_incident(id, Incident::Unrouted, turn.now.wall);
     let notifications = &store.settings().management.notification_address;
     let is_notification = store
         .address(id)

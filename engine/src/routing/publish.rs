@@ -17,7 +17,7 @@ impl Router<'_> {
     /// Sets up and removes what retroactive addresses need for the new facts. A message that has created its address or queue
     /// needs that before it is planned.
     pub(crate) fn follow_retroactive(&mut self, turn: &mut Turn<'_>) {
-        while let Some(fact) = self.store.preview_fact() {
+        while let Some(fact) = self.store.facts_mut().preview() {
             match fact {
                 Fact::AddressPut {
                     record,

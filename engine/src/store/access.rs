@@ -25,6 +25,7 @@ use crate::mqtt_state::sessions::ClientSessions;
 use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
 use crate::tracer::Tracer;
+use crate::work::Work;
 
 impl Store {
     #[inline]
@@ -186,6 +187,11 @@ impl Store {
         }
     }
 
+    #[inline]
+    pub(crate) fn work(&self) -> &Work {
+        &self.state.work
+    }
+
     /// See [`Work::spend`](crate::work::Work::spend).
     #[inline]
     pub(crate) fn spend(&mut self, units: u64) {
@@ -198,16 +204,6 @@ impl Store {
         self.state.work.spend_each(count);
     }
 
-    /// See [`Work::allow`](crate::work::Work::allow).
-    pub(crate) fn allow(&mut self, units: u64) -> u64 {
-        self.state.work.allow(units)
-    }
-
-    /// See [`Work::begin_turn`](crate::work::Work::begin_turn).
-    pub(crate) fn begin_turn(&mut self, budget: u64) {
-        self.state.work.begin_turn(budget);
-    }
-
     /// See [`Work::is_exhausted`](crate::work::Work::is_exhausted).
     #[inline]
     pub(crate) fn is_exhausted(&self) -> bool {
@@ -218,17 +214,5 @@ impl Store {
     #[inline]
     pub(crate) fn portion(&self) -> usize {
         self.state.work.portion()
-    }
-
-    /// See [`Work::budget`](crate::work::Work::budget).
-    #[inline]
-    pub(crate) fn budget(&self) -> u64 {
-        self.state.work.budget()
-    }
-
-    /// See [`Work::done`](crate::work::Work::done).
-    #[inline]
-    pub(crate) fn work_done(&self) -> u64 {
-        self.state.work.done()
     }
 }

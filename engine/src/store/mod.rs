@@ -34,8 +34,8 @@ use hind_model::settings::Plugins;
 use rustc_hash::FxHashMap;
 
 use crate::gate::{Gate, Held};
+use crate::journal::Level;
 use crate::journal::record::{ClusterEntry, Record, Row};
-use crate::journal::{Level, Position};
 use crate::keys::ConsumerKey;
 use crate::settings::ClusteredSettings;
 use crate::tracer::Tracer;
@@ -137,7 +137,7 @@ impl Store {
     ) {
         match turn.storage.allows(level) {
             true => self.write(from, &[record], true, turn),
-            false => self.apply(&record, turn.storage.live()),
+            false => self.state.apply(&record, turn.storage.live()),
         }
     }
 
@@ -161,24 +161,9 @@ impl Store {
         });
     }
 
-    /// See [`Facts::preview`].
-    pub(crate) fn preview_fact(&mut self) -> Option<&Fact> {
-        self.facts.preview()
-    }
-
-    /// See [`Facts::take`].
-    pub(crate) fn take_fact(&mut self) -> Option<Fact> {
-        self.facts.take()
-    }
-
     #[inline]
     pub(crate) fn has_facts(&self) -> bool {
         !self.facts.is_empty()
-    }
-
-    /// See [`Facts::mark_moved`].
-    pub(crate) fn mark_moved(&mut self) {
-        self.facts.mark_moved();
     }
 
     /// The settings that apply to an address, which need not exist.
@@ -206,16 +191,6 @@ impl Store {
             .then_some(address.record.id)
     }
 
-    /// See [`Gate::hold`].
-    pub(crate) fn hold(&mut self, position: Position, what: Held) -> Position {
-        self.gate.hold(position, what)
-    }
-
-    /// Reports that the journal is durable up to `position`.
-    pub(crate) fn open_gate(&mut self, position: Position) {
-        self.gate.open_to(position);
-    }
-
     /// The next effect whose position is durable. What exceeds the work budget is left for a later turn.
     #[inline]
     pub(crate) fn next_released(&mut self) -> Option<Held> {
@@ -226,16 +201,6 @@ impl Store {
         let held = self.gate.release()?;
         self.spend(1);
         Some(held)
-    }
-
-    /// See [`Gate::is_stalled`].
-    pub(crate) fn stall_gate(&mut self, is_stalled: bool) {
-        self.gate.set_stalled(is_stalled);
-    }
-
-    /// See [`Gate::shut_for_ever`].
-    pub(crate) fn shut_gate(&mut self) {
-        self.gate.shut_for_ever();
     }
 
     /// Gives the new messages of a queue to another, or ends that.

@@ -91,7 +91,7 @@ impl Transactions {
             audit_operation(router.store, router.clients, from, &audited, step, turn);
         }
         if let Some(large) = body {
-            router.store.acquire_body(large.id);
+            router.store.bodies_mut().acquire(large.id);
         }
         Ok(())
     }
@@ -314,7 +314,7 @@ pub(super) fn release_bodies(store: &mut Store, operations: &[Operation]) {
     }
     for operation in operations {
         if let Operation::Send(send) = operation {
-            store.release_body_of(&send.message);
+            store.bodies_mut().release_of(&send.message);
         }
     }
 }

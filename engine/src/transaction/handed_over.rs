@@ -39,7 +39,7 @@ impl Transactions {
                 self.reserve_operation(router.store, router.clients, from, transaction, 0)?;
             open.operations.push(pending_acknowledgement(send, queue));
             if let Some(large) = send.message.body.large() {
-                router.store.acquire_body(large.id);
+                router.store.bodies_mut().acquire(large.id);
             }
         }
         Ok(is_sent)
@@ -61,7 +61,7 @@ impl Transactions {
             {
                 let queue = QueueId(queue.cast_unsigned());
                 let message = store_reserved(store, from, &send.message, queue, turn);
-                store.release_body_of(&send.message);
+                store.bodies_mut().release_of(&send.message);
                 *operation = Operation::acknowledgement(queue, message);
             }
         }

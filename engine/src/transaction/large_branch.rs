@@ -111,5 +111,5 @@ fn join(store: &mut Store, mut record: PreparedRecord, link: PreparedId, turn: &
     }
     unit.push(Record::Prepared(PreparedRecord { id, ..record }));
     store.write(None, &unit, true, turn);
-    store.keep_volatile_operations(id, volatile);
+    store.state_mut().keep_volatile_operations(id, volatile);
 }

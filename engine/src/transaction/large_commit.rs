@@ -164,7 +164,7 @@ impl LargeCommits {
         if !router.store.has_no_bodies() {
             for operation in &transaction.operations {
                 if let Operation::Send(send) = operation {
-                    router.store.acquire_body_of(&send.message);
+                    router.store.bodies_mut().acquire_of(&send.message);
                 }
             }
         }
@@ -448,7 +448,7 @@ fn weight(store: &mut Store, operation: &Operation) -> usize {
         Operation::Settle { messages, .. } => messages.len(),
         Operation::Send(send) => {
             let address = store.addresses().id(&send.message.address);
-            let queues = address.map_or(1, |id| store.reach(id).len().max(1));
+            let queues = address.map_or(1, |id| store.addresses_mut().reach(id).len().max(1));
             queues + usize::try_from(send.message.size() / BYTES).unwrap_or(0)
         }
     }

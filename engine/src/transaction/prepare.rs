@@ -141,7 +141,7 @@ pub(super) fn write_prepared(
     change.write_first(unit);
     change.write_last([name.record(id, turn.now.wall, acknowledged)]);
     store.commit_unpaging(change, &unpaged, turn);
-    store.keep_volatile_operations(id, volatile);
+    store.state_mut().keep_volatile_operations(id, volatile);
 
     id
 }

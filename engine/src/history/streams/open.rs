@@ -103,7 +103,7 @@ impl Streams {
         let id = QueueId(store.new_id(turn));
         *self.counts.entry(reader.cursor.history()).or_default() += 1;
         self.readers.insert(id, reader);
-        store.put_stream(
+        store.state_mut().put_stream(
             Queue::new(private_record(id, &open.address), address, false).into_stream(),
         );
         match offset.filter(|it| self.uses(store, *it)) {

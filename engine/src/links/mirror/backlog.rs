@@ -202,7 +202,7 @@ fn join_other_addresses(
         .addresses()
         .id(split_fqqn(&message.address).0)
         .filter(|_| !queues.is_empty());
-    let Some(reach) = own.map(|it| store.reach(it)) else {
+    let Some(reach) = own.map(|it| store.addresses_mut().reach(it)) else {
         return;
     };
     let source = &store.mirrors().sources[index];

@@ -438,7 +438,8 @@ pub(super) fn apply_session(
     store.set_owner(session.0, owners_in(event)[0].map(Arc::from), turn);
     store.write(cause, &unit, true, turn);
     store
-        .client_session_mut(session)
+        .client_sessions_mut()
+        .get_mut(session)
         .into_iter()
         .for_each(|it| it.connected_at = 0);
     set_session_timers(store, session);

@@ -131,7 +131,7 @@ impl Jobs {
             durable,
             turn,
         );
-        store.reserve_for_broker(id);
+        store.state_mut().reserve_for_broker(id);
         id
     }
 

@@ -90,7 +90,7 @@ impl Names {
 impl ListJob for Effect {
     fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>) {
         self.units = 0;
-        while self.units < look.store.budget() {
+        while self.units < look.store.work().budget() {
             self.units += 1;
             let Some(next) = self.visit_next(look) else {
                 let result = self.result(look).to_string();

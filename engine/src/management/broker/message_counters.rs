@@ -61,7 +61,7 @@ impl Call<'_, '_> {
         self.router
             .store
             .spend_each(self.router.store.queues().count() / 4);
-        for queue in self.router.store.each_queue_mut() {
+        for queue in self.router.store.queues_mut().by_id_mut() {
             if let Some(counter) = queue.message_counter_mut() {
                 change(counter, self.turn.now.wall);
             }

@@ -76,7 +76,11 @@ fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) ->
                 .router
                 .store
                 .write(Some(call.from), &[record], true, call.turn),
-            false => call.router.store.apply(&record, call.turn.storage.live()),
+            false => call
+                .router
+                .store
+                .state_mut()
+                .apply(&record, call.turn.storage.live()),
         }
     }
     Ok(Json::Null)

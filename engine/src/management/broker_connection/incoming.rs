@@ -44,7 +44,7 @@ impl ListJob for IncomingSites {
             }
             self.next = id.0 + 1;
             units += 1 + client.sessions.len() as u64;
-            if units >= look.store.budget() {
+            if units >= look.store.work().budget() {
                 return (units, None);
             }
         }

@@ -201,7 +201,7 @@ impl Inquiry {
             .filter(|it| it.report.is_err())
         {
             let (spent, Some(report)) = self.task.step(Scene::new(look)) else {
-                return (look.store.budget(), None);
+                return (look.store.work().budget(), None);
             };
             (units, own.report) = (spent, Ok(report));
         }

@@ -50,7 +50,7 @@ impl Survey {
     /// Does one turn's work. Returns its units and, at the end, the report.
     pub fn step(&mut self, of: Scene<'_>) -> (u64, Option<Report>) {
         let mut units = 0;
-        while units < of.store.budget() {
+        while units < of.store.work().budget() {
             if let Some(last) = self.last {
                 units += QUICK_UNITS;
                 self.last = last.next(of);

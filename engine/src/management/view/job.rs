@@ -126,7 +126,7 @@ impl<T: Row> Listing<T> {
 
 impl<T: Row> ListJob for Listing<T> {
     fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>) {
-        let (budget, mut units) = (look.store.budget(), 0);
+        let (budget, mut units) = (look.store.work().budget(), 0);
         while units < budget {
             units += 1;
             if let Some(mut cursor) = self.cursor.take() {
@@ -176,7 +176,7 @@ impl<T: Row> AllRows<T> {
 
 impl<T: Row> ListJob for AllRows<T> {
     fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>) {
-        let (budget, mut units) = (look.store.budget(), 0);
+        let (budget, mut units) = (look.store.work().budget(), 0);
         while units < budget {
             units += 1;
             let has_more = T::visit_next(look.store, look.clients, &mut self.cursor, &mut |row| {

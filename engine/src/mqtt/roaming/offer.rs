@@ -194,6 +194,6 @@ pub(super) fn ensure_queue(record: &QueueRecord, exchange: &mut Exchange<'_, '_>
     };
     let id = create_queue(router.store, None, new, exchange.turn);
     // The subscription is not new, and has had those messages.
-    router.store.mark_moved();
+    router.store.facts_mut().mark_moved();
     id
 }

@@ -76,7 +76,8 @@ impl Source {
         exchange
             .router
             .store
-            .set_session_times(stored.session, None, None);
+            .client_sessions_mut()
+            .set_times(stored.session, None, None);
         let mut queues = Vec::new();
         for id in ids {
             if let Some(queue) = exchange.queue_mut(*id) {

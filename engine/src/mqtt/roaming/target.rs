@@ -94,7 +94,12 @@ impl Target {
 
     /// Continues a stored move.
     pub fn resume(stored: Move, exchange: &mut Exchange<'_, '_>) -> Self {
-        if let Some(session) = exchange.router.store.client_session_mut(stored.session) {
+        if let Some(session) = exchange
+            .router
+            .store
+            .client_sessions_mut()
+            .get_mut(stored.session)
+        {
             session.claimed_at = session.claimed_at.max(stored.time);
         }
         let mut target = Self {
@@ -107,10 +112,11 @@ impl Target {
             catching_up: None,
         };
         if target.is_incomplete() {
-            exchange
-                .router
-                .store
-                .set_session_times(target.stored.session, None, None);
+            exchange.router.store.client_sessions_mut().set_times(
+                target.stored.session,
+                None,
+                None,
+            );
             target.announce_arrival(exchange);
             target.begin_staging(exchange);
         }

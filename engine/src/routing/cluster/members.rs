@@ -186,6 +186,6 @@ pub(super) fn ensure_queue(store: &mut Store, name: &Arc<str>, turn: &mut Turn<'
         true,
         turn,
     );
-    store.reserve_for_broker(id);
+    store.state_mut().reserve_for_broker(id);
     id
 }

@@ -154,7 +154,7 @@ fn mirror_message(
     let message = &*placement.message;
     let name = split_fqqn(&message.address).0;
     // Which of several anycast queues gets a message depends on the site.
-    let reach = store.reach(send.address);
+    let reach = store.addresses_mut().reach(send.address);
     let routing = |id: &QueueId| Some(store.queue(*id)?.routing());
     let is_exact = send.is_exact
         || cause.expired_at.is_some()

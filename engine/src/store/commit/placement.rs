@@ -284,7 +284,7 @@ impl Placement {
         let visible = store.gate().is_open(position);
         store.add_to_page(place, visible, turn);
         if !visible {
-            let until = store.hold(position, Held::Paged(place));
+            let until = store.gate_mut().hold(position, Held::Paged(place));
             if let Some(from) = from {
                 store.wait_for(from, until);
             }

@@ -330,7 +330,7 @@ impl Remover<'_> {
         if fate.counter() == Counter::Acknowledged {
             log_acknowledged(store, queued.queue, queued.message, turn);
         }
-        if let Some(queue) = store.stream_queue_mut(queued.queue) {
+        if let Some(queue) = store.queues_mut().stream_mut(queued.queue) {
             advance_offset(queue, queued.message, self.unit);
             // This frees memory for the stream's next messages.
             store.mark_dirty(queued.queue);
