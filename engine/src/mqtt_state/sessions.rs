@@ -237,6 +237,16 @@ impl ClientSessions {
         self.subscriptions.values()
     }
 
+    /// The sessions with a subscription on this queue, whose name begins with their client id.
+    pub(crate) fn subscribers_of(&self, queue: &str) -> impl Iterator<Item = &ClientSession> {
+        let prefixes = queue.match_indices('.').map(move |(at, _)| &queue[..at]);
+        let named = prefixes.filter_map(|it| self.of_client(it));
+        named.filter(move |it| {
+            self.subscriptions_by_filter(it.id)
+                .any(|it| *it.queue == *queue)
+        })
+    }
+
     /// How many stored subscriptions read a shared queue.
     pub fn sharing(&self, queue: &str) -> usize {
         self.sharing.get(queue).copied().unwrap_or(0)

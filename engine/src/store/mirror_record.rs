@@ -40,6 +40,15 @@ impl Store {
         }
     }
 
+    /// Whether this broker and a node mirror to each other.
+    pub(crate) fn is_dual_with(&self, node: &str) -> bool {
+        let mut mirrors = self.mirrors().sources.iter();
+        mirrors.any(|it| it.target.as_deref() == Some(node))
+            && self
+                .mirrors_record()
+                .is_some_and(|it| it.standing(node).is_some())
+    }
+
     /// Whether the store keeps its runs.
     pub(crate) fn has_runs(&self) -> bool {
         self.mirrors_record().is_some_and(|it| !it.runs.is_empty())

@@ -341,7 +341,7 @@ fn is_copy_of(store: &Store, own: &ClientSession, offered: &SessionState) -> boo
     let is_dual = watch
         .via
         .as_deref()
-        .is_some_and(|it| watch.back_to(it).is_some());
+        .is_some_and(|it| store.is_dual_with(it));
     let lifetime = offered
         .lifetime
         .filter(|it| is_dual && offered.connected_at == 0 && it.0 != 0);
@@ -449,14 +449,6 @@ fn may_have_own(store: &Store, queue: &Queue) -> bool {
 
 /// Whether the queue is a subscription of a client that has used this broker since the source last told of its session.
 pub(super) fn is_of_local_session(store: &Store, queue: &Queue) -> bool {
-    let (name, sessions) = (queue.name(), store.client_sessions());
-    let mut owners = name
-        .match_indices('.')
-        .filter_map(|(at, _)| sessions.of_client(&name[..at]));
-    owners.any(|it| {
-        it.connected_at > 0
-            && sessions
-                .subscriptions_by_filter(it.id)
-                .any(|it| it.queue == *name)
-    })
+    let mut subscribers = store.client_sessions().subscribers_of(queue.name());
+    subscribers.any(|it| it.connected_at > 0)
 }

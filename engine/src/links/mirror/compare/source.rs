@@ -6,6 +6,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use hind_model::id::{MessageId, QueueId};
+use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::{Action, MirrorEvent, Traits, queue_name};
 
 use super::message::{Item, Reply, Request, Verdict};
@@ -122,6 +123,9 @@ impl Comparison {
         certain
             .0
             .extend(verified.values().flat_map(|it| it.certain.0.clone()));
+        // In a dual mirror or a ring this list comes back, and would grow with each comparison.
+        let mut origins = OrderedSet::new();
+        certain.0.retain(|it| origins.insert(it.0));
         Self {
             certain,
             session,
@@ -393,11 +397,7 @@ impl Comparison {
 /// queue does: the other's may be from a backup, or have only the defaults of its address.
 fn defines(store: &Store, index: usize, queue: QueueId) -> bool {
     let target = store.mirrors().sources[index].target.as_deref();
-    let is_dual = store
-        .mirrors_record()
-        .zip(target)
-        .is_some_and(|(record, it)| record.standing(it).is_some());
-    !is_dual
+    !target.is_some_and(|it| store.is_dual_with(it))
         || store
             .queue(queue)
             .is_some_and(|it| it.has_unmirrored() || !it.has_no_consumers())

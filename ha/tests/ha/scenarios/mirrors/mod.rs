@@ -299,9 +299,16 @@ impl Broker {
         self.exchange_with(target);
     }
 
-    fn exchange_with(&mut self, target: &mut Self) {
+    /// Returns the bytes in the bodies of the events.
+    fn exchange_with(&mut self, target: &mut Self) -> usize {
+        let mut bytes = 0;
         while let events @ [_, ..] = &self.mirror_events()[..] {
             target.send_events(events);
+            bytes += events
+                .iter()
+                .filter_map(|it| it.body.inline())
+                .map(Bytes::len)
+                .sum::<usize>();
             for (_, event) in Vec::from_iter(target.events.extract_if(.., |(to, _)| to.0 == IN)) {
                 match &event {
                     Event::Outgoing(order)
@@ -314,6 +321,7 @@ impl Broker {
                 }
             }
         }
+        bytes
     }
 
     /// Runs a comparison over the attached link.

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A comparison makes the target equal to its source, and destroys nothing that only the target has.
 
+use hind_model::message::Qos;
+
 use super::*;
+use crate::scenarios::client::attach;
 
 fn purge(site: &mut Broker, queue: &str) {
     site.result(&format!("queue.{queue}"), "removeAllMessages", "");
@@ -183,4 +186,47 @@ fn an_old_deletion_takes_only_the_messages_that_its_site_knew() {
             [numbered(22..25), numbered(22..25)]
         );
     }
+}
+
+#[test]
+fn half_of_a_dual_mirror_keeps_its_session_when_the_other_half_offers_a_stale_copy() {
+    const DEVICE: u64 = 3;
+    let subscribe = |site: &mut Broker, topic| {
+        site.attach(DEVICE, attach("c"));
+        site.subscribe(DEVICE, 1, "c", topic, Qos::AtLeastOnce);
+        site.lose(DEVICE);
+        site.pass(1_000);
+    };
+    for acknowledgements in [true, false] {
+        let mirror = Mirror {
+            acknowledgements,
+            ..mirror()
+        };
+        let [mut one, mut other] =
+            [1, 2].map(|it| site(it, &Default::default(), Some(mirror.clone())));
+        subscribe(&mut one, "t");
+        one.link_to(&mut other);
+        subscribe(&mut one, "u");
+        purge(&mut one, &queue_name("dr"));
+        // A restart forgets that the client has been here.
+        one.restart();
+        other.link_to(&mut one);
+        purge(&mut one, &queue_name("dr"));
+        other.compare_with(&mut one);
+        let told = one.attach(DEVICE, attach("c"));
+        assert_eq!(told, ["attached 0 present [t, u] []"], "{acknowledgements}");
+    }
+}
+
+#[test]
+fn the_requests_of_a_dual_mirror_do_not_grow_with_each_comparison() {
+    let [mut one, mut other] = [1, 2].map(|it| site(it, &Default::default(), Some(mirror())));
+    one.link_to(&mut other);
+    other.link_to(&mut one);
+    let bytes = [(); 4].map(|()| {
+        other.compare_with(&mut one);
+        one.result("broker", "compareMirror", r#"["dr"]"#);
+        one.exchange_with(&mut other)
+    });
+    assert!(bytes[1] > 0 && bytes[1] == bytes[3], "{bytes:?}");
 }
