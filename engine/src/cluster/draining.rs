@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Keeps the queue of a shared subscription after its last local member, until the members on other nodes have its messages.
+//! A [stand-in](super::stand_in) drains in the same way.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{QueueId, SettingId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::{Instant, Now};
 
 use super::Cluster;
 use super::destination::Destination;
-use super::precedence::retired;
+use super::precedence::{STAND_IN, may_pass, retired};
 use crate::journal::Level;
 use crate::journal::record::{DrainedRecord, Record};
 use crate::state::State;
@@ -28,14 +28,15 @@ const CHECK_PERIOD: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct Draining {
     queues: OrderedMap<QueueId, Drain>,
-    /// In order of time. An entry whose time is not its queue's is outdated.
-    checks: VecDeque<(Instant, QueueId)>,
+    /// An entry whose time is not its queue's is outdated.
+    checks: OrderedSet<(Instant, QueueId)>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Drain {
     precedence: i64,
-    check: Instant,
+    /// `None` for a stand-in whose subscription is on no other node.
+    check: Option<Instant>,
 }
 
 impl Draining {
@@ -47,13 +48,28 @@ impl Draining {
 
     /// When [`Cluster::next_drained`] is due.
     pub fn deadline(&self) -> Option<Instant> {
-        self.checks.front().map(|(at, _)| *at)
+        self.checks.first().map(|(at, _)| *at)
     }
 
-    fn schedule(&mut self, queue: QueueId, precedence: i64, now: Instant) {
-        let check = now.after(CHECK_PERIOD);
+    pub(super) fn has_check(&self, queue: QueueId) -> bool {
+        self.queues.get(&queue).is_some_and(|it| it.check.is_some())
+    }
+
+    pub(super) fn schedule(&mut self, queue: QueueId, precedence: i64, at: Instant) {
+        let check = Some(at);
         self.queues.insert(queue, Drain { precedence, check });
-        self.checks.push_back((check, queue));
+        self.checks.insert((at, queue));
+    }
+
+    /// Lists a queue without a check.
+    pub(super) fn wait(&mut self, queue: QueueId, precedence: i64) {
+        let check = None;
+        self.queues.insert(queue, Drain { precedence, check });
+    }
+
+    /// Returns whether the queue was draining.
+    pub fn remove(&mut self, queue: QueueId) -> bool {
+        self.queues.remove(&queue).is_some()
     }
 }
 
@@ -63,15 +79,17 @@ impl Cluster {
         let precedence = retired(now.wall);
         let is_continued = self.is_continued_elsewhere(store.state(), id, precedence);
         if is_continued {
-            self.draining.schedule(id, precedence, now.monotonic);
+            self.draining
+                .schedule(id, precedence, now.monotonic.after(CHECK_PERIOD));
             store.note(Fact::QueueChanged(id));
         }
         is_continued
     }
 
     /// Makes a draining queue an ordinary one again, because its subscription has a new local member.
-    pub(crate) fn cancel_drain(&mut self, store: &mut Store, id: QueueId) {
-        if self.draining.queues.remove(&id).is_none() {
+    pub(crate) fn cancel_drain(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
+        self.adopt_stand_in(store, id, turn);
+        if !self.draining.remove(id) {
             return;
         }
         let name = store.queue(id).map(|it| it.name());
@@ -91,10 +109,16 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) -> Option<QueueId> {
         let now = turn.now.monotonic;
-        while !store.is_exhausted() {
-            let (at, id) = self.draining.checks.pop_front_if(|it| it.0 <= now)?;
+        while !store.is_exhausted() && self.draining.deadline()? <= now {
+            let (at, id) = self.draining.checks.pop_first()?;
             store.spend(2);
-            let Some(&drain) = self.draining.queues.get(&id).filter(|it| it.check == at) else {
+            self.review_stand_in(store, id, turn);
+            let Some(&drain) = self
+                .draining
+                .queues
+                .get(&id)
+                .filter(|it| it.check == Some(at))
+            else {
                 continue;
             };
             let state = store.state();
@@ -102,12 +126,15 @@ impl Cluster {
             if (state.queues().get(id))
                 .is_some_and(|it| state.client_sessions().sharing(it.name()) > 0)
             {
-                self.cancel_drain(store, id);
+                self.cancel_drain(store, id, turn);
+            } else if drain.precedence == STAND_IN && !is_continued {
+                self.draining.wait(id, STAND_IN);
             } else if state.message_count(id) > 0 && is_continued {
-                self.draining.schedule(id, drain.precedence, now);
+                self.draining
+                    .schedule(id, drain.precedence, now.after(CHECK_PERIOD));
                 self.note_local_change(id, false);
             } else {
-                self.draining.queues.remove(&id);
+                self.draining.remove(id);
                 if is_continued {
                     remember_drained(store, id, turn);
                 }
@@ -139,7 +166,12 @@ impl Cluster {
     }
 
     /// Whether the queue is a shared subscription that a node has with a higher precedence.
-    fn is_continued_elsewhere(&self, state: &State, id: QueueId, precedence: i64) -> bool {
+    pub(super) fn is_continued_elsewhere(
+        &self,
+        state: &State,
+        id: QueueId,
+        precedence: i64,
+    ) -> bool {
         let queue = state
             .queues()
             .get(id)
@@ -148,13 +180,16 @@ impl Cluster {
         let mut bindings = namesakes.into_iter().flat_map(|it| self.bindings.of(it));
         bindings.any(|binding| {
             let member = self.member_of(binding);
-            binding.announced.precedence > precedence && member.is_some_and(|it| !it.is_forgotten)
+            let theirs = binding.announced.precedence;
+            theirs != precedence
+                && may_pass(precedence, theirs)
+                && member.is_some_and(|it| !it.is_forgotten)
         })
     }
 }
 
 /// Stores which subscription a queue belongs to, for the messages that arrive after its deletion.
-fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
+pub(super) fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
     let id = SettingId(store.new_id(turn));
     let Some(drained) = store.queue(queue) else {
         return;

@@ -22,6 +22,7 @@ pub(crate) mod precedence;
 pub(crate) mod redistribution;
 pub(crate) mod registry;
 pub(crate) mod retained;
+mod stand_in;
 mod stored;
 
 use std::sync::Arc;

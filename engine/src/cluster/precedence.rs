@@ -17,9 +17,18 @@ use crate::journal::record::QueueRecord;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
 
+/// The precedence of a [stand-in](super::stand_in), which gets a message only if no other queue can.
+pub(crate) const STAND_IN: i64 = i64::MIN;
+
+/// Whether the messages of a queue with the precedence `from` may be redistributed to one with `to`. A stand-in waits for a queue
+/// that will stay.
+pub(crate) fn may_pass(from: i64, to: i64) -> bool {
+    to >= if from == STAND_IN { 0 } else { from }
+}
+
 /// The precedence of a queue that a session has left in the move of this time.
 pub(crate) fn retired(time: u64) -> i64 {
-    i64::MIN + arriving(time)
+    STAND_IN + arriving(time).max(1)
 }
 
 /// The precedence of a queue that a session arrives at in the move of this time.

@@ -90,10 +90,11 @@ impl Router<'_> {
                     .announce_removal(self.store, self.pages, &queue, turn);
                 self.cluster
                     .note_deleted_local_queue(self.store, &queue.record.name);
+                self.cluster.draining.remove(queue.record.id);
                 self.cluster.forget_member_of(queue.record.id);
             }
             Fact::ConsumerOpened(key, queue, subscriber) => {
-                self.cluster.cancel_drain(self.store, queue);
+                self.cluster.cancel_drain(self.store, queue, turn);
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CREATED, turn);
                 }

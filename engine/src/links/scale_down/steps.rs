@@ -16,6 +16,7 @@ use hind_model::site::mirror::is_mirror_queue;
 use crate::cluster::Cluster;
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{Announcement, Lifetime, ends_with_uuid};
+use crate::cluster::precedence::STAND_IN;
 use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
@@ -87,7 +88,9 @@ fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
     let name = &announced.cluster_name;
     let name = name.get(..name.len().checked_sub(UUID_LENGTH)?)?;
     let is_lasting = match announced.lifetime {
-        Some(lifetime) => lifetime == Lifetime::Durable && announced.precedence >= 0,
+        Some(lifetime) => {
+            lifetime == Lifetime::Durable && matches!(announced.precedence, STAND_IN | 0..)
+        }
         // Artemis does not say. Its temporary queues and non-durable subscriptions have generated names.
         None => !name.starts_with("nonDurable.") && !ends_with_uuid(name),
     };

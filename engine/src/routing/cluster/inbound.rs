@@ -176,6 +176,7 @@ fn add_binding(
         generation: of.generation,
     }));
     router.cluster.store_binding(router.store, id, false, turn);
+    router.cluster.note_namesake(router.store, id);
     pass_on_path_change(router, &name, former, turn);
     router
         .cluster

@@ -17,6 +17,7 @@ use crate::cluster::Cluster;
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::member::MemberId;
 use crate::cluster::outbound::routing_name;
+use crate::cluster::precedence::{STAND_IN, may_pass};
 use crate::cluster::redistribution::Stall;
 use crate::cluster::registry::Namesakes;
 use crate::keys::QueuedMessage;
@@ -52,7 +53,10 @@ impl Cluster {
         let is_draining = self.draining.precedence(queue.id()).is_some();
         bindings.filter(move |binding| {
             (!binding.consumers.is_empty() || is_draining)
-                && binding.announced.precedence >= self.precedence_of(queue.record())
+                && may_pass(
+                    self.precedence_of(queue.record()),
+                    binding.announced.precedence,
+                )
                 && self.is_reachable(binding)
                 && self
                     .member_of(binding)
@@ -68,6 +72,7 @@ impl Cluster {
 
     /// Notes that a remote queue or its consumers are about to change.
     pub(super) fn note_remote_change(&mut self, store: &mut Store, binding: QueueId) {
+        self.note_namesake(store, binding);
         let Some(announced) = self.bindings.get(binding).map(|it| &it.announced) else {
             return;
         };
@@ -123,6 +128,7 @@ impl Cluster {
         while !store.is_exhausted()
             && let Some(queue) = self.next_to_review(store.state(), deployment, now)
         {
+            self.review_stand_in(store, queue, turn);
             self.review_queue(store, queue, now);
         }
     }
@@ -220,7 +226,11 @@ impl Cluster {
     ) -> Option<QueueId> {
         let bindings = wanted_by.iter().filter_map(|it| self.bindings.get(*it));
         let mut full = SmallVec::<[MemberId; 8]>::new();
-        for binding in bindings.filter(|it| self.is_reachable(it)) {
+        // A session may have left its queue since the last review.
+        let stays = |it: &RemoteBinding| {
+            !self.is_stand_in(id) || may_pass(STAND_IN, it.announced.precedence)
+        };
+        for binding in bindings.filter(|it| self.is_reachable(it) && stays(it)) {
             if self.is_below_window(state, binding.member, 1) {
                 return Some(binding.id);
             }

@@ -42,7 +42,7 @@ impl Rerouting {
         destinations.iter().filter_map(route).collect()
     }
 
-    /// Routes a copy to a queue that can take the place of `gone`. A subscription is created only as a last resort, because it
+    /// Routes a copy to a queue that can take the place of `gone`. A subscription gets a stand-in only as a last resort, because it
     /// would go on collecting messages for a client that may never return.
     fn route(
         &mut self,
@@ -94,7 +94,11 @@ impl Rerouting {
                 durable: true,
                 auto_created: is_anycast,
             };
-            create_queue(router.store, None, new, turn)
+            let id = create_queue(router.store, None, new, turn);
+            if !is_anycast && !is_taken {
+                router.cluster.begin_stand_in(router.store, id, turn);
+            }
+            id
         });
         Routed::to_binding(router, message, queue, turn)
     }

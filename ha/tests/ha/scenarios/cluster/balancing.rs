@@ -211,6 +211,61 @@ fn the_messages_for_a_forgotten_node_leave_no_subscription_that_collects_further
     }
 }
 
+/// Three nodes, of which the first two have forgotten the last while each held a message for its subscription.
+fn with_stand_ins() -> Nodes {
+    let mut nodes = Nodes::start(3);
+    nodes[2].add_queue(CLIENT, durable_queue("news", "daily", Multicast));
+    nodes.exchange();
+    nodes.isolate(2);
+    nodes.send(0, "news", Multicast, "a");
+    nodes.send(1, "news", Multicast, "a");
+    let gone = format!(r#"["{}"]"#, nodes[2].cluster_node_id());
+    for node in 0..2 {
+        let forget = request("broker", &Ask::Operation("forgetNode", &gone));
+        nodes[node].send(CLIENT, forget, None);
+        nodes[node].pass(100);
+    }
+    nodes.pass(3_000);
+    nodes.pass(3_000);
+    assert_eq!(nodes.held_on("daily"), ["a", "a", ""]);
+    nodes
+}
+
+fn return_forgotten(nodes: &mut Nodes, restarts: bool) {
+    if restarts {
+        nodes.restart(0);
+    }
+    (0..3).for_each(|it| nodes.rejoin(it));
+    nodes.send(0, "news", Multicast, "b");
+    nodes.pass(3_000);
+}
+
+#[test]
+fn stand_ins_give_their_messages_to_the_subscription_of_a_forgotten_node_that_returns() {
+    for restarts in [false, true] {
+        let mut nodes = with_stand_ins();
+        return_forgotten(&mut nodes, restarts);
+        assert_eq!(nodes[2].held_on("daily"), "a a b");
+        assert_eq!([0, 1].map(|it| nodes[it].queue_len("daily")), [None; 2]);
+    }
+}
+
+#[test]
+fn a_stand_in_that_its_subscriber_has_opened_stays_when_the_forgotten_node_returns() {
+    for restarts in [false, true] {
+        let mut nodes = with_stand_ins();
+        nodes[0].consume(CLIENT, 1, "news::daily", None);
+        nodes[0].close_own_consumer(1);
+        nodes.pass(3_000);
+        return_forgotten(&mut nodes, restarts);
+        assert_eq!(nodes[0].held_on("daily"), "a a b");
+        assert_eq!(
+            [1, 2].map(|it| nodes[it].queue_len("daily")),
+            [None, Some(0)]
+        );
+    }
+}
+
 #[test]
 fn an_address_names_the_queues_of_other_nodes() {
     let mut nodes = with_operator();

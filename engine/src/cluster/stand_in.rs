@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The queue that holds the messages for a subscription of a forgotten node.
+//!
+//! A stand-in has no subscriber, so it [drains](super::draining) as soon as another node has the subscription, as when the forgotten
+//! one returns. It is deleted only when it is empty. If the subscriber comes to this node first, it becomes an ordinary queue.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::id::{QueueId, SettingId};
+
+use super::Cluster;
+use super::draining::remember_drained;
+use super::precedence::STAND_IN;
+use crate::journal::Level;
+use crate::journal::record::{DrainedRecord, Record};
+use crate::queue::Queue;
+use crate::store::Store;
+use crate::store::facts::Fact;
+use crate::turn::Turn;
+
+/// The time from the return of a subscription to the first check of its stand-in. A subscription that ends meanwhile leaves the
+/// stand-in behind.
+const FIRST_CHECK: Duration = Duration::from_millis(1);
+
+impl Cluster {
+    /// Makes a new queue a stand-in. FORMAT.md, "Drained queues".
+    pub(crate) fn begin_stand_in(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
+        remember_drained(store, id, turn);
+        self.draining.wait(id, STAND_IN);
+    }
+
+    /// After recovery: finds the stand-ins.
+    pub(crate) fn restore_stand_ins(&mut self, store: &Store) {
+        let drained = store.state().drained();
+        let is_stand_in = |queue: &&Queue| {
+            drained
+                .of(queue.id())
+                .is_some_and(|it| it.name == *queue.name())
+        };
+        for queue in store.queues().by_id().filter(is_stand_in) {
+            self.draining.wait(queue.id(), STAND_IN);
+            self.redistribution.changed.insert(queue.id());
+        }
+    }
+
+    pub(crate) fn is_stand_in(&self, id: QueueId) -> bool {
+        self.draining.precedence(id) == Some(STAND_IN)
+    }
+
+    /// If the queue is a stand-in, makes it an ordinary one, because its subscriber is on this node.
+    pub(crate) fn adopt_stand_in(
+        &mut self,
+        store: &mut Store,
+        queue: QueueId,
+        turn: &mut Turn<'_>,
+    ) {
+        if !self.is_stand_in(queue) {
+            return;
+        }
+        self.draining.remove(queue);
+        let record = Record::Drained(DrainedRecord {
+            id: SettingId(store.new_id(turn)),
+            queue,
+            name: Arc::default(),
+            address: Arc::default(),
+        });
+        store.commit_at(Level::FOURTH, None, record, turn);
+        store
+            .queue_mut(queue)
+            .into_iter()
+            .for_each(Queue::stop_redistribution);
+        store.note(Fact::QueueChanged(queue));
+    }
+
+    /// Notes that a remote queue is new or changes, which a stand-in of its name may be waiting for.
+    pub(crate) fn note_namesake(&mut self, store: &Store, binding: QueueId) {
+        let binding = self.bindings.get(binding);
+        let local = binding.and_then(|it| store.queues().named(&it.announced.routing_name));
+        let stand_in = local.map(Queue::id).filter(|id| self.is_stand_in(*id));
+        self.redistribution.changed.extend(stand_in);
+    }
+
+    /// If the queue is a stand-in, looks for its subscription on this node and on the others.
+    pub(crate) fn review_stand_in(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
+        let Some(queue) = store.queue(id).filter(|_| self.is_stand_in(id)) else {
+            return;
+        };
+        // A mirror or a merge can bring a session without its client.
+        let (name, sessions) = (queue.name(), store.client_sessions());
+        if sessions.sharing(name) > 0 || sessions.subscribers_of(name).next().is_some() {
+            self.adopt_stand_in(store, id, turn);
+        } else if !self.draining.has_check(id)
+            && self.is_continued_elsewhere(store.state(), id, STAND_IN)
+        {
+            self.draining
+                .schedule(id, STAND_IN, turn.now.monotonic.after(FIRST_CHECK));
+        }
+    }
+}
