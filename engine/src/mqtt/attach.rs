@@ -16,6 +16,7 @@
 
 use std::sync::Arc;
 
+use crc32c::{crc32c, crc32c_append};
 use hind_model::client_session::SessionExpiry;
 use hind_model::command::{Attach, ClientSessionCommand};
 use hind_model::event::{Attached, Event, Refusal};
@@ -310,6 +311,8 @@ fn try_attach(
         prepare_will(router.store, router.clients, from, &mut will.message);
         Arc::new(SignedWill { will, identity })
     });
+    let session = router.store.client_sessions().get(id);
+    let is_first_here = session.is_some_and(|it| it.kept && it.connected_at == 0);
     connect_session(
         router.store,
         router.clients,
@@ -319,6 +322,10 @@ fn try_attach(
         will,
         turn,
     );
+    let may_have_second = present || router.cluster.members.values().any(|it| !it.is_listed());
+    if is_first_here && may_have_second && router.cluster.moves_sessions(router.store.settings()) {
+        scatter_packet_ids(router.store, id, turn.now.wall);
+    }
     let packets = router.store.client_session_mut(id).map(|session| {
         session.packets.resume(attach.window);
         session.packets.all_received()
@@ -332,6 +339,15 @@ fn try_attach(
             .collect(),
         received: packets.unwrap_or_default(),
     })
+}
+
+/// Continues a session's packet ids at an arbitrary one. After a failure the client can have a second session on another node,
+/// and discards a QoS 2 message of one under an id that the other has not released.
+fn scatter_packet_ids(store: &mut Store, id: ClientSessionId, wall: u64) {
+    let hash = crc32c_append(crc32c(store.node_id().as_bytes()), &wall.to_be_bytes());
+    if let Some(session) = store.client_session_mut(id) {
+        session.packets.continue_after((hash >> 16) as u16);
+    }
 }
 
 fn new_client_session(store: &mut Store, attach: &Attach, turn: &mut Turn<'_>) -> ClientSessionId {

@@ -2,7 +2,7 @@
 //! The packet ids of a client session that are in use, in both directions (MQTT 5.0, 4.3 and 4.9).
 
 use hind_model::id::PacketId;
-use hind_model::ordered::OrderedSet;
+use hind_model::ordered::OrderedMap;
 use rustc_hash::FxHashMap;
 
 use crate::id_map::IdMap;
@@ -17,7 +17,8 @@ pub struct Packets {
     /// Ids are assigned and acknowledged in order, which a hash table would turn into a cache miss each.
     sent: IdMap<PacketId, Sent>,
     received: FxHashMap<PacketId, Received>,
-    inbound: OrderedSet<PacketId>,
+    /// Each with whether its message has come since the ids were restored, as they are for each connection.
+    inbound: OrderedMap<PacketId, bool>,
     /// The last id assigned.
     last: u16,
     /// The number of PUBRECs so far, which orders `received`.
@@ -63,7 +64,7 @@ impl Packets {
         received
             .iter()
             .for_each(|packet| self.put_received(*packet));
-        self.inbound.extend(inbound);
+        self.inbound.extend(inbound.iter().map(|it| (*it, false)));
     }
 
     /// Starts a connection whose Receive Maximum is `window`.
@@ -104,6 +105,11 @@ impl Packets {
                 return packet;
             }
         }
+    }
+
+    /// Assigns the next ids from behind this one.
+    pub(crate) fn continue_after(&mut self, last: u16) {
+        self.last = last;
     }
 
     /// Counts a message as sent again on the current connection.
@@ -189,17 +195,23 @@ impl Packets {
 
     /// Ids of QoS 2 messages from the client that it has not released.
     pub fn all_inbound(&self) -> Vec<PacketId> {
-        self.inbound.iter().copied().collect()
+        self.inbound.keys().copied().collect()
+    }
+
+    /// Those of [`Self::all_inbound`] whose messages have come before the current connection.
+    pub(crate) fn earlier_inbound(&self) -> Vec<PacketId> {
+        let earlier = self.inbound.iter().filter(|(_, is_new)| !**is_new);
+        earlier.map(|(packet, _)| *packet).collect()
     }
 
     /// Whether the client has sent a message under that id and not released it.
     pub fn is_inbound(&self, packet: PacketId) -> bool {
-        self.inbound.contains(&packet)
+        self.inbound.contains_key(&packet)
     }
 
     /// Records an inbound QoS 2 message.
     pub fn taken(&mut self, packet: PacketId) {
-        self.inbound.insert(packet);
+        self.inbound.insert(packet, true);
     }
 
     /// Records the PUBREL of an inbound message.

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId, SubscriptionId};
+use hind_model::message::Qos;
 
 use super::exchange::Exchange;
 use crate::bindings::{NewQueue, create_queue, ensure_address};
 use crate::delivery::mqtt_subscription::make_queue_durable;
 use crate::history::sessions::begin_after_move;
 use crate::journal::record::{
-    AddressRecord, ClientSessionRecord, QueueRecord, Record, SubscriptionRecord,
+    AddressRecord, ClientSessionRecord, Flight, QueueRecord, Record, SubscriptionRecord,
 };
 use crate::mqtt_state::sessions::ClientSession;
 use crate::queue::Queue;
@@ -43,7 +44,7 @@ pub(super) fn queue_of<'a>(
 pub(super) fn records(state: &State, session: &ClientSession) -> Vec<Record> {
     let mut record = session.record();
     for (_, flight) in &mut record.sent {
-        (flight.queue, flight.message, flight.place) = (QueueId(0), MessageId(0), None);
+        *flight = without_message(flight.qos);
     }
     let mut all = vec![Record::ClientSession(record)];
     for subscription in state.client_sessions().subscriptions_of(session.id) {
@@ -58,6 +59,15 @@ pub(super) fn records(state: &State, session: &ClientSession) -> Vec<Record> {
         }
     }
     all
+}
+
+const fn without_message(qos: Qos) -> Flight {
+    Flight {
+        queue: QueueId(0),
+        message: MessageId(0),
+        qos,
+        place: None,
+    }
 }
 
 /// A session of another node.
@@ -142,6 +152,46 @@ impl<'a> Offer<'a> {
         has_added
     }
 
+    /// Settles the QoS 2 packet ids of a local session that this one is merged into. Returns whether the client needs a PUBREL.
+    ///
+    /// The client may have used the two in any order, so a doubt is decided for a duplicate and against a loss.
+    pub fn merge_packets(&self, exchange: &mut Exchange<'_, '_>) -> bool {
+        let Some(own) = exchange.session() else {
+            return false;
+        };
+        let (session, packets) = (own.id, &own.packets);
+        // Until its PUBREL, the client takes any message with such an id for a repetition [MQTT-4.3.3-10].
+        let sent = self.session.sent.iter();
+        let sent = sent
+            .filter(|it| it.1.qos == Qos::ExactlyOnce)
+            .map(|it| &it.0);
+        let unreleased = self.session.received.iter().chain(sent).copied();
+        let unknown =
+            unreleased.filter(|it| packets.flight(*it).is_none() && !packets.is_received(*it));
+        let mut records = Vec::from_iter(unknown.map(|packet| Record::PacketAcknowledged {
+            session,
+            packet,
+            flight: without_message(Qos::ExactlyOnce),
+            received: true,
+        }));
+        let needs_release = !records.is_empty();
+        // The client may have released these at the other node, and would then use them for new messages.
+        let doubtful = match own.connection {
+            Some(_) => packets.earlier_inbound(),
+            None => packets.all_inbound(),
+        };
+        records.extend(
+            doubtful
+                .into_iter()
+                .map(|packet| Record::PacketReleased { session, packet }),
+        );
+        exchange
+            .router
+            .store
+            .commit(None, &records, true, exchange.turn);
+        needs_release
+    }
+
     /// Creates the queues that are missing here.
     pub fn create_queues(&self, exchange: &mut Exchange<'_, '_>) {
         for (record, queue) in &self.subscriptions {
@@ -179,6 +229,9 @@ impl<'a> Offer<'a> {
 pub(super) fn ensure_queue(record: &QueueRecord, exchange: &mut Exchange<'_, '_>) -> QueueId {
     let router = &mut exchange.router;
     if let Some(id) = router.store.queues().named(&record.name).map(Queue::id) {
+        router
+            .cluster
+            .adopt_stand_in(router.store, id, exchange.turn);
         make_queue_durable(router, ConnectionId::default(), id, exchange.turn);
         return id;
     }

@@ -117,13 +117,17 @@ impl Target {
         target
     }
 
-    /// Stores the subscriptions. [`Target::accept`] must follow.
+    /// Stores the subscriptions, and in a merge the packet ids. [`Target::accept`] must follow.
     pub fn subscribe(&mut self, offer: &Offer<'_>, exchange: &mut Exchange<'_, '_>) {
         let has_added = offer.add_subscriptions(self.stored.session, exchange);
         if self.stored.stage == Stage::Creating {
-            self.announce_arrival(exchange);
-        } else if has_added && exchange.session().is_some_and(|it| it.connection.is_some()) {
-            // A connection opens the subscriptions of its session only at its start.
+            return self.announce_arrival(exchange);
+        }
+        let needs_release = offer.merge_packets(exchange);
+        if (has_added || needs_release)
+            && exchange.session().is_some_and(|it| it.connection.is_some())
+        {
+            // A connection opens the subscriptions of its session, and repeats its PUBRELs, only at its start.
             exchange.router.cluster.give_way(
                 exchange.router.store,
                 exchange.router.clients,

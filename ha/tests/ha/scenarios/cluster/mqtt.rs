@@ -494,3 +494,69 @@ fn a_forward_to_a_drained_queue_is_passed_on_after_compaction_and_a_restart() {
         assert_eq!(nodes.held_on("group.t"), ["", "a b"], "durable: {durable}");
     }
 }
+
+/// Connects the device to a node, where it gets a QoS 2 message and sends no PUBREC. Returns the packet id.
+fn receive_once(nodes: &mut Nodes, node: usize) -> u16 {
+    nodes[node].attach(DEVICE, attach("device"));
+    nodes.pass(1_000);
+    nodes[node].subscribe(DEVICE, 1, "device", "t", Qos::ExactlyOnce);
+    nodes[node].publish(CLIENT, published("t", "x", Qos::ExactlyOnce));
+    let sessions = &nodes[node].node.engine().state().client_sessions;
+    let session = sessions.of_client("device").expect("a session");
+    session.packets.all_sent()[0].0.0
+}
+
+/// Two nodes that have given up waiting for each other.
+fn separated() -> Nodes {
+    let mut nodes = Nodes::start(2);
+    nodes.isolate(1);
+    nodes.pass(11_000);
+    nodes
+}
+
+#[test]
+fn two_sessions_of_a_client_use_different_packet_ids_and_their_merge_releases_those_that_leave() {
+    for is_received in [false, true] {
+        let mut nodes = separated();
+        let first = receive_once(&mut nodes, 0);
+        if is_received {
+            nodes[0].pubrec(DEVICE, first);
+        }
+        nodes[0].lose(DEVICE);
+        assert_ne!(receive_once(&mut nodes, 1), first);
+        nodes.rejoin(1);
+        nodes.pass(1_000);
+        assert_eq!(taken_over(&mut nodes, 2), [1]);
+        nodes.restart(1);
+        assert_eq!(
+            nodes[1].attach(DEVICE, attach("device")),
+            [format!("attached 0 present [t] [{first}]")]
+        );
+    }
+}
+
+#[test]
+fn a_merge_frees_the_packet_ids_that_the_client_may_have_released_at_the_other_node() {
+    let mut nodes = separated();
+    nodes[0].add_queue(CLIENT, durable_queue("t", "all", Multicast));
+    let publish = |broker: &mut Broker, packet, body| {
+        broker.publish_once(DEVICE, packet, published("t", body, Qos::ExactlyOnce));
+    };
+    for node in 0..2 {
+        nodes[node].attach(DEVICE, attach("device"));
+        nodes.pass(1_000);
+        match node {
+            0 => publish(&mut nodes[0], 7, "a"),
+            _ => drop(nodes[1].pubrel(DEVICE, 7)),
+        }
+        nodes[node].lose(DEVICE);
+    }
+    nodes.pass(1_000);
+    nodes[0].attach(DEVICE, attach("device"));
+    publish(&mut nodes[0], 8, "b");
+    nodes.rejoin(1);
+    nodes.pass(1_000);
+    publish(&mut nodes[0], 8, "b");
+    publish(&mut nodes[0], 7, "c");
+    assert_eq!(nodes[0].held_on("all"), "a b c");
+}
