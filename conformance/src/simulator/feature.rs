@@ -182,8 +182,6 @@ const CONFLICTS: &[(Feature, &[Feature])] = {
             ],
         ),
         (Witness, &[SplitBrain, Force]),
-        // A forgotten node's subscription is replaced by a queue that no session can end.
-        (Resubscribe, &[ForgetNode]),
     ]
 };
 

@@ -78,10 +78,17 @@ pub fn backlog(hosts: &Hosts, selects: impl Fn(usize, &str) -> bool) -> Option<V
                 && state.message_count(it.id()) > 0
         })?;
         let (name, delivering) = (queue.name(), queue.delivering.all.messages);
+        let client_id = name.split('.').next().filter(|it| it.contains("device"));
+        let is_orphan = client_id.is_some_and(|it| state.client_sessions.of_client(it).is_none());
+        let remark = if is_orphan {
+            ", without its session"
+        } else {
+            ""
+        };
         Some(Violation::new(
             "stuck",
             format!(
-                "{name} of node {node} keeps {:?}, {delivering} in delivery",
+                "{name} of node {node} keeps {:?}, {delivering} in delivery{remark}",
                 Content::of(state, name)
             ),
         ))

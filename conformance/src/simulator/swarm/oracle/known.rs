@@ -4,10 +4,9 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::Failure::{
-    ForgottenNode, LinkLoss, Restart, Restore, ScaleDown, SiteLoss, SiteOutage, SplitBrain,
-};
+use super::Failure::{LinkLoss, Restart, Restore, ScaleDown, SiteLoss, SiteOutage, SplitBrain};
 use super::case::Case;
+use super::incident::Incident;
 use super::{Event, Finding, Kind, Oracle};
 use crate::simulator::clock;
 use crate::simulator::feature::Feature::*;
@@ -54,30 +53,21 @@ pub(super) fn recognise(
         })
 }
 
+/// Whether a node of a restored site had restarted so often that its lost ids were still ahead of the clock.
+fn has_ids_ahead(oracle: &Oracle, scenario: &Scenario, restore: &Incident) -> bool {
+    /// The time that corresponds to the block of ids which a start skips.
+    const BLOCK: u64 = 512 * clock::MILLISECOND;
+    let mut nodes = scenario.nodes_of(scenario.nodes[restore.node].site);
+    nodes.any(|node| {
+        let lost = oracle.incidents.during(restore.settled, restore.from);
+        let starts =
+            lost.filter(|it| it.node == node && it.is(&[Restart]) && it.until < restore.from);
+        starts.fold(0, |ids, it| it.until.max(ids + BLOCK)) > restore.from
+    })
+}
+
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
-    KnownFault {
-        name: "merged_session_forgets_packet_ids",
-        issue: 86,
-        features: "Pair,Devices,ScaleDown,Redistribution,Kill,PowerLoss,Reset,Partition",
-        seed: 5,
-        checks: &["no_loss"],
-        signature: Signature::Run(|oracle, _, it| {
-            it.violation.what.contains("reused packet id")
-                && oracle.incidents.has_failed(0, &[ScaleDown])
-        }),
-    },
-    KnownFault {
-        name: "forgotten_session_leaves_second_queue",
-        issue: 86,
-        features: "ForgetNode,Mqtt,Paging,Block,Kill",
-        seed: 18,
-        checks: &["stuck"],
-        signature: Signature::Run(|oracle, _, it| {
-            it.violation.what.contains("-device")
-                && oracle.incidents.has_failed(0, &[ForgottenNode])
-        }),
-    },
     KnownFault {
         name: "link_loses_behind_divert",
         issue: 87,
@@ -176,6 +166,20 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
+        name: "mirror_missed_deletion_revives_queue",
+        issue: 88,
+        features: "Pair,Cluster,RemoteCluster,Mirror,DualMirror,Witness,GroupingHandler,Topic,StreamOnly,Mqtt,Selectors,History,Drop,Groups,DeadLetters,QueueFederation,AddressFederation,Pause,Move,Retry,Workers,SameName,Resubscribe,ScaleDown,MirrorFilter,LostFiles",
+        seed: 1_000_002_428,
+        checks: &["stuck"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            scenario.has(DualMirror)
+                && scenario.has(Cluster)
+                && scenario.features.any(&[MirrorFilter, PurgeMirror])
+                && it.violation.what.contains("without its session")
+                && oracle.incidents.has(0, Event::Divergence)
+        }),
+    },
+    KnownFault {
         name: "mirror_failback_strands_messages",
         issue: 88,
         features: "DualMirror,TakeOver,QueueFederation",
@@ -263,6 +267,17 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
                     it.is(&[Restore])
                         && oracle.incidents.clock_offsets(it.settled, it.from) != (0..=0)
                 })
+        }),
+    },
+    KnownFault {
+        name: "mirror_restored_after_crash_loop",
+        issue: 88,
+        features: "Cluster,DualMirror,PullBridge,Block,AmqpBridge,Move,RemoteFilter,LoseSource,CrashLoop,DiskErrors,Exhaustion,LostFiles",
+        seed: 1_000_002_148,
+        checks: &["mirror", "stuck"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            let mut earlier = oracle.incidents.during(0, it.at);
+            earlier.any(|it| it.is(&[Restore]) && has_ids_ahead(oracle, scenario, it))
         }),
     },
     KnownFault {

@@ -33,6 +33,24 @@ impl Case<'_> {
         ))
     }
 
+    /// Whether its MQTT client has connected to another node while one was forgotten. It may then have a session on both, until
+    /// a later connection merges them.
+    fn has_session_beside_forgotten(self, until: u64) -> bool {
+        let incidents = self.oracle.incidents.during(0, until);
+        let mut forgotten = incidents.filter(|it| it.is(&[Failure::ForgottenNode]));
+        self.place.kind == Kind::Session
+            && forgotten.any(|gone| {
+                let mut visits = self
+                    .oracle
+                    .visits
+                    .iter()
+                    .filter(|it| it.place == self.place);
+                visits.any(|it| {
+                    it.node != gone.node && it.from <= gone.until && gone.from <= it.until
+                })
+            })
+    }
+
     /// The reason for which later messages may have overtaken it by a time.
     pub fn excuse_overtaking(self, until: u64) -> Option<Excuse> {
         let (scenario, features, is_queue) = (
@@ -92,6 +110,10 @@ impl Case<'_> {
             (
                 is_queue && self.has_suffered(&[Failure::ScaleDown, Failure::ForgottenNode], until),
                 "excuse.overtaken.node_left",
+            ),
+            (
+                self.has_session_beside_forgotten(until),
+                "excuse.overtaken.second_session",
             ),
             (
                 self.has_suffered(&[Failure::SplitBrain], until),
