@@ -44,7 +44,8 @@ impl Rerouting {
     }
 
     /// The queue that takes the place of `gone`; `None` if the message is dead-lettered or not needed.
-    /// A subscription is created only as a last resort, because it
+    ///
+    /// A subscription gets a stand-in only as a last resort, because the stand-in
     /// would go on collecting messages for a client that may never return.
     fn route(
         &mut self,
@@ -99,7 +100,11 @@ impl Rerouting {
                 durable: true,
                 auto_created: is_anycast,
             };
-            create_queue(router.store, None, new, turn)
+            let id = create_queue(router.store, None, new, turn);
+            if !is_anycast && !is_taken {
+                router.cluster.begin_stand_in(router.store, id, turn);
+            }
+            id
         });
         Some(queue)
     }

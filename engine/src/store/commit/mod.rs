@@ -11,13 +11,13 @@ pub(crate) mod placement;
 pub(crate) mod removal;
 mod unpage;
 
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, QueueId};
 use smallvec::SmallVec;
 
 use super::Store;
 use super::causes::Cause;
 use crate::fate::Fate;
-use crate::journal::record::Record;
+use crate::journal::record::{Flight, Record};
 use crate::keys::QueuedMessage;
 use crate::turn::{Turn, Unit};
 use crate::work;
@@ -215,7 +215,13 @@ fn assert_moves_no_message(record: &Record) {
             | Record::Paged(_)
             | Record::Acknowledge { .. }
             | Record::PageAcknowledge { .. }
-            | Record::PacketAcknowledged { .. }
+            | Record::PacketAcknowledged {
+                flight: Flight {
+                    queue: QueueId(1..),
+                    ..
+                },
+                ..
+            }
             | Record::PagePurged { .. }
             | Record::QueueRemoved(_)
     );

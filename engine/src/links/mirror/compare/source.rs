@@ -6,6 +6,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use hind_model::id::{MessageId, QueueId};
+use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::{Action, MirrorEvent, Traits, queue_name};
 
 use super::message::{Item, Reply, Request, Verdict};
@@ -64,7 +65,7 @@ impl Session {
 
 /// What a comparison waits for.
 #[derive(Debug)]
-enum Step {
+enum Phase {
     /// The reply to its beginning, a summary, or its end.
     Acceptance,
     Verdicts,
@@ -87,7 +88,7 @@ enum Position {
 #[derive(Debug)]
 pub(super) struct Comparison {
     session: Session,
-    step: Step,
+    phase: Phase,
     position: Position,
     /// The ids of this broker when it began, and those of the sources that it was equal to.
     certain: Certain,
@@ -122,10 +123,13 @@ impl Comparison {
         certain
             .0
             .extend(verified.values().flat_map(|it| it.certain.0.clone()));
+        // In a dual mirror or a ring this list comes back, and would grow with each comparison.
+        let mut origins = OrderedSet::new();
+        certain.0.retain(|it| origins.insert(it.0));
         Self {
             certain,
             session,
-            step: Step::Acceptance,
+            phase: Phase::Acceptance,
             position: Position::Queue(QueueId(0)),
             items: Vec::new(),
             length: 0,
@@ -139,21 +143,21 @@ impl Comparison {
     }
 
     pub fn complete(&mut self, read: Read<'_>) {
-        match (&mut self.step, self.repairs.front_mut()) {
-            (Step::Summary(scan, _), _) => scan.complete(read),
+        match (&mut self.phase, self.repairs.front_mut()) {
+            (Phase::Summary(scan, _), _) => scan.complete(read),
             (_, Some(repair)) => repair.complete(read),
             (_, None) => {}
         }
     }
 
     pub fn is_ready(&self, store: &Store, source: &Source) -> bool {
-        match &self.step {
-            Step::Acceptance | Step::Verdicts | Step::End => false,
-            Step::Turn => self
+        match &self.phase {
+            Phase::Acceptance | Phase::Verdicts | Phase::End => false,
+            Phase::Turn => self
                 .repairs
                 .front()
                 .is_none_or(|it| it.is_ready(store, source)),
-            Step::Summary(scan, _) => !scan.is_waiting(),
+            Phase::Summary(scan, _) => !scan.is_waiting(),
         }
     }
 
@@ -161,7 +165,7 @@ impl Comparison {
         while !to.store.is_exhausted()
             && self.is_ready(to.store, &to.store.mirrors().sources[self.session.index])
         {
-            if let Step::Summary(scan, summary) = &mut self.step {
+            if let Phase::Summary(scan, summary) = &mut self.phase {
                 match scan.next(to.store, to.depager, turn) {
                     Portion::Messages(found) => found
                         .iter()
@@ -193,7 +197,7 @@ impl Comparison {
         last: MessageId,
         ranges: Vec<super::summary::Range>,
     ) {
-        self.step = Step::Turn;
+        self.phase = Phase::Turn;
         if let Some(queue) = store.queue(id) {
             self.add(
                 Item::Queue(
@@ -228,8 +232,8 @@ impl Comparison {
                         self.add_queue(store, id, MessageId(0), Vec::new())
                     }
                     true => {
-                        self.step =
-                            Step::Summary(Scan::up_to(id, store.last_id()), Summary::default())
+                        self.phase =
+                            Phase::Summary(Scan::up_to(id, store.last_id()), Summary::default())
                     }
                     false => {}
                 }
@@ -271,7 +275,7 @@ impl Comparison {
         let (request, step) = match self.items.is_empty() {
             false => (
                 Request::Summary(self.items.iter().map(|it| it.0.clone()).collect()),
-                Step::Verdicts,
+                Phase::Verdicts,
             ),
             true => {
                 let (is_complete, is_equal) = (
@@ -284,12 +288,12 @@ impl Comparison {
                         is_complete,
                         is_equal,
                     },
-                    Step::End,
+                    Phase::End,
                 )
             }
         };
         self.session.send(store, None, &request, turn);
-        self.step = step;
+        self.phase = step;
     }
 
     /// Handles a reply. Returns the findings if the comparison ends with it.
@@ -301,7 +305,7 @@ impl Comparison {
         turn: &mut Turn<'_>,
     ) -> Option<Findings> {
         let findings = &mut self.session.findings;
-        match (&self.step, reply) {
+        match (&self.phase, reply) {
             _ if serial != self.session.serial => {}
             (_, Reply::Declined) => {
                 return Some(Findings {
@@ -309,10 +313,10 @@ impl Comparison {
                     ..std::mem::take(findings)
                 });
             }
-            (Step::Acceptance, Reply::Accepted(excluded)) => {
-                (self.session.scope.excluded, self.step) = (excluded, Step::Turn)
+            (Phase::Acceptance, Reply::Accepted(excluded)) => {
+                (self.session.scope.excluded, self.phase) = (excluded, Phase::Turn)
             }
-            (Step::Verdicts, Reply::Verdicts(verdicts)) => {
+            (Phase::Verdicts, Reply::Verdicts(verdicts)) => {
                 let mut items = Vec::from_iter(self.items.drain(..).map(Some));
                 for verdict in verdicts {
                     if let Some(item) = items.get_mut(verdict.item as usize).and_then(Option::take)
@@ -320,10 +324,10 @@ impl Comparison {
                         self.judged(store, item, &verdict, turn);
                     }
                 }
-                (self.length, self.step) = (0, Step::Turn);
+                (self.length, self.phase) = (0, Phase::Turn);
             }
             (
-                Step::Turn,
+                Phase::Turn,
                 Reply::Reconciled {
                     missing,
                     removed,
@@ -335,7 +339,7 @@ impl Comparison {
                     .reconciled(store, findings, &missing, removed, unknown);
             }
             (
-                Step::End,
+                Phase::End,
                 Reply::Reconciled {
                     removed, unknown, ..
                 },
@@ -393,11 +397,7 @@ impl Comparison {
 /// queue does: the other's may be from a backup, or have only the defaults of its address.
 fn defines(store: &Store, index: usize, queue: QueueId) -> bool {
     let target = store.mirrors().sources[index].target.as_deref();
-    let is_dual = store
-        .mirrors_record()
-        .zip(target)
-        .is_some_and(|(record, it)| record.standing(it).is_some());
-    !is_dual
+    !target.is_some_and(|it| store.is_dual_with(it))
         || store
             .queue(queue)
             .is_some_and(|it| it.has_unmirrored() || !it.has_no_consumers())
