@@ -629,6 +629,24 @@ def write_drained(program: Path, folder: Path) -> None:
         node.save(folder / "drained")
 
 
+def write_stand_in(program: Path, folder: Path) -> None:
+    """A killed cluster node with the stand-in for a subscription of a node that it has forgotten."""
+    first, second = free_offset(), free_offset()
+    with Instance(program, first, "", second, "") as node, Instance(program, second, "", first, "") as member:
+        here, there = Writer(node), Writer(member)
+        mqtt_client(there, "away", 5).subscribe("news", 1)
+        here.stomp.wait_for_binding("news", "away.news")
+        name = there.stomp.manage("broker", "getNodeID")
+        member.kill9()
+        here.stomp.put("news", "waiting", {"destination-type": "MULTICAST"})
+        wait_until(lambda: "unreachable" in here.stomp.manage("broker", "listClusterNodes"), SECONDS, "the loss of the node")
+        here.stomp.manage("broker", "forgetNode", name)
+        wait_until(lambda: "away.news" in here.stomp.manage("broker", "getQueueNames"), SECONDS, "the stand-in")
+        here.stomp.put("news", "synced", {"destination-type": "MULTICAST"})
+        node.kill9()
+        node.save(folder / "stand-in")
+
+
 def mirroring_to(target: Instance, program: Path) -> Instance:
     source = Instance(program, free_offset())
     xml = (source.configure("") if source.configure else "").replace("<acceptors>", (GOLDEN / "mirror.xml").read_text() + "<acceptors>")
@@ -724,7 +742,8 @@ def main() -> None:
                  "owner": lambda: write_owner(options.hind, folder), "drained": lambda: write_drained(options.hind, folder)}
         writers, names = writers | added, list(added)
     if options.level == 5:
-        added = {"owners": lambda: write_owners(options.hind, folder), "counts": lambda: write_counts(options.hind, folder)}
+        added = {"owners": lambda: write_owners(options.hind, folder), "counts": lambda: write_counts(options.hind, folder),
+                 "stand-in": lambda: write_stand_in(options.hind, folder)}
         writers, names = writers | added, list(added)
     if not set(options.only or []) <= set(writers):
         parser.error(f"--only takes some of: {' '.join(writers)}")

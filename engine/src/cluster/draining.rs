@@ -189,7 +189,7 @@ impl Cluster {
 }
 
 /// Stores which subscription a queue belongs to, for the messages that arrive after its deletion.
-pub(super) fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
+fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
     let id = SettingId(store.new_id(turn));
     let Some(drained) = store.queue(queue) else {
         return;

@@ -2,18 +2,16 @@
 //! The queue that holds the messages for a subscription of a forgotten node.
 //!
 //! A stand-in has no subscriber, so it [drains](super::draining) as soon as another node has the subscription, as when the forgotten
-//! one returns. It is deleted only when it is empty. If the subscriber comes to this node first, it becomes an ordinary queue.
+//! one returns. A stand-in is deleted only when it is empty. If the subscriber comes to this node first, it becomes an ordinary queue.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::id::{QueueId, SettingId};
+use hind_model::id::QueueId;
 
 use super::Cluster;
-use super::draining::remember_drained;
 use super::precedence::STAND_IN;
 use crate::journal::Level;
-use crate::journal::record::{DrainedRecord, Record};
+use crate::journal::record::{Row, RowKey, Table};
 use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::facts::Fact;
@@ -26,22 +24,34 @@ const FIRST_CHECK: Duration = Duration::from_millis(1);
 impl Cluster {
     /// Makes a new queue a stand-in. FORMAT.md, "Drained queues".
     pub(crate) fn begin_stand_in(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
-        remember_drained(store, id, turn);
+        if turn.storage.allows(Level::FIFTH) {
+            let record = store.row_record(Row::StandIn(id), 0, turn);
+            store.write(None, &[record], true, turn);
+        }
         self.draining.wait(id, STAND_IN);
     }
 
-    /// After recovery: finds the stand-ins.
-    pub(crate) fn restore_stand_ins(&mut self, store: &Store) {
-        let drained = store.state().drained();
-        let is_stand_in = |queue: &&Queue| {
-            drained
-                .of(queue.id())
-                .is_some_and(|it| it.name == *queue.name())
-        };
-        for queue in store.queues().by_id().filter(is_stand_in) {
-            self.draining.wait(queue.id(), STAND_IN);
-            self.redistribution.changed.insert(queue.id());
+    /// After recovery: finds the stand-ins, and removes the records of deleted ones.
+    pub(crate) fn restore_stand_ins(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        let rows = store.cluster_entries().rows(Table::StandIns);
+        let ids = rows.filter_map(|row| match row {
+            Row::StandIn(id) => Some(*id),
+            _ => None,
+        });
+        for id in Vec::from_iter(ids) {
+            self.draining.wait(id, STAND_IN);
+            match store.queue(id) {
+                Some(_) => _ = self.redistribution.changed.insert(id),
+                None => self.end_drain(store, id, turn),
+            }
         }
+    }
+
+    /// Forgets that a queue drains or is a stand-in.
+    pub(crate) fn end_drain(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
+        self.draining.remove(id);
+        let removal = store.cluster_entries().removal(RowKey::StandIn(id));
+        store.write(None, removal.as_slice(), true, turn);
     }
 
     pub(crate) fn is_stand_in(&self, id: QueueId) -> bool {
@@ -58,14 +68,7 @@ impl Cluster {
         if !self.is_stand_in(queue) {
             return;
         }
-        self.draining.remove(queue);
-        let record = Record::Drained(DrainedRecord {
-            id: SettingId(store.new_id(turn)),
-            queue,
-            name: Arc::default(),
-            address: Arc::default(),
-        });
-        store.write_at(Level::FOURTH, None, record, turn);
+        self.end_drain(store, queue, turn);
         store
             .queue_mut(queue)
             .into_iter()

@@ -21,7 +21,7 @@ impl Level {
     /// Adds the records of quiet histories, mirrors and drained queues, and the extended events of mirrors.
     #[doc(hidden)]
     pub const FOURTH: Self = Self(4);
-    /// Adds the owners of MQTT sessions and XA branches, and the setting that preserves delivery counts.
+    /// Adds the owners of MQTT sessions and XA branches, the setting that preserves delivery counts, and stand-ins.
     #[doc(hidden)]
     pub const FIFTH: Self = Self(5);
     /// The highest level that this build reads and writes.

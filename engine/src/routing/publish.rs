@@ -89,7 +89,7 @@ impl Router<'_> {
                 self.cluster.announce_removal(self.store, &queue, turn);
                 self.cluster
                     .note_deleted_local_queue(self.store, &queue.record.name);
-                self.cluster.draining.remove(queue.record.id);
+                self.cluster.end_drain(self.store, queue.record.id, turn);
                 self.cluster.forget_member_of(queue.record.id);
             }
             Fact::ConsumerOpened(key, queue, subscriber) => {

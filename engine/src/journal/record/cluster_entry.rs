@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use hind_model::id::SettingId;
+use hind_model::id::{QueueId, SettingId};
 
 use super::kind;
 use super::row::Row;
@@ -26,11 +26,13 @@ pub enum Table {
     Stamps = 10,
     /// Has a record kind of its own, because it needs level 5.
     PreservedCounts = 11,
+    /// Has a record kind of its own too.
+    StandIns = 12,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -43,6 +45,7 @@ impl Table {
         Self::RouterTargets,
         Self::Stamps,
         Self::PreservedCounts,
+        Self::StandIns,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -78,6 +81,7 @@ impl ClusterEntry {
     pub(super) fn kind(&self) -> u8 {
         match self.table() {
             Table::PreservedCounts => kind::PRESERVED_COUNT,
+            Table::StandIns => kind::STAND_IN,
             _ => kind::CLUSTER_ENTRY,
         }
     }
@@ -88,6 +92,9 @@ impl ClusterEntry {
             out.u8(u8::from(*is_on));
             out.text(pattern);
             return;
+        }
+        if let Row::StandIn(queue) = *self.row {
+            return out.u64(queue.0);
         }
         let (key, value) = self.texts();
         out.u8(self.table() as u8);
@@ -110,5 +117,11 @@ impl ClusterEntry {
         let pattern = from.shared_text()?;
         from.end()?;
         Some(Self::new(id, 0, Row::PreservedCount { pattern, is_on }))
+    }
+
+    pub(super) fn decode_stand_in(mut from: Reader<'_>) -> Option<Self> {
+        let (id, queue) = (SettingId(from.u64()?), QueueId(from.u64()?));
+        from.end()?;
+        Some(Self::new(id, 0, Row::StandIn(queue)))
     }
 }

@@ -55,8 +55,9 @@ pub const OFFSET_OWNER: u8 = 48;
 pub const DRAINED: u8 = 49;
 pub const OWNER: u8 = 50;
 pub const PRESERVED_COUNT: u8 = 51;
+pub const STAND_IN: u8 = 52;
 /// The highest kind of this build.
-pub const LAST: u8 = PRESERVED_COUNT;
+pub const LAST: u8 = STAND_IN;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

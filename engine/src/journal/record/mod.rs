@@ -387,6 +387,7 @@ impl Record {
             kind::MIRRORS => Self::Mirrors(Box::new(MirrorsRecord::decode(from)?)),
             kind::DRAINED => Self::Drained(DrainedRecord::decode(from)?),
             kind::OWNER => Self::Owner(OwnerRecord::decode(from)?),
+            kind::STAND_IN => Self::ClusterEntry(ClusterEntry::decode_stand_in(from)?),
             kind::PRESERVED_COUNT => {
                 Self::ClusterEntry(ClusterEntry::decode_preserved_count(from)?)
             }

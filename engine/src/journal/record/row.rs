@@ -79,6 +79,8 @@ pub(crate) enum Row {
         pattern: Arc<str>,
         is_on: bool,
     },
+    /// A queue that holds the messages for a subscription of a forgotten node.
+    StandIn(QueueId),
 }
 
 /// What tells a [`Row`] from all others.
@@ -97,6 +99,7 @@ pub(crate) enum RowKey<'a> {
     RouterTarget { router: &'a str, key: &'a str },
     Stamps(&'a str),
     PreservedCount(&'a str),
+    StandIn(QueueId),
 }
 
 /// The target that takes the messages of a node.
@@ -230,6 +233,7 @@ impl<'a> RowKey<'a> {
             Self::RouterTarget { .. } => Table::RouterTargets,
             Self::Stamps(_) => Table::Stamps,
             Self::PreservedCount(_) => Table::PreservedCounts,
+            Self::StandIn(_) => Table::StandIns,
         }
     }
 
@@ -243,6 +247,7 @@ impl<'a> RowKey<'a> {
             | Self::Bridge(text)
             | Self::Stamps(text)
             | Self::PreservedCount(text) => text.into(),
+            Self::StandIn(queue) => queue.to_string().into(),
             Self::SessionMove(it, client_id) => {
                 format!("{} {} {client_id}", it.time, it.node).into()
             }
@@ -284,6 +289,7 @@ impl Row {
             Self::RouterTarget { router, key, .. } => RowKey::RouterTarget { router, key },
             Self::Stamps { pattern, .. } => RowKey::Stamps(pattern),
             Self::PreservedCount { pattern, .. } => RowKey::PreservedCount(pattern),
+            Self::StandIn(queue) => RowKey::StandIn(*queue),
         }
     }
 
@@ -320,6 +326,7 @@ impl Row {
             Self::MirrorSpan(_, span) => format!("{} {}", span.first, span.last).into(),
             Self::Stamps { additions, .. } => additions.stored().into(),
             Self::PreservedCount { is_on, .. } => is_on.to_string().into(),
+            Self::StandIn(_) => "".into(),
         }
     }
 
@@ -371,8 +378,8 @@ impl Row {
                 pattern: key.into(),
                 additions: Additions::from_stored(value)?,
             },
-            // It is not stored as texts.
-            Table::PreservedCounts => return None,
+            // These are not stored as texts.
+            Table::PreservedCounts | Table::StandIns => return None,
         })
     }
 

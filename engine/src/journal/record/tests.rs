@@ -403,6 +403,11 @@ fn all() -> Vec<Record> {
         let row = Row::PreservedCount { pattern, is_on };
         Record::ClusterEntry(ClusterEntry::new(SettingId(70), 0, row))
     }));
+    records.push(Record::ClusterEntry(ClusterEntry::new(
+        SettingId(71),
+        0,
+        Row::StandIn(QueueId(72)),
+    )));
     records
 }
 

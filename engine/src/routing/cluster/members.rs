@@ -163,7 +163,7 @@ pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
         }
     }
     router.cluster.restore_bindings(router.store, turn);
-    router.cluster.restore_stand_ins(router.store);
+    router.cluster.restore_stand_ins(router.store, turn);
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.

@@ -185,3 +185,17 @@ fn an_owner_is_read_before_its_session_or_branch() {
         ]
     );
 }
+
+#[test]
+fn a_stand_in_names_its_queue() {
+    let records = records("level-5", "stand-in");
+    let queue = records.iter().find_map(|it| match it {
+        Record::Queue(it) if &*it.name == "away.news" => Some(it.id.to_string()),
+        _ => None,
+    });
+    let marked = records.iter().filter_map(|it| match it {
+        Record::ClusterEntry(it) if it.table() == Table::StandIns => Some(it.texts().0),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(marked), [queue.expect("the queue")]);
+}
