@@ -4,12 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, PageId, QueueId};
 
 use super::State;
 use crate::journal::Liveness;
 use crate::journal::record::{AddressRecord, QueueRecord, Record};
+use crate::queue::Queue;
 
 /// What the messages of a queue without a record show of its address.
 #[derive(Default)]
@@ -40,7 +42,7 @@ impl State {
         address_of: impl Fn(PageId) -> Option<Arc<str>>,
     ) -> Vec<Record> {
         let mut records = Vec::new();
-        // The removal of a queue was lost, and another one has its name by now.
+        // Another queue has the name: the removal of this one was lost, or a version up to 0.4.0 has created both.
         let replaced = self.queues.by_id().filter(|queue| {
             let named = self.queues.named(queue.name());
             !self.unnamed.contains(&queue.id()) && named.is_some_and(|it| it.id() != queue.id())
@@ -48,7 +50,11 @@ impl State {
         let mut replaced: Vec<QueueId> = replaced.map(|queue| queue.id()).collect();
         replaced.sort_unstable();
         for id in replaced {
-            self.restore(Record::QueueRemoved(id), &mut records);
+            let kept = self.queues.get(id).filter(|_| self.message_count(id) > 0);
+            self.restore(
+                kept.map_or(Record::QueueRemoved(id), set_aside),
+                &mut records,
+            );
         }
         let mut hints = self.hints(address_of);
         hints.retain(|id, _| !removed.contains(id));
@@ -151,5 +157,61 @@ impl State {
     fn restore(&mut self, record: Record, records: &mut Vec<Record>) {
         self.apply(&record, &mut Liveness::default());
         records.push(record);
+    }
+}
+
+/// The record that keeps a queue's messages under another name. The queue takes no new ones.
+fn set_aside(queue: &Queue) -> Record {
+    let options = QueueOptions {
+        enabled: false,
+        ..QueueOptions::default()
+    };
+    Record::Queue(QueueRecord {
+        name: format!("recovered.{}", queue.id().0).into(),
+        options: options.to_record(),
+        auto_created: false,
+        ..queue.record().clone()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use hind_model::id::MessageId;
+    use hind_model::message::{Kind, Message};
+
+    use super::*;
+    use crate::settings::Settings;
+
+    #[test]
+    fn a_queue_whose_name_another_has_is_kept_if_it_has_messages() {
+        let mut state = State::clustered(Arc::new(Settings::default().into()));
+        for id in 2..5 {
+            let queue = QueueRecord {
+                id: QueueId(id),
+                name: "q".into(),
+                address: AddressId(1),
+                routing: RoutingType::Anycast,
+                filter: "".into(),
+                user: "".into(),
+                options: Vec::new(),
+                auto_created: false,
+                paused: false,
+            };
+            state.put_queue(queue, true);
+        }
+        let message = Message {
+            id: MessageId(5),
+            ..Message::new("q".into(), Kind::Bytes, bytes::Bytes::new())
+        };
+        state.put_on(QueueId(2), &message.into(), 0, 0);
+        state.restore_bindings(&BTreeSet::new(), |_| None);
+        let queues = state
+            .queues
+            .iter()
+            .map(|it| (&**it.name(), it.len(), it.is_open()));
+        assert_eq!(
+            Vec::from_iter(queues),
+            [("q", 0, true), ("recovered.2", 1, false)]
+        );
     }
 }
