@@ -54,10 +54,8 @@ impl Router<'_> {
     ) -> Result<(), Refusal> {
         let (packet, retains) = (send.packet, send.retain);
         let plan = self.plan_send(target, sender, send, turn)?;
-        let mut change = Change::new(
-            Some(sender.from),
-            self.store.settings().sync_non_transactional,
-        );
+        let is_synced = self.store.settings().sync_non_transactional;
+        let mut change = Change::new(Some(sender.from), is_synced);
         change.write_first(unit);
         self.add_mqtt_records(sender, &plan.first, packet, retains, &mut change);
         self.note_admitted(sender.from, &plan.first, turn);
