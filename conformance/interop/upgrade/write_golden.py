@@ -634,6 +634,7 @@ def write_stand_in(program: Path, folder: Path) -> None:
     first, second = free_offset(), free_offset()
     with Instance(program, first, "", second, "") as node, Instance(program, second, "", first, "") as member:
         here, there = Writer(node), Writer(member)
+        here.stomp.manage("broker", "createAddress", "news", "MULTICAST")
         mqtt_client(there, "away", 5).subscribe("news", 1)
         here.stomp.wait_for_binding("news", "away.news")
         name = there.stomp.manage("broker", "getNodeID")
