@@ -84,6 +84,9 @@ enum Phase {
     /// Ends when all operations are in parts, or one is refused.
     Storing {
         operations: VecDeque<Operation>,
+        /// How many operations at the front may be settlements that precede a send. A mirror gets the sends first, so that a target
+        /// with only some parts lacks no message.
+        unsorted: usize,
         duplicate_ids: OrderedSet<(Arc<str>, Bytes)>,
         /// `None` for a commit.
         preparing: Option<Preparing>,
@@ -174,6 +177,10 @@ impl LargeCommits {
             | u128::from(router.store.new_id(turn));
         let bytes = transaction.bytes;
         let phase = Phase::Storing {
+            unsorted: match router.store.mirrors().is_on() {
+                true => transaction.operations.len(),
+                false => 0,
+            },
             operations: transaction.operations.into(),
             duplicate_ids: OrderedSet::new(),
             preparing: prepares.map(|(xid, owner)| Preparing { xid, owner, bytes }),
@@ -236,7 +243,8 @@ impl LargeCommits {
         router.store.spend_each(router.store.portion());
         let is_prepared = matches!(commit.phase, Phase::Prepared);
         self.must_join |= is_prepared && self.is_disabled;
-        if is_prepared || commit.parts.is_empty() {
+        let is_storing = matches!(commit.phase, Phase::Storing { .. });
+        if is_prepared || commit.parts.is_empty() && !is_storing {
             return commit.finish(router.store, router.clients, turn);
         }
         commit.awaited = turn.storage.appended();
@@ -333,6 +341,7 @@ impl LargeCommit {
         let (
             Phase::Storing {
                 operations,
+                unsorted,
                 duplicate_ids,
                 preparing,
             },
@@ -341,7 +350,10 @@ impl LargeCommit {
         else {
             unreachable!("only a client's commit stores parts");
         };
-        let mut part = take_part(router.store, operations);
+        let mut part = take_part(router.store, operations, unsorted);
+        if part.is_empty() {
+            return;
+        }
         let refusal = duplicate_refusal(router.store.state(), &part, duplicate_ids)
             .or_else(|| requester.target_refusal(router, &part, turn));
         if refusal.is_some() {
@@ -412,12 +424,25 @@ impl LargeCommit {
     }
 }
 
-/// Removes one portion of operations from the front, splitting a long settlement.
-fn take_part(store: &mut Store, operations: &mut VecDeque<Operation>) -> Vec<Operation> {
+/// Removes one portion of operations from the front, splitting a long settlement. A settlement among the `unsorted`
+/// moves to the back instead.
+fn take_part(
+    store: &mut Store,
+    operations: &mut VecDeque<Operation>,
+    unsorted: &mut usize,
+) -> Vec<Operation> {
     let (mut part, mut left) = (Vec::new(), store.portion());
     while left > 0
         && let Some(mut operation) = operations.pop_front()
     {
+        if *unsorted > 0 {
+            *unsorted -= 1;
+            if matches!(operation, Operation::Settle { .. }) {
+                operations.push_back(operation);
+                left -= 1;
+                continue;
+            }
+        }
         if let Operation::Settle {
             queue,
             messages,

@@ -69,25 +69,6 @@ fn has_ids_ahead(oracle: &Oracle, scenario: &Scenario, restore: &Incident) -> bo
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
-        name: "mirror_splits_transaction",
-        issue: 88,
-        features: "SyncMirror,Workers,Stomp",
-        seed: 0,
-        checks: &["jobs", "no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.copy
-                .deliveries
-                .iter()
-                .any(|delivery| it.visit(delivery).is_worker)
-                && (it.has_suffered(&[SiteLoss], at)
-                    || it
-                        .oracle
-                        .findings
-                        .iter()
-                        .any(|it| it.at == at && it.violation.check == "jobs"))
-        }),
-    },
-    KnownFault {
         name: "mirror_history_not_refilled",
         issue: 88,
         features: "DualMirror,LoseSource,History",
@@ -143,14 +124,16 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
         name: "mirror_missed_deletion_revives_queue",
         issue: 88,
-        features: "Pair,Cluster,RemoteCluster,Mirror,DualMirror,Witness,GroupingHandler,Topic,StreamOnly,Mqtt,Selectors,History,Drop,Groups,DeadLetters,QueueFederation,AddressFederation,Pause,Move,Retry,Workers,SameName,Resubscribe,ScaleDown,MirrorFilter,LostFiles",
-        seed: 1_000_002_428,
-        checks: &["stuck"],
+        features: "Cluster,DualMirror,Mqtt,Paging,MirrorFilter",
+        seed: 59,
+        checks: &["stuck", "order"],
         signature: Signature::Run(|oracle, scenario, it| {
             scenario.has(DualMirror)
                 && scenario.has(Cluster)
                 && scenario.features.any(&[MirrorFilter, PurgeMirror])
-                && it.violation.what.contains("without its session")
+                && ["without its session", "for Session of"]
+                    .iter()
+                    .any(|words| it.violation.what.contains(words))
                 && oracle.incidents.has(0, Event::Divergence)
         }),
     },

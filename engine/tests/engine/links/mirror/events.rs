@@ -382,3 +382,30 @@ fn a_message_that_only_a_history_takes_is_mirrored() {
         crate::harness::history::numbered(0..3)
     );
 }
+
+#[test]
+fn the_sends_of_a_transaction_precede_its_acknowledgements_also_in_a_large_one() {
+    for jobs in [1, 100] {
+        let (mut source, _) = one_way(&Default::default());
+        for _ in 0..jobs {
+            source.send(1, message("orders", "input"), Some(Anycast));
+        }
+        source.send(1, message("done", "earlier"), Some(Anycast));
+        source.mirror_events();
+        source.open_reader(3, "orders");
+        source.limit_work();
+        let id = Some(TransactionId(1));
+        source.transaction(3, 1, TransactionCommand::Begin(SESSION));
+        for delivery in 1..=jobs {
+            source.settle_in(3, 1, delivery, Outcome::Accepted, id);
+        }
+        for _ in 0..jobs {
+            source.send_in(3, message("done", "result"), Some(Anycast), id);
+        }
+        source.transaction(3, 1, TransactionCommand::Commit(None));
+        source.rest();
+        let is_removal = |it: &Message| MirrorEvent::of(it).expect("an event").action.is_removal();
+        let removals = Vec::from_iter(source.mirror_events().iter().map(is_removal));
+        assert_eq!(removals, Vec::from_iter((0..2 * jobs).map(|it| it >= jobs)));
+    }
+}
