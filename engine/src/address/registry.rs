@@ -194,6 +194,7 @@ impl Addresses {
         self.by_id.get(id)
     }
 
+    #[inline]
     pub(crate) fn get_mut(&mut self, id: AddressId) -> Option<&mut Address> {
         let address = self.by_id.get_mut(id)?;
         if address.is_watched {

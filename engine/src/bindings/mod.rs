@@ -288,13 +288,13 @@ pub(crate) fn delete_queue<'a>(
     change.remove(Removal::Queue(id));
     if store.queues_mut().stream_mut(id).is_some() {
         store.mark_dirty(id);
-        return store.commit(change, turn);
+        return store.commit(&mut change, turn);
     }
     log_queue(store, id, false, turn);
     if let Some(queue) = Binding::of(store.state(), id) {
         store.note(Fact::QueueDeleted { queue, from });
     }
-    store.commit(change, turn);
+    store.commit(&mut change, turn);
 
     if let Some(address) = store.address_mut(address)
         && address.queues.is_empty()
@@ -375,7 +375,7 @@ pub(crate) fn delete_address<'a>(
     let record = address.map(|address| address.record.clone());
     let mut change = Change::new(cause, false);
     change.remove(Removal::Address(id));
-    store.commit(change, turn);
+    store.commit(&mut change, turn);
     if let Some(record) = record {
         store.note(Fact::AddressDeleted { record, from });
     }

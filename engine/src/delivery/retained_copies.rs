@@ -133,7 +133,7 @@ fn copy_to(
         record.owed = after.map(|cursor| cursor.0.clone());
         change.write_last([Record::Subscription(record)]);
     }
-    router.store.commit(change, turn);
+    router.store.commit(&mut change, turn);
 }
 
 fn copy_for(

@@ -212,7 +212,7 @@ impl Engine {
             Ok(true) if sender.has_headers => {
                 forwarded::receive(&mut router!(self), sender, send, turn)
             }
-            Ok(true) => router!(self).send(&sender, send, Unit::new(), turn),
+            Ok(true) => router!(self).send(&sender, send, &mut Unit::new(), turn),
         };
         self.flow
             .block_without_replica(&self.store, &mut self.clients, sender.from, turn);

@@ -72,7 +72,7 @@ impl LargeMessages {
             ));
             store.mark_dirty(queue_id);
         }
-        store.commit(change, turn);
+        store.commit(&mut change, turn);
     }
 }
 

@@ -159,7 +159,7 @@ pub(super) fn move_undelivered(
         router.place(plan, &mut change, turn);
     }
     change.remove(removal);
-    router.store.commit(change, turn);
+    router.store.commit(&mut change, turn);
     Some(match copies.address {
         Some(name) if is_copied => Undelivered::Copied(name),
         address => Undelivered::Dropped(address),

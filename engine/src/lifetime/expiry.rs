@@ -120,7 +120,7 @@ fn expire_retained(router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
         if let Some(plan) = copy {
             router.place(plan, &mut change, turn);
         }
-        router.store.commit(change, turn);
+        router.store.commit(&mut change, turn);
     }
     expired.len() == RETAINED_PORTION
 }

@@ -92,7 +92,7 @@ impl Subject {
             };
             let mut change = self.change(Some(Fate::Moved));
             change.place(copy);
-            router.store.commit(change, turn);
+            router.store.commit(&mut change, turn);
             return Ok(Outcome::Placed);
         };
         let (queue, address_id) = (origin.id(), origin.address_id());
@@ -148,7 +148,7 @@ impl Subject {
         } else {
             copy.in_memory()
         });
-        store.commit(change, turn);
+        store.commit(&mut change, turn);
         // Artemis counts the message as added again, unless it was paged.
         if let Some(queue) = store.queue_mut(self.queue).filter(|_| was_paged) {
             queue.uncount_replacement();

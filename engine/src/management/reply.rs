@@ -55,5 +55,5 @@ pub(super) fn send_reply(
         custody: Custody::Admitted,
         ..Sender::client(from, session)
     };
-    router.send(&sender, reply, Unit::new(), turn)
+    router.send(&sender, reply, &mut Unit::new(), turn)
 }

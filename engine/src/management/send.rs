@@ -95,7 +95,7 @@ impl Call<'_, '_> {
             sender.custody = Custody::Query;
         }
         let id = router.store.last_id().0 + 1;
-        router.send(&sender, send, Unit::new(), self.turn)?;
+        router.send(&sender, send, &mut Unit::new(), self.turn)?;
         Ok(id.to_string().into())
     }
 }

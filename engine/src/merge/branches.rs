@@ -182,7 +182,7 @@ impl MergeTarget {
         change.write_first(unit);
         change.place_all(placements);
         change.write_last([record, self.progress()]);
-        store.commit(change, turn);
+        store.commit(&mut change, turn);
         for (queue, message) in acknowledged {
             if let Some(queue) = store.queue_mut(queue) {
                 queue.reserve(message);

@@ -251,7 +251,7 @@ impl MergeTarget {
         }
         change.write_last([self.progress()]);
         release_body(router.store, body);
-        router.store.commit(change, turn);
+        router.store.commit(&mut change, turn);
         self.counts.duplicates += u64::from(is_duplicate);
     }
 
@@ -293,7 +293,7 @@ impl MergeTarget {
         release_body(router.store, body);
         self.counts.duplicates += u64::from(is_duplicate);
         self.counts.messages += u64::from(!change.placements().is_empty());
-        router.store.commit(change, turn);
+        router.store.commit(&mut change, turn);
     }
 
     /// Plans a merged message for local queues; there is at least one.
@@ -416,7 +416,7 @@ fn remove_consumed(
         identity: None,
         fate: Fate::Merged,
     });
-    store.commit(change, turn);
+    store.commit(&mut change, turn);
     1
 }
 
@@ -510,7 +510,7 @@ fn remove_consumed_pages(
             removed += 1;
         }
     }
-    store.commit(change, turn);
+    store.commit(&mut change, turn);
     removed
 }
 

@@ -54,7 +54,7 @@ fn execute_will(
     router: &mut Router<'_>,
     signed: &Arc<SignedWill>,
     client_id: Arc<str>,
-    unit: Unit,
+    mut unit: Unit,
     turn: &mut Turn<'_>,
 ) {
     let will = &signed.will;
@@ -85,7 +85,7 @@ fn execute_will(
             will_made_at: Some(will.message.timestamp),
             ..Sender::client(from, session)
         };
-        router.send(&sender, send, unit, turn)
+        router.send(&sender, send, &mut unit, turn)
     });
 
     if sent.is_err() {

@@ -92,7 +92,7 @@ pub(super) fn report_lost(
             fate: Fate::Damaged,
         });
     }
-    store.commit(change, turn);
+    store.commit(&mut change, turn);
 }
 
 /// Logs that a browser or a management operation has skipped `count` unreadable messages, if any. The messages stay on the queue.

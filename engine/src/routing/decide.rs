@@ -37,13 +37,14 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) -> Result<Plan, Refused> {
         let plan = self.compute_plan(message, arrival, given, turn);
-        match self.view().admit(&plan.first) {
-            Ok(()) => Ok(plan),
-            Err(refused) => {
-                self.store.spend_each(plan.advances.work);
-                Err(refused)
-            }
-        }
+        self.admit(&plan).map(|()| plan)
+    }
+
+    /// The second half of [`Router::plan`]. A send calls the halves itself, which saves two copies of its plan.
+    #[inline]
+    pub(super) fn admit(&mut self, plan: &Plan) -> Result<(), Refused> {
+        let result = self.view().admit(&plan.first);
+        result.inspect_err(|_| self.store.spend_each(plan.advances.work))
     }
 
     /// [`Router::plan`] for a message in the [broker's custody](Custody::Broker).
@@ -74,7 +75,8 @@ impl Router<'_> {
         )
     }
 
-    fn compute_plan(
+    /// The first half of [`Router::plan`].
+    pub(super) fn compute_plan(
         &mut self,
         mut message: Arc<Message>,
         arrival: Arrival,

@@ -62,7 +62,7 @@ pub(crate) fn receive(
     if LinkStamp::of(&send.message).is_some() {
         return receive_from_site(router, sender, send, turn);
     }
-    let Some(unit) = bridge_id::remember(
+    let Some(mut unit) = bridge_id::remember(
         router.store,
         router.clients,
         from,
@@ -79,7 +79,7 @@ pub(crate) fn receive(
     }
     if !router.clients.acts_as_member(router.store, from, session) {
         restrict(router.store.state(), &mut send.message, true);
-        return router.send(&sender, send, unit, turn);
+        return router.send(&sender, send, &mut unit, turn);
     }
     if let Some(source) = relayed_from(router.store.settings(), &send.message) {
         relay(router, from, &send.message, source, unit, turn);
@@ -88,7 +88,7 @@ pub(crate) fn receive(
     sender.attempts = delivery_count::arriving(router.store, &send.message);
     sender.is_moved = send.message.properties.get(MOVED).is_some();
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
-        return router.send(&sender, send, unit, turn);
+        return router.send(&sender, send, &mut unit, turn);
     };
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
@@ -112,7 +112,7 @@ pub(crate) fn receive(
     }
     // The first node has checked the producer's duplicate id.
     sender.duplicates = Duplicates::Remember;
-    router.send_to(Target::address(address), &sender, send, unit, turn)
+    router.send_to(Target::address(address), &sender, send, &mut unit, turn)
 }
 
 /// As [`receive`], for a message that has a [`LinkStamp`].
@@ -124,7 +124,7 @@ fn receive_from_site(
 ) -> Result<(), Refusal> {
     let caller = SessionKey::new(sender.from, sender.session);
     let stamp = LinkStamp::of(&send.message).ok_or(Refusal::Unknown("stamp of a link"))?;
-    let Some(unit) = link_id::remember(
+    let Some(mut unit) = link_id::remember(
         router.store,
         router.clients,
         caller,
@@ -139,10 +139,10 @@ fn receive_from_site(
     sender.attempts = stamp.attempts.min(u32::MAX / 2);
     set_headers(&mut send.message, None, false);
     if send.message.durable {
-        return router.send(&sender, send, unit, turn);
+        return router.send(&sender, send, &mut unit, turn);
     }
     // A restart loses the message, so its id needs no journal.
-    router.send(&sender, send, Unit::new(), turn)?;
+    router.send(&sender, send, &mut Unit::new(), turn)?;
     for record in &unit {
         match record {
             Record::DuplicateId(_) => router.store.state_mut().apply(record, turn.storage.live()),

@@ -30,15 +30,32 @@ impl Router<'_> {
     /// change follows this one.
     #[inline]
     pub(crate) fn place(&mut self, mut plan: Plan, change: &mut Change<'_>, turn: &mut Turn<'_>) {
+        self.place_leaves(&mut plan, change, turn);
+    }
+
+    /// [`Router::place`] without a copy of the plan, which is left without its queues.
+    #[inline]
+    pub(super) fn place_leaves(
+        &mut self,
+        plan: &mut Plan,
+        change: &mut Change<'_>,
+        turn: &mut Turn<'_>,
+    ) {
         self.advance(&plan.advances, turn);
-        self.place_hop(&mut plan.first, plan.duplicate, plan.attempts, change, turn);
+        self.place_hop(
+            &mut plan.first,
+            plan.duplicate.take(),
+            plan.attempts,
+            change,
+            turn,
+        );
     }
 
     /// Commits a change with one more plan.
     #[inline]
     pub(crate) fn commit(&mut self, plan: Plan, mut change: Change<'_>, turn: &mut Turn<'_>) {
         self.place(plan, &mut change, turn);
-        self.store.commit(change, turn);
+        self.store.commit(&mut change, turn);
     }
 
     /// Blocks a producer for the limits that its plan has met. The message itself is stored.

@@ -30,7 +30,7 @@ impl Router<'_> {
         &mut self,
         sender: &Sender<'_>,
         send: Send,
-        unit: Unit,
+        unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if let Some(packet) = send.packet
@@ -49,28 +49,9 @@ impl Router<'_> {
         target: Target,
         sender: &Sender<'_>,
         send: Send,
-        unit: Unit,
+        unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let (packet, retains) = (send.packet, send.retain);
-        let plan = self.plan_send(target, sender, send, turn)?;
-        let is_synced = self.store.settings().sync_non_transactional;
-        let mut change = Change::new(Some(sender.from), is_synced);
-        change.write_first(unit);
-        self.add_mqtt_records(sender, &plan.first, packet, retains, &mut change);
-        self.note_admitted(sender.from, &plan.first, turn);
-        self.commit(plan, change, turn);
-        Ok(())
-    }
-
-    #[inline]
-    fn plan_send(
-        &mut self,
-        target: Target,
-        sender: &Sender<'_>,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<Plan, Refusal> {
         if send.retain {
             self.store
                 .retained()
@@ -84,19 +65,37 @@ impl Router<'_> {
             target,
             turn.now.wall,
         );
-        let given = Given {
-            matches: sender.matches,
-            ..Given::default()
-        };
-        let mut plan = self.plan(message, sender.arrival(target, send.routing), given, turn)?;
+        let mut plan = self.compute_plan(
+            message,
+            sender.arrival(target, send.routing),
+            sender.given(),
+            turn,
+        );
+        self.admit(&plan)?;
+        self.continue_from_link(sender, &mut plan, turn.now.wall);
+        self.note_admitted(sender.from, &plan.first, turn);
+
+        let is_synced = self.store.settings().sync_non_transactional;
+        let mut change = Change::new(Some(sender.from), is_synced);
+        if !unit.is_empty() {
+            change.write_first(std::mem::take(unit));
+        }
+        self.add_mqtt_records(sender, &plan.first, send.packet, send.retain, &mut change);
+        self.place_leaves(&mut plan, &mut change, turn);
+        self.store.commit(&mut change, turn);
+        Ok(())
+    }
+
+    /// Adds what another site or node has told of its message.
+    #[inline]
+    fn continue_from_link(&self, sender: &Sender<'_>, plan: &mut Plan, wall: u64) {
         plan.attempts = sender.attempts;
         if sender.custody == Custody::Link {
-            self.leave_to_own_links(sender.from, &mut plan.first, turn.now.wall);
+            self.leave_to_own_links(sender.from, &mut plan.first, wall);
         }
         if sender.is_moved {
             plan.first.nodes.continue_move(sender.attempts);
         }
-        Ok(plan)
     }
 
     /// Adds the packet id of a QoS 2 message, and the retained message.

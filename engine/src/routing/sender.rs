@@ -14,7 +14,7 @@ use super::classic_schedule::is_classic_schedule;
 use super::fan_out::Matches;
 use super::forwarded::has_headers;
 use super::origin::{Custody, Duplicates, Origin};
-use super::plan::Arrival;
+use super::plan::{Arrival, Given};
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
 use crate::keys::SessionKey;
@@ -102,6 +102,14 @@ impl Sender<'_> {
     /// Whether the message enters the broker from an application, and not from another broker.
     pub fn is_application(&self) -> bool {
         !self.has_headers && self.origin != Origin::Node
+    }
+
+    #[inline]
+    pub fn given(&self) -> Given<'_> {
+        Given {
+            matches: self.matches,
+            ..Given::default()
+        }
     }
 
     #[inline]

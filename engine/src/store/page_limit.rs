@@ -12,6 +12,7 @@ use crate::turn::Turn;
 
 impl Store {
     /// The `page-full-policy` of an address whose pages have reached their limit.
+    #[inline]
     pub(super) fn page_limit_policy(&self, id: AddressId) -> Option<PageFullPolicy> {
         if self.at_page_limit.is_empty() || !self.at_page_limit.contains(&id) {
             return None;

@@ -165,7 +165,7 @@ pub(super) fn apply_operations(
             } => other.push((queue, messages, outcome)),
         }
     }
-    router.store.commit(change, turn);
+    router.store.commit(&mut change, turn);
     for (queue, messages, outcome) in other {
         settle_messages(router, from, queue, &messages, outcome, true, turn);
     }

@@ -93,7 +93,7 @@ fn store_reserved(
     let copy = Placement::onto(store, copy, &[queue], turn).held();
     let (id, mut change) = (copy.message.id, Change::new(Some(from), true));
     change.place(copy);
-    store.commit(change, turn);
+    store.commit(&mut change, turn);
     if let Some(queue) = store.queue_mut(queue) {
         queue.reserve(id);
     }

@@ -98,7 +98,7 @@ impl Backlog {
             let mut change = Change::new(None, true);
             change.place_all(events);
             change.write_last([progress_record(router.store, index, turn)]);
-            router.store.commit(change, turn);
+            router.store.commit(&mut change, turn);
         }
     }
 

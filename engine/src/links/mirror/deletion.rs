@@ -139,7 +139,7 @@ impl Applied<'_> {
                             );
                         }
                     }
-                    store.commit(change, turn);
+                    store.commit(&mut change, turn);
                 }
                 Portion::Messages(found) if found.iter().any(|it| is_newer(&it.0)) => {
                     *deletion = Deletion {

@@ -58,7 +58,7 @@ impl Purge {
                 &mut change,
             );
         }
-        store.commit(change, turn);
+        store.commit(&mut change, turn);
     }
 
     pub fn advance(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {

@@ -185,7 +185,7 @@ impl Removals {
             }
             _ => remove_at(router.store, at, identity, fate, &mut change),
         }
-        router.store.commit(change, turn);
+        router.store.commit(&mut change, turn);
     }
 
     /// Removes the messages that their consumers have returned, and forgets those that they have acknowledged.

@@ -127,7 +127,7 @@ impl Forgetting {
         router
             .store
             .spend(work::COPY * change.placements().len().max(1) as u64);
-        router.store.commit(change, turn);
+        router.store.commit(&mut change, turn);
         Some(())
     }
 }

@@ -345,7 +345,7 @@ impl Queued {
                 .or_else(remote)
                 .and_then(|id| router.plan_move(&message, id, turn));
             change.place_all(copy);
-            return router.store.commit(change, turn);
+            return router.store.commit(&mut change, turn);
         };
         let (session, is_logged) = (target.stored.session, message.durable);
         let copy = Placement::onto(router.store, message, &[queue], turn).mirrored_as_moved();
@@ -370,7 +370,7 @@ impl Queued {
             packet,
             flight,
         }]);
-        router.store.commit(change, turn);
+        router.store.commit(&mut change, turn);
         router
             .store
             .set_away((queue, flight.message), (session, packet));

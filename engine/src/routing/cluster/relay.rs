@@ -67,5 +67,5 @@ pub(crate) fn relay(
     let mut change = Change::new(Some(from), true);
     change.write_first(unit);
     change.place(copy);
-    router.store.commit(change, turn);
+    router.store.commit(&mut change, turn);
 }

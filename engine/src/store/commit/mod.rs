@@ -37,6 +37,7 @@ pub(crate) struct Change<'a> {
     removals: SmallVec<[Removal<'a>; 1]>,
     /// The records that follow those of the messages.
     trailer: SmallVec<[Record; 1]>,
+    is_committed: bool,
 }
 
 impl<'a> Change<'a> {
@@ -50,6 +51,7 @@ impl<'a> Change<'a> {
             placements: SmallVec::new(),
             removals: SmallVec::new(),
             trailer: SmallVec::new(),
+            is_committed: false,
         }
     }
 
@@ -70,10 +72,8 @@ impl<'a> Change<'a> {
     /// Adds records that are applied before the messages are placed or removed.
     #[inline]
     pub fn write_first(&mut self, mut records: Unit) {
-        if !records.is_empty() {
-            records.iter().for_each(assert_moves_no_message);
-            self.unit.append(&mut records);
-        }
+        records.iter().for_each(assert_moves_no_message);
+        self.unit.append(&mut records);
     }
 
     /// Adds records that are applied after the messages are placed or removed.
@@ -96,7 +96,9 @@ impl<'a> Change<'a> {
 
 impl Store {
     /// Carries out a change. Its messages become deliverable, and the next replies to its client leave, once it is durable.
-    pub(crate) fn commit(&mut self, mut change: Change<'_>, turn: &mut Turn<'_>) {
+    ///
+    /// The change is borrowed, because a move would copy about a kilobyte for each message.
+    pub(crate) fn commit(&mut self, change: &mut Change<'_>, turn: &mut Turn<'_>) {
         let Change {
             cause,
             is_synced,
@@ -104,7 +106,12 @@ impl Store {
             placements,
             removals,
             trailer,
-        } = &mut change;
+            is_committed,
+        } = change;
+        assert!(
+            !std::mem::replace(is_committed, true),
+            "a change is committed once"
+        );
         let mut awaited_copy = None;
         if self.mirrors.is_on() {
             mirror_send::add_events(self, placements, cause, turn);
@@ -141,7 +148,7 @@ impl Store {
     ) {
         let mut change = Change::new(None, is_synced);
         change.place(placement);
-        self.commit(change, turn);
+        self.commit(&mut change, turn);
     }
 
     /// Commits one removal. `is_confirmed`: a client is told of the removal, so `journal-sync-non-transactional` applies.
@@ -155,7 +162,7 @@ impl Store {
     ) {
         let mut change = Change::new(from, is_confirmed && self.settings().sync_non_transactional);
         change.remove(removal);
-        self.commit(change, turn);
+        self.commit(&mut change, turn);
     }
 
     /// Commits the move of a waiting message towards another node.
@@ -170,7 +177,7 @@ impl Store {
         let mut change = Change::new(None, true);
         change.place(copy);
         change.remove(Removal::Message(queued, Fate::Forwarded));
-        self.commit(change, turn);
+        self.commit(&mut change, turn);
     }
 
     /// Appends and applies, as one unit, records that neither place nor remove a message. With `is_synced`, the records are durable

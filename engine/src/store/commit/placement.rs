@@ -249,7 +249,10 @@ impl Placement {
             count: self.attempts,
             scheduled: self.scheduled,
         };
-        queues.iter().map(route).collect()
+        match queues {
+            [only] => [route(only)].into(),
+            _ => queues.iter().map(route).collect(),
+        }
     }
 
     /// Adds a message to a page after its records were committed, including the routes to volatile queues. The message becomes

@@ -35,7 +35,7 @@ pub(crate) enum Removal<'a> {
         fate: Fate,
     },
     /// The queue's messages in all pages before one, except those at the `kept` places. Mirrors are not told. A message that is also in
-    /// memory stays there, and is counted when it is removed from there.
+    /// memory stays there, and is counted when it is removed from there. This removal is not atomic, and must be alone in its change.
     Pages {
         queue: QueueId,
         before: PageId,

@@ -55,7 +55,7 @@ impl Store {
         change
             .unit
             .extend(records.into_values().map(Record::Message));
-        self.commit(change, turn);
+        self.commit(&mut change, turn);
         for (queued, origin) in origins {
             if let Some(queue) = self.queue_mut(queued.queue) {
                 queue.reserve(queued.message);

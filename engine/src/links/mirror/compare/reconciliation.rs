@@ -119,7 +119,7 @@ impl Reconciliation {
                 self.removed += 1;
             }
         }
-        to.store.commit(change, turn);
+        to.store.commit(&mut change, turn);
         false
     }
 }
