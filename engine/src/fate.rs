@@ -27,7 +27,7 @@ pub(crate) enum Fate {
     Reprioritised,
     /// Its page or its large body cannot be read.
     Damaged,
-    /// It has left the queue of a mirror's source, which has counted it there.
+    /// The message has left the queue of a mirror's source, which has counted it there.
     Mirrored(Counter),
     /// The other broker of the pair has finished with it during a split brain.
     Merged,
@@ -40,7 +40,7 @@ pub(crate) enum DeadReason {
     Attempts,
     /// Its consumer rejected it.
     Rejected,
-    /// It had no queue.
+    /// The message had no queue.
     Unroutable,
     /// A management operation.
     Operator,

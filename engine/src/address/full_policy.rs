@@ -8,11 +8,11 @@ use super::registry::Address;
 /// The result of an address's policy for one more message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Admission {
-    /// It fits into memory or into a page.
+    /// The message fits into memory or into a page.
     Accept,
-    /// It is stored, and its producer is blocked until the address has capacity.
+    /// The message is stored, and its producer is blocked until the address has capacity.
     Block,
-    /// It is confirmed and discarded.
+    /// The message is confirmed and discarded.
     Drop,
     /// Its producer gets [`Refusal::AddressFull`](hind_model::event::Refusal::AddressFull).
     Refuse,

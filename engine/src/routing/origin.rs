@@ -16,7 +16,7 @@ pub(crate) enum Origin {
     Diverted,
     /// The history of the address that it goes to.
     Replay,
-    /// It is dead or has expired.
+    /// The message is dead or has expired.
     DeadLetter,
     /// An operator moves or copies it to another address.
     Moved,
@@ -77,9 +77,9 @@ pub(crate) enum Duplicates {
 pub(crate) enum WhenFull {
     /// Its policy applies, and so does the policy `DROP` on other nodes.
     Policy,
-    /// It pages the message, whatever its policy.
+    /// The address pages the message, whatever its policy.
     Page,
-    /// It takes the message beyond its limit, unless its policy is `PAGE`.
+    /// The address takes the message beyond its limit, unless its policy is `PAGE`.
     Take,
 }
 

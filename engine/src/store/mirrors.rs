@@ -137,7 +137,7 @@ pub(crate) struct Source {
     /// While the backlog is being sent: the last message that has been, in the order of addresses and then of ids. Later
     /// messages cause no events, because the backlog will include them.
     pub backlog: Option<(AddressId, MessageId)>,
-    /// It is among [`MirrorWatch::unlocked`], and passes on only creations: the lock's holder mirrors to every site itself.
+    /// The mirror is among [`MirrorWatch::unlocked`], and passes on only creations: the lock's holder mirrors to every site itself.
     pub lacks_lock: bool,
     /// Clients wait for the target: `sync` is set, and has not timed out.
     pub is_sync: bool,
@@ -155,7 +155,7 @@ pub(crate) struct Source {
     pub awaits_level: bool,
     /// An event has left its queue without reaching the target.
     pub has_lost_events: bool,
-    /// That has been logged since the target last confirmed an event.
+    /// The loss has been logged since the target last confirmed an event.
     pub is_loss_logged: bool,
     /// When the target last confirmed an event or was attached, ms since 1970.
     pub heard_at: u64,

@@ -50,7 +50,7 @@ use state::State;
 /// Owns the [`State`], whose durable part changes only by [`Store::commit`] and [`Store::write`]. Other modules read the state,
 /// and borrow one queue, address, page or session at a time to change what is volatile.
 ///
-/// It knows a connection only by its id, and by what that must wait for.
+/// The store knows a connection only by its id, and by what that must wait for.
 #[derive(Debug)]
 pub(crate) struct Store {
     state: State,

@@ -127,7 +127,7 @@ impl Rerouting {
             address,
             ..dead_copy_of(message, queue, DeadReason::Unroutable, turn.now.wall)
         };
-        // It stays on this node, because the one that it was waiting for may be a candidate.
+        // The copy stays on this node, because the one that it was waiting for may be a candidate.
         let plan = router.plan_own(copy, target, turn);
         self.dead_letters += u64::from(plan.is_placed());
         plan.is_placed().then(|| router.place(plan, change, turn))

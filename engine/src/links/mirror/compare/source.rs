@@ -73,7 +73,7 @@ enum Phase {
     /// A turn, to go on with its repairs or else the next item.
     Turn,
     /// The scan of a queue.
-    Summary(Scan, Summary),
+    Summary(Box<Scan>, Summary),
 }
 
 /// The last item that has been summarised.
@@ -232,8 +232,10 @@ impl Comparison {
                         self.add_queue(store, id, MessageId(0), Vec::new())
                     }
                     true => {
-                        self.phase =
-                            Phase::Summary(Scan::up_to(id, store.last_id()), Summary::default())
+                        self.phase = Phase::Summary(
+                            Box::new(Scan::up_to(id, store.last_id())),
+                            Summary::default(),
+                        )
                     }
                     false => {}
                 }
