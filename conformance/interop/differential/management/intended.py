@@ -24,6 +24,8 @@ DIVERT_ERRORS = {
 }
 TAKES_NOTHING = "messages/target-disabled/{0}*|messages/target-purging/{0}*|messages/target-full-drop/{0}*"
 NOT_DESTROYED = "stays on its queue if no queue takes its copy"
+COPY_REFUSED = "A message that an operator expires or dead-letters stays on its queue"
+REJECTS = "messages/target-disabled/{0}|messages/target-purging/{0}|messages/target-filtering/{0}"
 OTHER_USER = "`sendMessage` sends as the user who makes the request"
 ADDITIONAL = "JSON results have a few more members"
 
@@ -46,6 +48,11 @@ def without(pattern: str) -> Callable[[Observed], Any]:
     return lambda it: [re.sub(pattern, "", message) for message in it.artemis]
 
 
+def unmoved(observed: Observed) -> object:
+    """The source after Artemis has refused a move."""
+    return observed.recorded["messages/target-missing/move-one"].get(observed.field, ABSENT)
+
+
 def dropped_copies_stored(it: Observed) -> Any:
     return it.recorded[it.cell.replace("full-drop", "full-block")][it.field]
 
@@ -61,6 +68,9 @@ DIFFERENCES = [
     Difference(NOT_DESTROYED, "messages/origin-other-address/*", "@.q *", as_in("origin-deleted-subscription")),
     Difference(NOT_DESTROYED, TAKES_NOTHING.format("*-one"), "result", False),
     Difference(NOT_DESTROYED, TAKES_NOTHING.format("move-red"), "result", 0),
+    Difference(COPY_REFUSED, REJECTS.format("dead-letter-*") + "|" + REJECTS.format("expire-*"), "@.q *", unmoved),
+    Difference(COPY_REFUSED, "messages/target-filtering/expire-one", "result", False),
+    Difference(COPY_REFUSED, REJECTS.format("expire-red"), "result", 0),
     Difference("A failed operation leaves its message", "messages/target-full-fail/*", "@.q messageCount", 3),
     Difference("A failed operation leaves its message", "messages/target-full-fail/*|*/move-one-rejecting", "@.q deliveringCount", ABSENT),
     Difference("A failed operation leaves its message", "*/move-one-rejecting", "@.q messageCount", 3),
