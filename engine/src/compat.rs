@@ -16,8 +16,7 @@ pub(crate) mod root {
     #[deprecated(note = "use hind_engine::journal")]
     pub use crate::journal as storage;
 
-    pub use crate::clients::session;
-    pub use crate::delivery::terminus;
+    #[deprecated(note = "use hind_engine::mqtt_state")]
     pub use crate::mqtt_state::{self as client_session, retained};
 }
 

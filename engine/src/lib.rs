@@ -13,12 +13,6 @@ mod clients;
 mod cluster;
 mod compat;
 mod connector_url;
-pub mod journal;
-mod keys;
-mod mqtt;
-#[doc(hidden)]
-pub mod mqtt_state;
-
 mod delivery;
 pub mod engine;
 mod failure;
@@ -28,11 +22,15 @@ pub mod gate;
 mod history;
 mod id_map;
 mod incident;
+pub mod journal;
+mod keys;
 pub mod large_message;
 mod lifetime;
 mod links;
 pub mod management;
 pub mod merge;
+mod mqtt;
+pub mod mqtt_state;
 pub mod notice;
 mod paging;
 mod plugin_log;
@@ -41,13 +39,14 @@ mod queue_operation;
 pub mod routing;
 mod selector_index;
 pub mod settings;
-
 mod store;
 mod tracer;
 pub mod transaction;
 mod turn;
 pub mod work;
 
+pub use clients::session;
 #[doc(hidden)]
 pub use compat::root::*;
+pub use delivery::terminus;
 pub use store::state;

@@ -44,6 +44,9 @@ fn each_moved_module_and_type_keeps_its_old_path() {
         old::terminus::TerminusCommand = new::terminus::TerminusCommand,
         old::transaction::xa::XaError = new::xa::XaError,
         old::transaction::xa::Xid = new::id::Xid,
+        old::client_session::ClientSession = old::mqtt_state::ClientSession,
+        old::retained::Retained = old::mqtt_state::retained::Retained,
+        old::storage::record::Record = old::journal::record::Record,
     );
 }
 
