@@ -12,7 +12,6 @@ from differential.generated.rules.conditions import (
     asked_type,
     has_last_values,
     has_ring,
-    is_forwarded_to,
     is_non_destructive,
     is_paging,
     named_queue,
