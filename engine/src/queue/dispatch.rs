@@ -211,7 +211,7 @@ impl Queue {
         }
         match limits.read_ahead {
             // The consumer waits at this message, because skipping it would change the order. The consumer stays awake:
-            // its share also depends on the memory of other queues, which wake nobody here. Asking again costs one unit.
+            // its share also depends on the memory of other queues, which do not wake this queue. Asking again costs one unit.
             Some(window) => next.filter(|id| self.share_allows(key, *id, window)),
             None => next,
         }

@@ -355,6 +355,14 @@ impl Store {
 /// The start of the names of the caches in which a target remembers events. No user's name is written like this.
 pub(crate) const CACHE_PREFIX: &str = "::mirror/";
 
+/// The identity of a message in an event. The origin is empty for a message of this broker.
+pub(crate) fn identity_of(message: &Message) -> MirrorId<'_> {
+    MirrorId::of(message).unwrap_or(MirrorId {
+        origin: "",
+        id: message.id.0,
+    })
+}
+
 /// The name of the cache for the events of an origin.
 pub(crate) fn cache_of(origin: &str) -> String {
     [CACHE_PREFIX, origin, "/"].concat()

@@ -17,7 +17,7 @@ use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::commit::Change;
 use crate::store::facts::Subject;
-use crate::store::mirrors::Announcement;
+use crate::store::mirrors::{Announcement, identity_of};
 use crate::store::queue_json::is_auto_delete;
 use crate::turn::Turn;
 
@@ -121,10 +121,7 @@ impl Applied<'_> {
                 Portion::Messages(found) if deletion.is_kept => {
                     let mut change = Change::new(self.cause, false);
                     for (message, place) in found.iter().filter(|it| !is_newer(&it.0)) {
-                        let identity = MirrorId::of(message).unwrap_or(MirrorId {
-                            origin: "",
-                            id: message.id.0,
-                        });
+                        let identity = identity_of(message);
                         if !is_held(store, queue, message.id) {
                             remove_at(
                                 store,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Mirrors: the background work of a source, and all that a target does; see [`hind_model::site::mirror`].
 //!
-//! At the source, [routing](crate::store::commit::mirror_send) and [the store](crate::store::mirrors) write each event in the same
+//! At the source, [the commit](crate::store::commit) writes each event in the same
 //! unit of the journal as its cause. Nothing here depends on a connection.
 
 mod backlog;

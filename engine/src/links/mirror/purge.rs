@@ -2,7 +2,6 @@
 //! Purges the pages of a mirrored queue message by message, because the target must be told of each.
 
 use hind_model::id::{MessageId, QueueId};
-use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Paged, Portion, Read, next_portion};
 use super::removal::{Location, is_held, remove_at};
@@ -10,6 +9,7 @@ use crate::paging::Depager;
 use crate::queue::cursor::Cursor;
 use crate::store::Store;
 use crate::store::commit::Change;
+use crate::store::mirrors::identity_of;
 use crate::turn::Turn;
 
 /// The purge that is under way, of those in [`MirrorWatch::purges`](crate::store::mirrors::MirrorWatch::purges): its
@@ -41,22 +41,12 @@ impl Purge {
         let mut change = Change::new(None, false);
         for Paged { place, message, .. } in found.filter(|it| !is_held(store, queue, it.message.id))
         {
-            let own = MirrorId {
-                origin: "",
-                id: message.id.0,
-            };
             let at = Location {
                 queue,
                 message: message.id,
                 place: Some(*place),
             };
-            remove_at(
-                store,
-                at,
-                MirrorId::of(message).unwrap_or(own),
-                fate,
-                &mut change,
-            );
+            remove_at(store, at, identity_of(message), fate, &mut change);
         }
         store.commit(&mut change, turn);
     }

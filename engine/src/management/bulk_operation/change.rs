@@ -152,10 +152,14 @@ impl Subject {
                 Ok(true)
             }
             Ok(outcome) => Ok(outcome == plan::Outcome::Placed),
-            Err(refused) if matches!(refused.obstacle, Obstacle::Full | Obstacle::DiskFull) => {
-                Err(Refusal::from(refused).into())
-            }
-            Err(_) => Ok(false),
+            Err(refused) => match refused.obstacle {
+                Obstacle::Full | Obstacle::DiskFull => Err(Refusal::from(refused).into()),
+                // A later message may still find a queue, so the operation goes on.
+                Obstacle::NoQueue
+                | Obstacle::NoForwardingQueue(_)
+                | Obstacle::Dropping
+                | Obstacle::NotAccepted => Ok(false),
+            },
         }
     }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whether a plan is admitted. A refused plan changes nothing, and its message stays with whoever has [custody](Custody) of it.
+//! Whether a plan is admitted. A refused plan changes nothing, and its message stays with its [producer, link or queue](Custody).
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::routing::origin::{Custody, Origin};
 pub(crate) struct Limits {
     pub disk: Admission,
     pub address: Admission,
-    /// The address is full and has the policy `DROP`, whoever has custody of the message.
+    /// The address is full and has the policy `DROP`. Unlike the other fields, this one does not depend on the [`Custody`].
     pub is_dropping: bool,
 }
 

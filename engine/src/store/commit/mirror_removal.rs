@@ -16,6 +16,7 @@ use crate::keys::QueuedMessage;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::store::Store;
 use crate::store::causes::Cause;
+use crate::store::mirrors::identity_of;
 use crate::store::mirrors::moves::DeferredRemoval;
 use crate::turn::Turn;
 
@@ -75,11 +76,7 @@ impl Remover<'_> {
             };
             self.mirror_departure(it.of, identity, it.is_durable, it.fate, turn);
         }
-        let (origin, id) = (MirrorId::of(message), message.id);
-        let identity = origin.unwrap_or(MirrorId {
-            origin: "",
-            id: id.0,
-        });
+        let identity = identity_of(message);
         self.mirror_departure(queued, identity, message.durable, fate, turn);
     }
 

@@ -26,7 +26,7 @@ use removal::{Removal, Remover};
 
 /// Messages to place and to remove, with the other records that depend on them. All become durable as one unit.
 ///
-/// A move is one change, so a crash leaves its message in exactly one place. A change with one message allocates nothing.
+/// A move is one change, so a crash leaves its message in exactly one place. One placement and one removal need no allocation.
 #[derive(Debug)]
 #[must_use = "a change takes effect only when it is committed"]
 pub(crate) struct Change<'a> {
