@@ -35,14 +35,14 @@ impl Engine {
                 self.clients
                     .answer(&mut self.store, from, Some(ticket), result, turn);
             }
-            SiteCommand::MirrorTarget(node, is_hind) => {
+            SiteCommand::MirrorTarget(node, dialect) => {
                 if let Some(connection) = self.bridges.site_of(from) {
                     self.mirrors.attached(
                         &mut self.store,
                         &connection.name,
                         from,
                         node,
-                        is_hind,
+                        dialect,
                         turn,
                     );
                 }

@@ -17,7 +17,7 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::Mirror;
-use hind_model::site::mirror::{Extension, MirrorEvent, MirrorId, Traits};
+use hind_model::site::mirror::{Dialect, Extension, MirrorEvent, MirrorId, Traits};
 
 use super::Store;
 use super::causes::Cause;
@@ -151,6 +151,10 @@ pub(crate) struct Source {
     pub sent_ahead: OrderedSet<(QueueId, MessageId)>,
     /// Its events have an [`Extension`]: the store has format level 4, and the target is not known to be another broker.
     pub is_extended: bool,
+    /// Its events may be in [`Dialect::Level5`]: the stores of both sites had that format level when they last met.
+    pub has_addenda: bool,
+    /// What the target has offered on the present link.
+    pub dialect: Dialect,
     /// Its target understands extended events, and the store may not have format level 4 yet.
     pub awaits_level: bool,
     /// An event has left its queue without reaching the target.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::mirror::Dialect;
 use super::{BrokerConnection, Policy};
 use crate::address::name::{QUALIFIER, WildcardSyntax, split_fqqn};
 use crate::address::routing_type::RoutingType;
@@ -81,6 +82,8 @@ pub enum SiteOrder {
     Added(Resource),
     /// Passes the reply to a step of a comparison to the source of the connection's mirror.
     MirrorReply(Bytes),
+    /// Passes this site's status to the other end of the connection's mirror.
+    MirrorStatus(Bytes),
 }
 
 /// What the machine reports to the engine.
@@ -102,8 +105,10 @@ pub enum SiteCommand {
     Starved(LinkId),
     /// The other site, whose node id this is, asks this broker to carry out a policy on their connection.
     Adopt(Arc<Policy>, Arc<str>),
-    /// The target of the connection's mirror has this node id. `true`: it understands extended events.
-    MirrorTarget(Arc<str>, bool),
+    /// The target of the connection's mirror has this node id.
+    MirrorTarget(Arc<str>, Dialect),
+    /// The other end of the connection's mirror, whose node id this is, has sent its status.
+    MirrorStatus(Arc<str>, Bytes),
     /// The target's reply to a step of a comparison.
     MirrorReply(Bytes),
     /// The other site has asked for a link to a resource that does not exist here.

@@ -4,6 +4,7 @@
 //! An event is a message. At the source it waits on the mirror's queue, and the machine of the link consumes it. At the target
 //! the machine sends it to the link's address. The engine's FORMAT.md has the bytes, under "Mirrors".
 
+mod addendum;
 mod extension;
 
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use crate::message::{Kind, Message, Properties, PropertiesBuilder, Value};
 use crate::protocol::options::truth;
 use crate::value::core::{Cursor, put_block};
 
+pub use addendum::{Addendum, Part};
 pub use extension::{Extension, QueueHint, Traits};
 
 /// The start of the name of a mirror's queue, which is also the address of its link.
@@ -38,6 +40,19 @@ const IDENTITY: u8 = 0;
 const PRIORITY: u8 = 4;
 /// The bit beside the priority in the mark of an event that has an [`Extension`].
 const EXTENDED: u8 = 0x80;
+/// Likewise for an [`Addendum`].
+const HAS_ADDENDUM: u8 = 0x40;
+
+/// Which events the target of a mirror understands.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Dialect {
+    /// Only those of Artemis.
+    Artemis,
+    /// Also those with an [`Extension`].
+    Level4,
+    /// Also those with an [`Addendum`]. The two ends exchange their status before the first event.
+    Level5,
+}
 
 /// Whether this is the name of a mirror's queue or link.
 pub fn is_mirror_queue(name: &str) -> bool {
@@ -174,12 +189,16 @@ pub enum Action {
     Compare = 9,
     /// The body is the state of an MQTT session. Only between Hinds.
     Session = 10,
+    /// The body is about a transaction whose events the target holds. Only in [`Dialect::Level5`].
+    Transaction = 11,
+    /// The body is about a history or a stored offset. Only in [`Dialect::Level5`].
+    Stream = 12,
 }
 
 impl Action {
     /// The action with this number.
     pub fn from_number(number: u8) -> Option<Self> {
-        const ALL: [Action; 10] = [
+        const ALL: [Action; 12] = [
             Action::Send,
             Action::AddAddress,
             Action::DeleteAddress,
@@ -190,6 +209,8 @@ impl Action {
             Action::Expire,
             Action::Compare,
             Action::Session,
+            Action::Transaction,
+            Action::Stream,
         ];
         ALL.into_iter().find(|it| *it as u8 == number)
     }
@@ -218,6 +239,8 @@ pub struct MirrorEvent<'a> {
     pub queues: SmallVec<[&'a str; 1]>,
     /// `None` from Artemis, and from a store below format level 4.
     pub extension: Option<Extension<'a>>,
+    /// Empty below format level 5.
+    pub addendum: Addendum<'a>,
 }
 
 impl<'a> MirrorEvent<'a> {
@@ -232,6 +255,7 @@ impl<'a> MirrorEvent<'a> {
             address: "",
             queues: SmallVec::new(),
             extension: None,
+            addendum: Addendum::default(),
         }
     }
 
@@ -252,24 +276,27 @@ impl<'a> MirrorEvent<'a> {
         self.has(Traits::REPAIRED) && self.has(Traits::REPEATED)
     }
 
-    /// Whether only a Hind of format level 4 can apply it. Any other target does without it.
-    pub fn needs_extension(&self) -> bool {
-        matches!(self.action, Action::Compare | Action::Session)
-            || [
-                Traits::REPAIRED,
-                Traits::MOVED,
-                Traits::RETAINED,
-                Traits::CHANGED,
-            ]
-            .into_iter()
-            .any(|it| self.has(it))
+    /// The dialect that a target needs to apply it. Any other target does without it.
+    pub fn dialect(&self) -> Dialect {
+        let extended = [
+            Traits::REPAIRED,
+            Traits::MOVED,
+            Traits::RETAINED,
+            Traits::CHANGED,
+        ];
+        match self.action {
+            Action::Transaction | Action::Stream => Dialect::Level5,
+            Action::Compare | Action::Session => Dialect::Level4,
+            _ if extended.into_iter().any(|it| self.has(it)) => Dialect::Level4,
+            _ => Dialect::Artemis,
+        }
     }
 
     /// The event that a message is.
     pub fn of(message: &'a Message) -> Option<Self> {
         let mut from = Cursor::new(message.properties.mark()?);
         let action = Action::from_number(from.u8().ok()?)?;
-        let is_extended = from.take(9).ok()?[0] & EXTENDED != 0;
+        let bits = from.take(9).ok()?[0];
         let mut event = Self {
             action,
             time: number(&mut from)?,
@@ -279,9 +306,13 @@ impl<'a> MirrorEvent<'a> {
             address: text(&mut from)?,
             queues: SmallVec::new(),
             extension: None,
+            addendum: Addendum::default(),
         };
-        if is_extended {
+        if bits & EXTENDED != 0 {
             event.extension = Some(Extension::read(from.block().ok()?)?);
+        }
+        if bits & HAS_ADDENDUM != 0 {
+            event.addendum = Addendum::read(from.block().ok()?)?;
         }
         while !from.is_empty() {
             event.queues.push(text(&mut from)?);
@@ -299,13 +330,18 @@ impl<'a> MirrorEvent<'a> {
                 .map(|it| 4 + it.len())
                 .sum::<usize>();
         let length = length + self.extension.as_ref().map_or(0, |it| 4 + it.length());
+        let addendum = Some(self.addendum.0).filter(|it| !it.is_empty());
+        let length = length + addendum.map_or(0, |it| 4 + it.len());
         let write = |out: &mut BytesMut| {
             let extended = if self.extension.is_some() {
                 EXTENDED
             } else {
                 0
             };
-            out.put_slice(&[self.action as u8, message.priority | extended]);
+            out.put_slice(&[
+                self.action as u8,
+                message.priority | extended | addendum.map_or(0, |_| HAS_ADDENDUM),
+            ]);
             for number in [message.expiration, self.time, self.id] {
                 out.put_u64(number);
             }
@@ -314,6 +350,7 @@ impl<'a> MirrorEvent<'a> {
                 out.put_u32(extension.length() as u32);
                 extension.write(out);
             }
+            addendum.iter().for_each(|it| put_block(it, out));
             self.queues
                 .iter()
                 .for_each(|it| put_block(it.as_bytes(), out));
@@ -358,7 +395,7 @@ impl<'a> MirrorEvent<'a> {
             .mark()
             .and_then(<[u8]>::first_chunk::<10>);
         if let Some([1..=u8::MAX, priority, expiration @ ..]) = mark.copied() {
-            message.priority = (priority & !EXTENDED).min(9);
+            message.priority = (priority & !(EXTENDED | HAS_ADDENDUM)).min(9);
             message.expiration = u64::from_be_bytes(expiration);
         }
         message

@@ -256,6 +256,9 @@ impl Session {
                 None
             }
             Some(Link::Receiver(receiver)) => {
+                if let Some(mirror) = &mut receiver.mirror {
+                    mirror.read_status(flow, cx);
+                }
                 receiver.counted(flow.delivery_count);
                 receiver.renew_if_low(channel, handle, session, cx);
                 flow.echo.then(|| receiver.state(handle))

@@ -358,7 +358,9 @@ impl Peer {
                 self.adopt(policy);
             }
             // The engine takes it for its mirrors.
-            SiteCommand::MirrorTarget(..) | SiteCommand::MirrorReply(_) => {}
+            SiteCommand::MirrorTarget(..)
+            | SiteCommand::MirrorReply(_)
+            | SiteCommand::MirrorStatus(..) => {}
             SiteCommand::Missing(resource) if exists(store, &resource) => {
                 self.order(store, clients, SiteOrder::Added(*resource), turn);
             }

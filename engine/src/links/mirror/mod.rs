@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use hind_model::id::ConnectionId;
 use hind_model::ordered::OrderedMap;
+use hind_model::site::mirror::Dialect;
 use hind_model::site::{Mirror, SiteSettings};
 use hind_model::time::{Instant, Now};
 
@@ -165,14 +166,14 @@ impl Mirrors {
         }
     }
 
-    /// Notes the target of a connection's mirror, and whether that is a Hind with extended events.
+    /// Notes the target of a connection's mirror.
     pub(crate) fn attached(
         &mut self,
         store: &mut Store,
         name: &str,
         connection: ConnectionId,
         target: Arc<str>,
-        is_hind: bool,
+        dialect: Dialect,
         turn: &mut Turn<'_>,
     ) {
         if let Some(index) = store
@@ -181,7 +182,7 @@ impl Mirrors {
             .iter()
             .position(|it| *it.name == *name)
         {
-            self.jobs[index].attached(store, index, connection, target, is_hind, turn);
+            self.jobs[index].attached(store, index, connection, target, dialect, turn);
         }
     }
 
@@ -309,11 +310,12 @@ impl Mirrors {
         source::review_losses(router.store, turn);
         for (index, jobs) in self.jobs.iter_mut().enumerate() {
             let source = &router.store.mirrors().sources[index];
+            let dialect = source.dialect;
             if source.awaits_level
                 && turn.storage.allows(Level::FOURTH)
                 && let Some((connection, target)) = source.connection.zip(source.target.clone())
             {
-                jobs.attached(router.store, index, connection, target, true, turn);
+                jobs.attached(router.store, index, connection, target, dialect, turn);
             }
         }
         let to = &mut Parts {

@@ -175,7 +175,9 @@ fn needs(
                 .filter_map(|(name, deletes)| Some(on(queues.named(&name)?, deletes)))
                 .collect()
         }
-        Action::Compare
+        Action::Transaction
+        | Action::Stream
+        | Action::Compare
         | Action::Acknowledge
         | Action::Kill
         | Action::Expire

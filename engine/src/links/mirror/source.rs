@@ -9,7 +9,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedSet;
 use hind_model::site::Mirror;
-use hind_model::site::mirror::queue_name;
+use hind_model::site::mirror::{Dialect, queue_name};
 use hind_model::time::Instant;
 
 use super::backlog::Backlog;
@@ -83,6 +83,8 @@ impl Jobs {
         let (index, is_extended) = (store.mirrors().sources.len(), store.has_runs());
         let lacks_lock = store.mirrors().unlocked.contains(name);
         store.mirrors_mut().sources.push(Source {
+            dialect: Dialect::Artemis,
+            has_addenda: target.is_some() && turn.storage.allows(Level::FIFTH),
             lacks_lock,
             name: Arc::clone(name),
             settings: settings.clone(),
@@ -135,14 +137,14 @@ impl Jobs {
         id
     }
 
-    /// The link has been attached to this node. `is_hind`: that understands extended events.
+    /// The link has been attached to this node.
     pub fn attached(
         &mut self,
         store: &mut Store,
         index: usize,
         connection: ConnectionId,
         target: Arc<str>,
-        is_hind: bool,
+        dialect: Dialect,
         turn: &mut Turn<'_>,
     ) {
         let source = &mut store.mirrors_mut().sources[index];
@@ -153,6 +155,9 @@ impl Jobs {
         {
             (self.announced, self.is_resumed) = (Some(Subject::Address(AddressId(0))), false);
         }
+        let is_hind = dialect > Dialect::Artemis;
+        source.dialect = dialect;
+        source.has_addenda = dialect == Dialect::Level5 && turn.storage.allows(Level::FIFTH);
         let (name, is_extended) = (
             Arc::clone(&source.name),
             is_hind && turn.storage.allows(Level::FOURTH),

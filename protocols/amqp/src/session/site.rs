@@ -59,18 +59,28 @@ impl Session {
     /// Whether this session carries out an order.
     pub fn takes(&self, order: &Order) -> bool {
         match order {
-            Order::Site(SiteOrder::MirrorReply(_)) => self.mirror_state().is_some(),
+            Order::Site(SiteOrder::MirrorReply(_) | SiteOrder::MirrorStatus(_)) => {
+                self.mirror_state().is_some()
+            }
             _ => self.has_site(),
         }
     }
 
-    /// The flow state of the link on which another broker's mirror sends.
+    /// The flow state of a mirror's link. The source leaves out its delivery count, which can be ahead of its transfers.
     fn mirror_state(&self) -> Option<Flow<'static>> {
         (0..)
             .zip(&self.links)
             .find_map(|(handle, link)| match link {
                 Some(Link::Receiver(receiver)) if receiver.mirror.is_some() => {
                     Some(receiver.state(handle))
+                }
+                Some(Link::Sender(sender))
+                    if sender.site.as_ref().is_some_and(|it| it.is_mirror()) =>
+                {
+                    Some(Flow {
+                        handle: Some(handle),
+                        ..Flow::default()
+                    })
                 }
                 _ => None,
             })
@@ -97,10 +107,15 @@ impl Session {
 
     /// Carries out an order of the engine.
     pub fn order(&mut self, order: Order, cx: &mut Context<'_>) {
-        if let Order::Site(SiteOrder::MirrorReply(reply)) = &order
+        let for_mirror = match &order {
+            Order::Site(SiteOrder::MirrorReply(reply)) => Some((reply, mirror::reply::REPLY)),
+            Order::Site(SiteOrder::MirrorStatus(status)) => Some((status, mirror::reply::STATUS)),
+            _ => None,
+        };
+        if let Some((bytes, last)) = for_mirror
             && let Some(state) = self.mirror_state()
         {
-            for part in mirror::reply::parts(reply, cx.remote_open.frame_size_max) {
+            for part in mirror::reply::parts(bytes, last, cx.remote_open.frame_size_max) {
                 self.send_flow(
                     &Flow {
                         properties: Some(part.map()),
@@ -140,7 +155,7 @@ impl Session {
             SiteOrder::Added(resource) => self.send_event(policy::write_added(&resource), cx),
             // The link has failed, and that report is on its way.
             SiteOrder::Pause(..) | SiteOrder::Pull(_) | SiteOrder::Close(_) => {}
-            SiteOrder::MirrorReply(_) => {}
+            SiteOrder::MirrorReply(_) | SiteOrder::MirrorStatus(_) => {}
         }
     }
 

@@ -12,7 +12,9 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use hind_model::message::{Kind, Message, Original};
-use hind_model::site::mirror::{Action, Extension, MirrorEvent, NODE_MAX, SESSION_OWNERS};
+use hind_model::site::mirror::{
+    Action, Addendum, Dialect, Extension, MirrorEvent, NODE_MAX, SESSION_OWNERS,
+};
 use hind_model::value::amqp::descriptor::{AMQP_VALUE, DELIVERY_ANNOTATIONS, MESSAGE_ANNOTATIONS};
 
 use crate::codec::{Attach, Body, BodyHead, Descriptor, Encoder, Malformed, Map, Sections, Value};
@@ -20,6 +22,8 @@ use crate::convert::{integer, pairs};
 
 /// The capability that the source desires and the target offers.
 pub(crate) const CAPABILITY: &str = "amq.mirror";
+/// Likewise for [`Dialect::Level5`].
+pub(crate) const LEVEL_5: &str = "HIND_MIRROR_5";
 /// A node id: of either end in the link's properties, and of a message's origin in annotations.
 pub(crate) const NODE: &str = "x-opt-amq-bkr-id";
 const EVENT: &str = "x-opt-amq-mr-ev-type";
@@ -32,9 +36,11 @@ const DESTINATION: &str = "x-opt-amq-mr-dst";
 const QUEUES: &str = "x-opt-amq-mr-trg-q";
 /// The bytes of an event's [`Extension`].
 const EXTENSION: &str = "x-opt-hind-mr-ext";
+/// The bytes of its [`Addendum`].
+const ADDENDUM: &str = "x-opt-hind-mr-add";
 
 /// The type of each command, with the number of its reason.
-const COMMANDS: [(Action, &str, i8); 9] = [
+const COMMANDS: [(Action, &str, i8); 11] = [
     (Action::Acknowledge, "postAck", 0),
     (Action::Kill, "postAck", 1),
     (Action::Expire, "postAck", 2),
@@ -44,6 +50,8 @@ const COMMANDS: [(Action, &str, i8); 9] = [
     (Action::DeleteQueue, "deleteQueue", 0),
     (Action::Compare, "hindCompare", 0),
     (Action::Session, "hindSession", 0),
+    (Action::Transaction, "hindTransaction", 0),
+    (Action::Stream, "hindStream", 0),
 ];
 
 /// The node id of the other end of a mirror's link.
@@ -62,6 +70,15 @@ pub(crate) fn node_of(attach: &Attach<'_>, own: &str) -> Result<Arc<str>, &'stat
     }
 }
 
+/// The dialect that the target of a mirror offers.
+pub(crate) fn dialect_of(attach: &Attach<'_>) -> Dialect {
+    match [super::capability::HIND, LEVEL_5].map(|it| attach.offered_capabilities.0.contains(&it)) {
+        [false, _] => Dialect::Artemis,
+        [true, false] => Dialect::Level4,
+        [true, true] => Dialect::Level5,
+    }
+}
+
 fn is_node(text: &str) -> bool {
     (1..=NODE_MAX).contains(&text.len()) && !text.chars().any(char::is_control)
 }
@@ -71,17 +88,16 @@ fn is_node(text: &str) -> bool {
 pub(crate) struct Outgoing {
     /// The target's node id.
     node: Arc<str>,
-    /// The target understands extended events.
-    is_hind: bool,
-    /// The parts of its reply that have arrived.
+    dialect: Dialect,
+    /// The parts of its reply or status that have arrived.
     reply: BytesMut,
 }
 
 impl Outgoing {
-    pub fn new(node: Arc<str>, is_hind: bool) -> Self {
+    pub fn new(node: Arc<str>, dialect: Dialect) -> Self {
         Self {
             node,
-            is_hind,
+            dialect,
             reply: BytesMut::new(),
         }
     }
@@ -97,14 +113,17 @@ pub(crate) fn write(
     let event = MirrorEvent::of(entry)?;
     let is_from_there = event.via == &*target.node
         || event.action == Action::Send && event.origin == &*target.node && !event.is_given_back();
-    if is_from_there || event.needs_extension() && !target.is_hind {
+    if is_from_there || event.dialect() > target.dialect {
         return None;
     }
+    let is_hind = target.dialect > Dialect::Artemis;
+    let addendum = (target.dialect == Dialect::Level5 && !event.addendum.0.is_empty())
+        .then_some((ADDENDUM, Value::Binary(event.addendum.0)));
     let mut extension = BytesMut::new();
     event
         .extension
         .iter()
-        .filter(|_| target.is_hind)
+        .filter(|_| is_hind)
         .for_each(|it| it.write(&mut extension));
     let extension = (!extension.is_empty()).then(|| (EXTENSION, Value::Binary(&extension)));
     let origin = (!event.origin.is_empty()).then_some((NODE, Value::String(event.origin)));
@@ -119,7 +138,7 @@ pub(crate) fn write(
             .iter()
             .for_each(|it| queues.push(Value::String(it)));
         // Any other broker would not know that a message without a queue is for a history.
-        let is_named = !event.queues.is_empty() && (target.is_hind || !event.is_only_for_history());
+        let is_named = !event.queues.is_empty() && (is_hind || !event.is_only_for_history());
         let queues = is_named.then(|| (QUEUES, Value::List(queues.items())));
         let entries = [
             Some((ID, id)),
@@ -127,6 +146,7 @@ pub(crate) fn write(
             Some((DESTINATION, address)),
             queues,
             extension,
+            addendum,
         ];
         write_map(DELIVERY_ANNOTATIONS, &entries, annotations);
         let mut message = MirrorEvent::unwrap(entry);
@@ -144,6 +164,7 @@ pub(crate) fn write(
         (reason != 0).then_some((REASON, Value::Byte(reason))),
         (!action.is_removal()).then_some((ID, id)),
         extension,
+        addendum,
         owner,
         former_owner,
     ];
@@ -153,7 +174,9 @@ pub(crate) fn write(
     let body = entry.body.inline().map_or(&[][..], |it| it);
     out.descriptor(Descriptor::Code(AMQP_VALUE));
     out.value(&match action {
-        Action::Compare | Action::Session => Value::Binary(body),
+        Action::Compare | Action::Session | Action::Transaction | Action::Stream => {
+            Value::Binary(body)
+        }
         _ if action.is_removal() => id,
         _ => Value::String(str::from_utf8(body).unwrap_or_default()),
     });
@@ -184,6 +207,8 @@ pub(crate) struct Incoming {
     address: Arc<str>,
     /// The sections before the body of the large message that is arriving.
     head: Bytes,
+    /// The parts of the source's status that have arrived.
+    status: BytesMut,
 }
 
 /// The annotations of a mirror in one map.
@@ -197,6 +222,7 @@ struct Annotations<'a> {
     destination: Option<Value<'a>>,
     queues: Option<Value<'a>>,
     extension: Option<Value<'a>>,
+    addendum: Option<Value<'a>>,
 }
 
 impl<'a> Annotations<'a> {
@@ -212,6 +238,7 @@ impl<'a> Annotations<'a> {
                 DESTINATION => &mut all.destination,
                 QUEUES => &mut all.queues,
                 EXTENSION => &mut all.extension,
+                ADDENDUM => &mut all.addendum,
                 _ => continue,
             };
             *slot = Some(value).filter(|it| *it != Value::Null);
@@ -230,6 +257,7 @@ impl Incoming {
             source,
             address,
             head: Bytes::new(),
+            status: BytesMut::new(),
         }
     }
 
@@ -296,8 +324,14 @@ impl Incoming {
             }
             .ok_or(malformed("x-opt-hind-mr-ext is malformed"))
         });
+        let addendum = match of.addendum {
+            None => Some(Addendum::default()),
+            Some(Value::Binary(bytes)) => Addendum::read(bytes),
+            Some(_) => None,
+        };
         Ok(MirrorEvent {
             origin,
+            addendum: addendum.ok_or(malformed("x-opt-hind-mr-add is malformed"))?,
             extension: extension.transpose()?,
             via: &self.source,
             ..MirrorEvent::new(action, 0)
@@ -377,7 +411,7 @@ impl Incoming {
             (true, Body::Value(Value::Long(id))) => (id, &[][..]),
             (true, _) => return Err(malformed("the body of a mirror's postAck is not a long")),
             (false, Body::Value(Value::String(text))) => (number, text.as_bytes()),
-            (false, Body::Value(Value::Binary(bytes))) if event.needs_extension() => {
+            (false, Body::Value(Value::Binary(bytes))) if event.dialect() > Dialect::Artemis => {
                 (number, bytes)
             }
             (false, _) => return Err(malformed("the body of a mirror's command is not a string")),

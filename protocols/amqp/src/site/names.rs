@@ -274,6 +274,9 @@ impl Names<'_> {
         };
         desired.0.splice(..0, required_capability(self.link));
         desired.0.push(capability::HIND);
+        if policy.kind == PolicyKind::Mirror {
+            desired.0.push(mirror::LEVEL_5);
+        }
         let attach = Attach {
             snd_settle_mode: Some(u8::from(
                 policy.tuning.presettle && !policy.kind.is_federation(),

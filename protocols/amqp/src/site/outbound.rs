@@ -47,6 +47,16 @@ impl Outbound {
         })
     }
 
+    pub const fn is_mirror(&self) -> bool {
+        matches!(
+            self,
+            Self::Own(Own {
+                mirror: Some(_),
+                ..
+            })
+        )
+    }
+
     /// Prepares a delivery, and appends its delivery annotations. `false`: it is not sent. Unless this settles it, it returns to
     /// its queue when the link has closed.
     pub fn admit(

@@ -28,7 +28,7 @@ use hind_model::ha::cluster::Peers;
 use hind_model::id::*;
 use hind_model::message::Message;
 use hind_model::outgoing::{Order, Report, Retry, Timeouts};
-use hind_model::site::mirror::{Action, MirrorEvent, queue_name};
+use hind_model::site::mirror::{Action, Dialect, MirrorEvent, queue_name};
 use hind_model::site::{BrokerConnection, Mirror, SiteCommand, SiteOrder, SiteSettings, Wire};
 
 use crate::cluster::nodes::connector;
@@ -288,7 +288,7 @@ impl Broker {
         self.report_to_bridge(LINK, &dial, Report::Established { node_id, is_hind });
         self.ask(
             LINK,
-            Command::Site(SiteCommand::MirrorTarget(target.into(), true)),
+            Command::Site(SiteCommand::MirrorTarget(target.into(), Dialect::Level4)),
         );
     }
 

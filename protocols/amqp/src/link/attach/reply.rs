@@ -81,6 +81,9 @@ impl Attaching {
         let mut properties = Entries::default();
         if let Some(mirror) = mirror {
             offered.0.insert(0, mirror::CAPABILITY);
+            if attach.desired_capabilities.0.contains(&mirror::LEVEL_5) {
+                offered.0.push(mirror::LEVEL_5);
+            }
             properties.symbol(mirror::NODE, Value::String(cx.node_id));
             // A refusal ends the link: the source must not skip the event.
             (receiver.supports_rejected, receiver.supports_modified) = (false, false);

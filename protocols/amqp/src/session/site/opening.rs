@@ -216,8 +216,9 @@ impl Session {
         let failure = failure.or_else(|| target.clone()?.err().map(str::to_owned));
         let target = target.and_then(Result::ok);
         let is_hind = attach.offered_capabilities.0.contains(&capability::HIND);
+        let dialect = mirror::dialect_of(attach);
         if let Some(node) = target.clone() {
-            cx.submit(Command::Site(SiteCommand::MirrorTarget(node, is_hind)));
+            cx.submit(Command::Site(SiteCommand::MirrorTarget(node, dialect)));
         }
         let agreed = |theirs| {
             cx.agreed_tunnel(theirs)
@@ -230,7 +231,7 @@ impl Session {
                 sender.tunnel = agreed(&attach.offered_capabilities);
                 sender.message_size_max = message_size_max(attach);
                 sender.names_messages = is_hind && !is_mirror;
-                let target = target.map(|node| mirror::Outgoing::new(node, is_hind));
+                let target = target.map(|node| mirror::Outgoing::new(node, dialect));
                 sender.site = Some(Box::new(Outbound::own(link, target)));
                 Link::Sender(Box::new(sender))
             }

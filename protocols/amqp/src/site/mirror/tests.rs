@@ -46,7 +46,7 @@ fn sent(entry: &Message, target: &str) -> Option<BytesMut> {
     let (mut annotations, mut out) = (BytesMut::new(), BytesMut::new());
     let message = write(
         entry,
-        &Outgoing::new(target.into(), false),
+        &Outgoing::new(target.into(), Dialect::Artemis),
         &mut annotations,
     )?;
     let delivery = Delivery {

@@ -259,7 +259,7 @@ impl Federation {
             }
             SiteOrder::Pull(id) => self.with(number(id), cx, |it, _, _| it.window.pull()),
             SiteOrder::Close(id) => self.with(number(id), cx, |it, _, cx| it.close(None, cx)),
-            SiteOrder::Added(_) | SiteOrder::MirrorReply(_) => {}
+            SiteOrder::Added(_) | SiteOrder::MirrorReply(_) | SiteOrder::MirrorStatus(_) => {}
         }
         Ok(())
     }
