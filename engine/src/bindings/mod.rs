@@ -29,6 +29,7 @@ use crate::store::causes::Cause;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
 use crate::store::facts::{Binding, Fact, Subject, Subscriber};
+use crate::store::mirrors::origin_hash;
 use crate::turn::Turn;
 use delete_address::AddressDeletions;
 
@@ -254,6 +255,11 @@ fn insert_queue(
         store.write(from, &[Record::Queue(record)], true, turn);
     } else {
         store.state_mut().put_queue(record, false);
+    }
+    if let Some(via) = cause.via
+        && let Some(queue) = store.queue_mut(id)
+    {
+        queue.set_created_via(origin_hash(via));
     }
     log_queue(store, id, true, turn);
     if let Some(queue) = Binding::of(store.state(), id) {

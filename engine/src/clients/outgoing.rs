@@ -9,6 +9,7 @@ use crate::clients::session::Client;
 use crate::clients::session::role::Role;
 use crate::queue::consumer::Consumer;
 use crate::store::Store;
+use crate::store::mirrors::acting::Taker;
 
 /// What the consumers of an outgoing connection have done.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -52,6 +53,17 @@ impl Clients {
                 .with(it.sessions.get(&session).and_then(|it| it.role))
         };
         self.get(id).map(of).unwrap_or_default()
+    }
+
+    /// Why the consumers of a session take messages.
+    pub(crate) fn taker_of(&self, id: ConnectionId, session: SessionId) -> Taker {
+        let declared = || self.get(id)?.sessions.get(&session)?.role;
+        match self.role_of(id, session) {
+            Role::Client | Role::Node => Taker::Client,
+            Role::Federation | Role::Site => Taker::Demand,
+            Role::OwnSiteLink if declared() == Some(PeerRole::Federation) => Taker::Demand,
+            Role::OwnSiteLink | Role::OwnBridge => Taker::Bridge,
+        }
     }
 
     /// Gives a session the role that its handshake has established.

@@ -232,10 +232,9 @@ impl Consumers {
         let selector = selector.filter(|_| !own_subscription);
         let roles = role_filter(router.store, router.clients, from, open, selector.as_ref())
             .filter(|_| !is_stream);
-        let standby = router.store.standby_for(
-            router.clients.role_of(from, open.session).is_link(),
-            queue_id,
-        );
+        let standby = router
+            .store
+            .standby_for(router.clients.taker_of(from, open.session), queue_id);
         let queue = router.store.queue_mut(queue_id);
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
         // A browser of its own subscription consumes instead, or the messages would stay there forever.

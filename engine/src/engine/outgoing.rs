@@ -47,6 +47,10 @@ impl Engine {
                     );
                 }
             }
+            SiteCommand::MirrorStatus(node, status) => {
+                self.mirrors
+                    .status_received(&mut router!(self), from, &node, &status, turn)
+            }
             SiteCommand::MirrorReply(reply) => {
                 self.mirrors.replied(&mut self.store, from, &reply, turn)
             }

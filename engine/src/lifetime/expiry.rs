@@ -77,7 +77,7 @@ pub(super) fn scan_expired(
             turn.now.wall,
             if stays { 0 } else { portion },
             store.client_sessions(),
-            store.mirrors().standby.as_deref(),
+            store.standby_of(id).map(|it| &**it),
         );
         store.spend_each(1 + 4 * expired.len());
         if let Some(queue) = store.queue_mut(id) {
@@ -129,7 +129,7 @@ fn expire_retained(router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
 fn expired_copy(router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) -> Option<Plan> {
     let message = Arc::clone(router.store.retained().get(id)?);
     if message.published.as_ref().is_some_and(|it| it.stored)
-        || router.store.mirrors().standby.is_some()
+        || router.store.mirrors().acting.foreign.is_some()
     {
         return None;
     }

@@ -2,6 +2,7 @@
 //! The resource `brokerconnection.NAME`, which is Artemis's `BrokerConnectionControl`, and the broker's operations on those.
 
 mod incoming;
+mod site_status;
 mod state;
 
 use std::sync::Arc;
@@ -14,9 +15,13 @@ use super::handler::{Handler, operation};
 use super::operation::{Arguments, Attribute, Call, Look, Outcome};
 use crate::failure::Failure;
 use crate::links::bridge::{Bridge, BridgeId, Control};
-use crate::routing::standby::take_over;
+use crate::links::mirror::site::standby::take_over;
+use crate::links::mirror::site::switch::{force_switch, request_switch};
 
 pub(super) use state::{Site, states};
+
+/// The longest planned switch, in ms: one day.
+const SWITCH_TIMEOUT_MAX: u32 = 86_400_000;
 
 /// The attributes of a broker connection.
 pub(super) const ATTRIBUTES: &[Attribute<Bridge>] = &[
@@ -75,14 +80,35 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
                 name.unwrap_or_default()
             ))
         })?;
-        source.comparisons.is_wanted = true;
-        Ok((source.comparisons.begun + 1).into())
+        Ok(source.comparisons.request().into())
+    }),
+    operation("getSiteStatus", |call, (), _| {
+        Ok(site_status::status(call.router.store, call.turn.now)
+            .to_string()
+            .into())
+    }),
+    operation("switchSite", |call, (), with| {
+        let (is_forced, is_exclusive) = (with.truth(0)?, with.truth(1)?);
+        let begun = match u32::try_from(with.count(2)?) {
+            _ if is_forced => force_switch(call.router.store, is_exclusive, call.turn),
+            Ok(timeout @ 1..=SWITCH_TIMEOUT_MAX) => {
+                request_switch(call.router.store, is_exclusive, timeout, call.turn)
+            }
+            _ => {
+                return Err(Failure::new(format!(
+                    "The timeout of a switch must be from 1 to {SWITCH_TIMEOUT_MAX} ms"
+                )));
+            }
+        };
+        begun
+            .map(|()| Json::Null)
+            .map_err(|it| Failure::new(site_status::explain(&it)))
     }),
     operation("takeOverMirrors", |call, (), _| {
-        Ok(take_over(&mut call.router, true, call.turn).into())
+        Ok(take_over(call.router.store, true, call.turn).into())
     }),
     operation("standByForMirrors", |call, (), _| {
-        Ok(take_over(&mut call.router, false, call.turn).into())
+        Ok(take_over(call.router.store, false, call.turn).into())
     }),
     operation("listBrokerConnectionLinks", |call, (), with| {
         let name = with.text(0).filter(|it| !it.is_empty());

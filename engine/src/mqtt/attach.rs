@@ -46,6 +46,8 @@ use crate::routing::Router;
 use crate::routing::address_stamps::prepare_will;
 use crate::store::Store;
 use crate::store::commit::removal::{Removal, purge_returned};
+use crate::store::mirrors::mqtt::SESSION_GRACE;
+use crate::store::mirrors::peers::OwnMessages;
 use crate::turn::Turn;
 
 /// Wills and expired sessions handled in one turn. After a failover, the wills of all clients are due at once.
@@ -573,7 +575,14 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
 /// Sets the will and expiry timers of a disconnected session.
 pub(crate) fn set_session_timers(store: &mut Store, id: ClientSessionId) {
     if let Some(session) = store.client_sessions().get(id) {
-        let (will_at, ends_at) = times(session);
+        let (will_at, mut ends_at) = times(session);
+        // The client may have gone on at the other site of a mirror.
+        if session.kept
+            && session.connected_at == 0
+            && store.mirrors().acting.own_messages() == OwnMessages::New
+        {
+            ends_at = ends_at.map(|it| it.saturating_add(u64::from(SESSION_GRACE) * 1_000));
+        }
         store.client_sessions_mut().set_times(id, will_at, ends_at);
     }
 }

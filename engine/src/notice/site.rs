@@ -36,6 +36,24 @@ pub enum MirrorNotice {
     BacklogQueued,
     /// A client has waited this long for the target, so clients no longer wait.
     SyncTimedOut(Duration),
+    /// A forced switch has suspended `sync`.
+    SyncSuspended,
+    /// This half of a dual mirror has started, and does not act on its old messages yet.
+    Returning,
+    /// This site lacks data that the other site knows it to have had.
+    Behind,
+    /// This site acts on its old messages again.
+    CaughtUp,
+    /// This site has taken the place of that node.
+    Adopted(Arc<str>),
+    /// The sites have a new term. `is_active`: this site acts on all messages, or on none; `None`: on its own.
+    Switched {
+        term: u64,
+        is_active: Option<bool>,
+        is_exclusive: bool,
+    },
+    /// The user of the source may not exchange the sites' status.
+    NotMet,
     /// Clients wait for the target again.
     SyncResumed,
     /// It has left the configuration, with this many events on its queue.

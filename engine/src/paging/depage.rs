@@ -487,11 +487,8 @@ impl Pass {
 /// Schedules reads of pages with expired messages, so that these expire without being consumed.
 pub(crate) fn scan_expired_pages(store: &mut Store, wall: u64) {
     let expired = |page: &Page| page.expires != 0 && page.expires <= wall;
-    let is_left_to_source = |id| store.mirrors().standby.is_some() && store.mirrors().spans.has(id);
-    let pages = store
-        .pages()
-        .iter()
-        .filter(|(id, page)| expired(page) && !is_left_to_source(*id));
+
+    let pages = store.pages().iter().filter(|(_, page)| expired(page));
     let due: Vec<_> = pages
         .flat_map(|(id, page)| page.shares().map(move |(queue, _)| (id, *queue)))
         .collect();
@@ -499,6 +496,9 @@ pub(crate) fn scan_expired_pages(store: &mut Store, wall: u64) {
         let (Some(queue), Some(of)) = (store.queue(id), store.page(page)) else {
             continue;
         };
+        if store.leaves_page_to_other_site(id, page, of, wall) {
+            continue;
+        }
         let (index, end) = (queue.cursor().parts.unscanned(page), of.visible());
         let from = Place {
             page,

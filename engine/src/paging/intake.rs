@@ -213,7 +213,7 @@ impl Pass {
             return;
         }
         if has_expired(store.state(), id, &record.message, turn.now.wall)
-            && !store.mirrors().stands_by(&record.message)
+            && !store.stands_by(id, &record.message)
         {
             store.mark_expired(id, message);
         } else {

@@ -17,7 +17,7 @@ impl Queue {
         sessions: &ClientSessions,
         standby: Option<&Standby>,
     ) -> Vec<MessageId> {
-        if standby.is_some_and(|it| it.covers_all(self)) {
+        if standby.is_some_and(|it| it.covers_expiring(self)) {
             return Vec::new();
         }
         let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));

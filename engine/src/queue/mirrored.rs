@@ -21,6 +21,15 @@ impl Queue {
         self.mirrored.as_ref().map_or(0, |it| it.len()) < self.len()
     }
 
+    pub(crate) const fn set_created_via(&mut self, node: u64) {
+        self.created_via = node;
+    }
+
+    /// Whether the mirror of the node with this hash has created the queue since the broker started.
+    pub(crate) const fn is_created_via(&self, node: u64) -> bool {
+        self.created_via == node
+    }
+
     /// The oldest message in memory with this identity. `node` is this broker's id.
     pub(crate) fn find_mirrored(&self, wanted: MirrorId<'_>, node: &str) -> Option<MessageId> {
         let mark_of = |id| Some(MirrorId::of(&self.entries.get(id)?.message));

@@ -175,6 +175,8 @@ with_released_fields! {
         groups: Option<Box<GroupState>>,
         values: Option<Box<LastValues>>,
         mirrored: Option<Box<Mirrored>>,
+/// The hash of the node whose mirror has created the queue since the broker started, or 0.
+created_via: u64,
         stream: Option<Box<stream::StreamProgress>>,
         /// The length that a ring queue may keep: its length when it was last trimmed.
         ring_len: usize,
@@ -238,6 +240,7 @@ impl Queue {
             groups: None,
             values: None,
             mirrored: None,
+            created_via: 0,
             stream: None,
             ring_len: 0,
             last_slow_check: None,

@@ -10,6 +10,8 @@ pub(crate) struct Pauses {
     pub queue: bool,
     /// An operator has paused its address, persistently or not.
     pub address: bool,
+    /// The site is handing over, or the other site of its mirror is exclusive.
+    pub site: bool,
     /// A purge is in progress.
     pub purge: bool,
     /// How many jobs are returning messages to the queue.
@@ -47,6 +49,11 @@ impl Queue {
     /// Records whether its address is paused.
     pub(crate) fn follow_address_pause(&mut self, is_paused: bool) {
         self.pauses.address = is_paused;
+    }
+
+    /// Records whether its site is paused.
+    pub(crate) fn follow_site_pause(&mut self, is_paused: bool) {
+        self.pauses.site = is_paused;
     }
 
     /// Suspends dispatch while a job returns messages, so that they keep their order.

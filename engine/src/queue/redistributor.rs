@@ -89,14 +89,18 @@ impl Queue {
         self.redistributor.is_some()
     }
 
+    /// Whether redistribution has started, and another node has a consumer.
+    pub(crate) fn has_remote_demand(&self) -> bool {
+        self.redistributor.as_ref().is_some_and(|it| !it.is_idle)
+    }
+
     /// Whether messages may be redistributed now. A queue without consumers does not wait for `consumers-before-dispatch`.
     pub(crate) fn is_redistributing(&self) -> bool {
         let ignored = Pauses {
             dispatch_delay: self.pauses.dispatch_delay && self.consumers.is_empty(),
             ..Pauses::default()
         };
-        let is_wanted = self.redistributor.as_ref().is_some_and(|it| !it.is_idle);
-        is_wanted && !self.record.paused && self.pauses == ignored
+        self.has_remote_demand() && !self.record.paused && self.pauses == ignored
     }
 
     /// Whether the queue can hold messages for redistribution: it has no consumer without a selector, and is not

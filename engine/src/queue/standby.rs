@@ -1,51 +1,87 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which messages a mirror's target leaves to the source. It neither expires, replaces, bridges nor redistributes those, because
-//! the source does, and mirrors the result.
+//! Which messages a site leaves to the other site of a mirror. It neither expires, replaces nor bridges those, because the other site
+//! does, and mirrors the result.
 
 use std::sync::Arc;
 
+use hind_model::id::MessageId;
 use hind_model::message::Message;
 use hind_model::site::mirror::MirrorId;
 
 use super::Queue;
 use super::consumer::ConsumerKey;
 
-/// Covers the mirrored messages of all origins but some.
+/// Covers the mirrored messages of all origins but some, and perhaps this site's own older messages.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Standby {
-    /// This node, and the sources whose messages it treats as its own.
+    /// The origins on whose messages this site acts.
     others: Vec<Arc<str>>,
+    /// This site acts on its own messages from this id on.
+    own_from: MessageId,
 }
 
 impl Standby {
-    pub fn except(origins: impl Iterator<Item = Arc<str>>) -> Self {
+    pub fn except(origins: impl Iterator<Item = Arc<str>>, own_from: MessageId) -> Self {
         Self {
             others: origins.collect(),
+            own_from,
         }
     }
 
     pub fn covers(&self, message: &Message) -> bool {
-        MirrorId::of(message)
-            .is_some_and(|it| self.others.iter().all(|other| **other != *it.origin))
+        MirrorId::of(message).map_or(self.covers_own(message.id), |it| {
+            self.covers_origin(it.origin)
+        })
     }
 
-    /// Whether it covers all of a queue's messages in memory, as far as that is known without a look at each.
-    pub fn covers_all(&self, queue: &Queue) -> bool {
-        self.others.len() == 1
-            && queue
-                .mirrored
-                .as_ref()
-                .is_some_and(|it| it.len() == queue.len())
+    pub fn covers_origin(&self, origin: &str) -> bool {
+        self.others.iter().all(|it| **it != *origin)
+    }
+
+    pub fn covers_own(&self, message: MessageId) -> bool {
+        message < self.own_from
+    }
+
+    /// Whether expiry can skip a queue without a look at each message. An adopted message may then wait until the other site has removed
+    /// those that expire earlier.
+    pub fn covers_expiring(&self, queue: &Queue) -> bool {
+        let first = queue
+            .expiring
+            .first()
+            .and_then(|(_, id)| queue.entries.get(*id));
+        first.is_some_and(|it| self.covers(&it.message))
+            && (!queue.has_unmirrored()
+                || queue
+                    .entries
+                    .last()
+                    .is_some_and(|it| self.covers_own(it.message.id)))
     }
 }
 
 impl Queue {
     /// Sets which messages the consumer of a bridge or a federation leaves alone.
     pub(crate) fn set_standby(&mut self, key: ConsumerKey, standby: Option<Arc<Standby>>) {
-        if let Some(consumer) = self.consumers.get_mut(&key) {
+        if let Some(consumer) = self
+            .consumers
+            .get_mut(&key)
+            .filter(|it| it.standby != standby)
+        {
             consumer.standby = standby;
             self.remove_scanner(key);
             self.classify(key);
         }
+    }
+
+    /// Whether a link still holds a message that this site now leaves to another.
+    pub(crate) fn has_covered_in_flight(&self) -> bool {
+        self.consumers.values().any(|consumer| {
+            consumer.standby.as_ref().is_some_and(|standby| {
+                consumer
+                    .unsettled
+                    .iter()
+                    .filter_map(|id| self.entries.get(id))
+                    .any(|it| standby.covers(&it.message))
+            })
+        })
     }
 }

@@ -30,7 +30,7 @@ pub(crate) mod retroactive;
 pub(crate) mod send;
 pub(crate) mod sender;
 pub(crate) mod stamp;
-pub(crate) mod standby;
+
 pub(crate) mod target;
 mod temporary_watch;
 pub(crate) mod undelivered;

@@ -151,11 +151,16 @@ impl Store {
         limits: RoundLimits,
         turn: &mut Turn<'_>,
     ) -> Option<Dispatched> {
+        if self.mirrors.acting.is_paused {
+            // The queue may be newer than the pause.
+            self.follow_site_pause(id);
+        }
+        let standby = self.standby_of(id).cloned();
         let queue = self.state.queues.get_mut(id)?;
         Some(queue.dispatch(
             turn.now.wall,
             limits,
-            self.mirrors.standby.as_deref(),
+            standby.as_deref(),
             &mut self.state.client_sessions,
             turn.events,
         ))

@@ -13,12 +13,21 @@ const ID_BLOCK: u64 = 1 << 20;
 /// [Separated ids](Store::separate_ids) start at this many for each millisecond since 1970. It exceeds what a broker
 /// allocates in that time, and keeps the ids below 2⁵³, which JavaScript can represent.
 const IDS_PER_MS: u64 = 1 << 11;
+/// The most ids that a random skip leaves out.
+const SKIP_MAX: u64 = 1 << 32;
 
 impl Store {
     /// After replay: new ids start above all that the journal may have used. The data may have been restored from a backup, so a
     /// new run begins.
     pub(crate) fn resume_ids(&mut self, turn: &mut Turn<'_>) {
         self.next_id = self.state.next_free_id();
+        // Here the clock does not separate this run from one that a restore has lost.
+        if self.next_id >= turn.now.wall.saturating_mul(IDS_PER_MS)
+            && self.peer_sites().next().is_some()
+        {
+            self.skip_randomly(self.next_id);
+        }
+        self.mirrors.first_id = MessageId(self.next_id);
         if self.has_runs() {
             self.separate_ids(turn.now.wall);
         }
@@ -47,6 +56,25 @@ impl Store {
         if self.last_id().0 - last.0 > 1_000 * IDS_PER_MS {
             self.break_run(last.0, turn);
         }
+    }
+
+    /// Continues above an id that another site knows from this node. Unless a merge has brought them, the skipped ids may be those of lost messages.
+    pub(crate) fn skip_known_ids(&mut self, known: u64, turn: &mut Turn<'_>) {
+        let (last, has_merged) = (
+            self.last_id().0,
+            std::mem::take(&mut self.mirrors.has_merged),
+        );
+        if known > last {
+            self.skip_randomly(known);
+            if !has_merged {
+                self.break_run(last, turn);
+            }
+            self.reserve_ids(turn);
+        }
+    }
+
+    fn skip_randomly(&mut self, from: u64) {
+        self.next_id = from + ID_BLOCK + self.random().number() % SKIP_MAX;
     }
 
     /// Allocates an id that has never been used. Reserves a new block in the journal when the last one is used up.

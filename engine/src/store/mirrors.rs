@@ -4,10 +4,15 @@
 //! An event is a copy of its message that shares the body and has no priority or expiry. That of an acknowledgement is
 //! written unpaged, so that it is atomic with its cause where the pages are out of reach.
 
+pub(crate) mod acting;
+pub(crate) mod figures;
 pub(crate) mod moves;
 pub(crate) mod mqtt;
+pub(crate) mod peers;
 pub(crate) mod record;
 pub(crate) mod spans;
+pub(crate) mod status;
+pub(crate) mod tombstones;
 pub(crate) mod transit;
 
 use std::collections::VecDeque;
@@ -28,10 +33,11 @@ use crate::fate::Fate;
 use crate::journal::Position;
 use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
-use crate::queue::standby::Standby;
 use crate::store::state::State;
+use acting::{Acting, Following, LinkedQueue};
 use moves::Moves;
 use mqtt::{MqttChange, MqttItem};
+use peers::Contact;
 use spans::Spans;
 use transit::InTransit;
 
@@ -47,8 +53,22 @@ pub(crate) struct MirrorWatch {
     pub mqtt: OrderedMap<MqttItem, MqttChange>,
     pub in_transit: InTransit,
     pub moves: Moves,
-    /// Set while the source of a mirror decides the fate of its messages here.
-    pub standby: Option<Arc<Standby>>,
+    pub acting: Acting,
+    /// Set while `acting` is being applied.
+    pub following: Option<Following>,
+    /// The first id since the broker's start.
+    pub first_id: MessageId,
+    /// The Hinds whose mirrors send on these connections.
+    pub incoming: OrderedMap<ConnectionId, Arc<str>>,
+    pub contacts: OrderedMap<Arc<str>, Contact>,
+    /// The mirrored queues from which links or redistribution take messages.
+    pub linked: OrderedMap<QueueId, LinkedQueue>,
+    /// Something has changed that the other sites must learn at once.
+    pub has_news: bool,
+    /// An operator's last switch was forced.
+    pub has_forced: bool,
+    /// A split brain has been merged, and the next status tells how far the other broker's ids went.
+    pub has_merged: bool,
 
     /// A message could not be read. The targets may have the only copy.
     pub has_lost_message: bool,
@@ -79,6 +99,14 @@ pub(crate) struct Comparisons {
     pub last: Findings,
     /// The messages that all of them have sent to the target or removed there.
     pub repaired: u64,
+}
+
+impl Comparisons {
+    /// Asks for a comparison, and returns the number that it will have.
+    pub const fn request(&mut self) -> u64 {
+        self.is_wanted = true;
+        self.begun + 1
+    }
 }
 
 /// The differences that one comparison has found.
@@ -141,6 +169,12 @@ pub(crate) struct Source {
     pub lacks_lock: bool,
     /// Clients wait for the target: `sync` is set, and has not timed out.
     pub is_sync: bool,
+    /// Clients have not waited for the events up to this one.
+    pub sync_from: MessageId,
+    /// A forced switch has suspended `sync`, when this was the last id.
+    pub suspended_at: Option<MessageId>,
+    /// Its connection has a lock coordinator.
+    pub has_coordinator: bool,
     /// The latest event that the target has confirmed.
     pub confirmed: MessageId,
     /// No unconfirmed event is older than this, ms since 1970, as far as this run knows.
@@ -261,17 +295,17 @@ impl MirrorWatch {
         }
     }
 
-    /// Whether this broker leaves the message to the source of a mirror.
-    #[inline]
-    pub fn stands_by(&self, message: &Message) -> bool {
-        self.standby.as_ref().is_some_and(|it| it.covers(message))
-    }
-
     /// The mirror that takes this broker's acknowledgements back to a node.
     pub fn back_to(&self, node: &str) -> Option<&Source> {
         self.sources
             .iter()
             .find(|it| it.target.as_deref() == Some(node) && it.settings.acknowledgements)
+    }
+
+    /// The place of that mirror among the sources.
+    pub fn index_back_to(&self, node: &str) -> Option<usize> {
+        let queue = self.back_to(node)?.queue;
+        self.sources.iter().position(|it| it.queue == queue)
     }
 }
 
@@ -324,9 +358,8 @@ impl Store {
     pub(crate) fn expires_at_each_site(&self, origin: &str, cause: &Cause<'_>) -> bool {
         let is_of_hind = origin.is_empty()
             || *origin == *self.node_id
-            || self
-                .mirrors_record()
-                .is_some_and(|it| it.standing(origin).is_some());
+            || self.standing(origin).is_some()
+            || self.is_former_node(origin);
         let mut sources = self.mirrors.sources.iter();
         !is_of_hind
             || cause.via.is_some()
@@ -364,6 +397,13 @@ pub(crate) fn identity_of(message: &Message) -> MirrorId<'_> {
     MirrorId::of(message).unwrap_or(MirrorId {
         origin: "",
         id: message.id.0,
+    })
+}
+
+/// FNV-1a. Both sites must compute the same.
+pub(crate) fn origin_hash(node: &str) -> u64 {
+    node.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
     })
 }
 

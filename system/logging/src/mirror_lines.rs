@@ -7,7 +7,7 @@ use hind_model::site::mirror::queue_name;
 use super::catalogue::mirrors;
 use super::line::Line;
 
-/// The line for an event. `name` is the mirror's connection at its source, and the source's node id at its target.
+/// The line for an event. `name` is the mirror's connection at its source, and otherwise the node id of the other site.
 pub(super) fn line(name: &str, notice: MirrorNotice) -> Line {
     match notice {
         MirrorNotice::Postponed => mirrors::POSTPONED.line(format!(
@@ -18,6 +18,34 @@ pub(super) fn line(name: &str, notice: MirrorNotice) -> Line {
             "The target of mirror {name} has not confirmed within {} ms. The mirror is asynchronous until the target has caught \
              up; check the target and the connection.",
             limit.as_millis()
+        )),
+        MirrorNotice::SyncSuspended => mirrors::SYNC_SUSPENDED.line(format!(
+            "A forced switch has suspended sync for mirror {name}. Confirmed messages are only at this site until the target has caught up."
+        )),
+        MirrorNotice::Returning => mirrors::RETURNING.line(format!(
+            "The other site, node {name}, may have taken over. This broker serves clients, but does not bridge or expire its old messages \
+             until the sites have met. If that site is lost, run `hind site switch --force`."
+        )),
+        MirrorNotice::Behind => mirrors::BEHIND.line(format!(
+            "Node {name} knows a later state of this broker, so this broker has lost data. Its deletions since its start do not count at \
+             that site. Follow the recovery with `hind site status`."
+        )),
+        MirrorNotice::CaughtUp => mirrors::CAUGHT_UP.line(format!("This broker has caught up with node {name}, and acts on its old messages")),
+        MirrorNotice::Adopted(former) => mirrors::ADOPTED.line(format!(
+            "This broker has taken the place of node {former}, and adopts its messages from node {name}"
+        )),
+        MirrorNotice::Switched { term, is_active, is_exclusive } => mirrors::SWITCHED.line(format!(
+            "Site switch with node {name}, term {term}: {}{}",
+            match is_active {
+                Some(true) => "this site is active",
+                Some(false) => "the other site is active",
+                None => "each site acts on its own messages",
+            },
+            if is_exclusive { ", and only the active site delivers" } else { "" }
+        )),
+        MirrorNotice::NotMet => mirrors::NOT_MET.line(format!(
+            "The user of the mirror from node {name} may not exchange the sites' status, so a restore of that node goes unnoticed. Grant the \
+             user `send` in a security setting that names the mirror's address."
         )),
         MirrorNotice::SyncResumed => mirrors::SYNC_RESUMED.line(format!("Mirror {name} has caught up, and is synchronous again")),
         MirrorNotice::Removed { events } => mirrors::REMOVED.line(format!(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The loss of the main site in the middle of a round, the takeover, and the way back.
 
+use hind_model::json::Json;
 use hind_model::management::Resource;
 
 use super::broker_xml::COMPARE_PERIOD;
@@ -41,9 +42,13 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
     let features = world.scenario().features;
     let is_dual = features.has(DualMirror);
     lose_site(world, is_dual && !features.has(LoseSource))?;
+    // A planned switch would wait for the prepared branches.
+    let switches = features.has(TakeOver) && !features.has(Xa) && world.hosts.random.chance(50);
     if features.has(TakeOver) {
         // Users of Artemis move their clients without `takeOverMirrors`.
-        if world.hosts.random.chance(75) {
+        if switches {
+            switch(world, Site::Standby, true)?;
+        } else if world.hosts.random.chance(75) {
             take_over(world)?;
         }
         move_clients(world, Site::Standby);
@@ -55,6 +60,11 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
         restart_site(world, operator)?;
     }
     if is_dual {
+        if switches {
+            world.assign(traffic::QUOTA / 2, traffic::roaming);
+            switch(world, Site::Main, false)?;
+            world.assign(0, |_, _| Duty::Leave);
+        }
         move_clients(world, Site::Main);
         return Ok(());
     }
@@ -113,6 +123,47 @@ fn take_over(world: &mut World) -> Result<(), Violation> {
         world
             .call(node, Resource::broker(), "takeOverMirrors", Vec::new())?
             .map_err(|why| Violation::new("refusal", why))?;
+    }
+    world.oracle.effective |= TakeOver;
+    Ok(())
+}
+
+/// Makes a site the active one, as `hind site switch` does.
+fn switch(world: &mut World, site: Site, is_forced: bool) -> Result<(), Violation> {
+    const TIMEOUT_MS: u64 = 30_000;
+    world.note(format_args!("switches to {site:?}"));
+    let is_exclusive = !is_forced && world.hosts.random.chance(50);
+    let call = |world: &mut World, node, operation, parameters| {
+        world
+            .call(node, Resource::broker(), operation, parameters)?
+            .map_err(|why| Violation::new("refusal", why))
+    };
+    for node in world.scenario().nodes_of(site) {
+        call(
+            world,
+            node,
+            "switchSite",
+            vec![is_forced.into(), is_exclusive.into(), TIMEOUT_MS.into()],
+        )?;
+    }
+    for node in world.scenario().nodes_of(site) {
+        loop {
+            let status = call(world, node, "getSiteStatus", Vec::new())?;
+            let status = Json::parse(status.as_text().unwrap_or_default()).unwrap_or(Json::Null);
+            match status
+                .get("switch")
+                .and_then(|it| it.get("phase")?.as_text())
+            {
+                Some("done") => break,
+                Some("failed") | None => {
+                    return Err(Violation::new(
+                        "switch",
+                        format!("node {node} reports {status}"),
+                    ));
+                }
+                Some(_) => world.run_for(50 * MILLISECOND)?,
+            }
+        }
     }
     world.oracle.effective |= TakeOver;
     Ok(())

@@ -7,6 +7,7 @@ use hind_model::id::{QueueId, SettingId};
 
 use super::kind;
 use super::row::Row;
+use super::sites::{PeerSite, Tombstone};
 use crate::journal::layout::{Reader, Sink};
 
 /// The table that a [`ClusterEntry`] belongs to. The numbers are those in the record; [`Row`] has their content.
@@ -24,15 +25,16 @@ pub enum Table {
     MirrorSpans = 8,
     RouterTargets = 9,
     Stamps = 10,
-    /// Has a record kind of its own, because it needs level 5.
+    /// This table and the later ones have record kinds of their own, because they need level 5.
     PreservedCounts = 11,
-    /// Has a record kind of its own too.
     StandIns = 12,
+    PeerSites = 13,
+    Tombstones = 14,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 13] = [
+    pub(crate) const ALL: [Self; 15] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -46,6 +48,8 @@ impl Table {
         Self::Stamps,
         Self::PreservedCounts,
         Self::StandIns,
+        Self::PeerSites,
+        Self::Tombstones,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -82,25 +86,33 @@ impl ClusterEntry {
         match self.table() {
             Table::PreservedCounts => kind::PRESERVED_COUNT,
             Table::StandIns => kind::STAND_IN,
+            Table::PeerSites => kind::PEER_SITE,
+            Table::Tombstones => kind::TOMBSTONE,
             _ => kind::CLUSTER_ENTRY,
         }
     }
 
     pub(super) fn encode(&self, out: &mut impl Sink) {
         out.u64(self.id.0);
-        if let Row::PreservedCount { pattern, is_on } = &*self.row {
-            out.u8(u8::from(*is_on));
-            out.text(pattern);
-            return;
+        match &*self.row {
+            Row::PreservedCount { pattern, is_on } => {
+                out.u8(u8::from(*is_on));
+                out.text(pattern);
+            }
+            Row::StandIn(queue) => out.u64(queue.0),
+            Row::PeerSite(peer) => peer.encode(out),
+            Row::Tombstone(tombstone) => {
+                out.u64(self.time);
+                tombstone.encode(out);
+            }
+            _ => {
+                let (key, value) = self.texts();
+                out.u8(self.table() as u8);
+                out.u64(self.time);
+                out.text(&key);
+                out.text(&value);
+            }
         }
-        if let Row::StandIn(queue) = *self.row {
-            return out.u64(queue.0);
-        }
-        let (key, value) = self.texts();
-        out.u8(self.table() as u8);
-        out.u64(self.time);
-        out.text(&key);
-        out.text(&value);
     }
 
     pub(super) fn decode(mut from: Reader<'_>) -> Option<Self> {
@@ -117,6 +129,22 @@ impl ClusterEntry {
         let pattern = from.shared_text()?;
         from.end()?;
         Some(Self::new(id, 0, Row::PreservedCount { pattern, is_on }))
+    }
+
+    pub(super) fn decode_peer_site(mut from: Reader<'_>) -> Option<Self> {
+        let (id, peer) = (SettingId(from.u64()?), PeerSite::decode(&mut from)?);
+        from.end()?;
+        Some(Self::new(id, 0, Row::PeerSite(Box::new(peer))))
+    }
+
+    pub(super) fn decode_tombstone(mut from: Reader<'_>) -> Option<Self> {
+        let (id, time, tombstone) = (
+            SettingId(from.u64()?),
+            from.u64()?,
+            Tombstone::decode(&mut from)?,
+        );
+        from.end()?;
+        Some(Self::new(id, time, Row::Tombstone(tombstone)))
     }
 
     pub(super) fn decode_stand_in(mut from: Reader<'_>) -> Option<Self> {

@@ -56,8 +56,10 @@ pub const DRAINED: u8 = 49;
 pub const OWNER: u8 = 50;
 pub const PRESERVED_COUNT: u8 = 51;
 pub const STAND_IN: u8 = 52;
+pub const PEER_SITE: u8 = 53;
+pub const TOMBSTONE: u8 = 54;
 /// The highest kind of this build.
-pub const LAST: u8 = STAND_IN;
+pub const LAST: u8 = TOMBSTONE;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

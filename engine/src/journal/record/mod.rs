@@ -34,6 +34,7 @@ mod prepared;
 mod remote_binding;
 mod row;
 mod setting;
+pub(crate) mod sites;
 #[cfg(test)]
 mod tests;
 
@@ -387,6 +388,8 @@ impl Record {
             kind::MIRRORS => Self::Mirrors(Box::new(MirrorsRecord::decode(from)?)),
             kind::DRAINED => Self::Drained(DrainedRecord::decode(from)?),
             kind::OWNER => Self::Owner(OwnerRecord::decode(from)?),
+            kind::PEER_SITE => Self::ClusterEntry(ClusterEntry::decode_peer_site(from)?),
+            kind::TOMBSTONE => Self::ClusterEntry(ClusterEntry::decode_tombstone(from)?),
             kind::STAND_IN => Self::ClusterEntry(ClusterEntry::decode_stand_in(from)?),
             kind::PRESERVED_COUNT => {
                 Self::ClusterEntry(ClusterEntry::decode_preserved_count(from)?)

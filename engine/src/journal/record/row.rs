@@ -9,6 +9,7 @@ use hind_model::id::{AddressId, ClientSessionId, MessageId, PageId, QueueId};
 use hind_model::json::Json;
 use hind_model::site::mirror::{Action, MirrorId};
 
+use super::sites::{Deleted, PeerSite, Tombstone};
 use super::{PagePlace, Table};
 use crate::additions::Additions;
 use crate::connector_url;
@@ -81,6 +82,8 @@ pub(crate) enum Row {
     },
     /// A queue that holds the messages for a subscription of a forgotten node.
     StandIn(QueueId),
+    PeerSite(Box<PeerSite>),
+    Tombstone(Tombstone),
 }
 
 /// What tells a [`Row`] from all others.
@@ -100,6 +103,8 @@ pub(crate) enum RowKey<'a> {
     Stamps(&'a str),
     PreservedCount(&'a str),
     StandIn(QueueId),
+    PeerSite(&'a str),
+    Tombstone(Deleted, &'a str),
 }
 
 /// The target that takes the messages of a node.
@@ -234,6 +239,8 @@ impl<'a> RowKey<'a> {
             Self::Stamps(_) => Table::Stamps,
             Self::PreservedCount(_) => Table::PreservedCounts,
             Self::StandIn(_) => Table::StandIns,
+            Self::PeerSite(_) => Table::PeerSites,
+            Self::Tombstone(..) => Table::Tombstones,
         }
     }
 
@@ -246,8 +253,10 @@ impl<'a> RowKey<'a> {
             | Self::Connector(text)
             | Self::Bridge(text)
             | Self::Stamps(text)
+            | Self::PeerSite(text)
             | Self::PreservedCount(text) => text.into(),
             Self::StandIn(queue) => queue.to_string().into(),
+            Self::Tombstone(of, name) => format!("{of:?} {name}").into(),
             Self::SessionMove(it, client_id) => {
                 format!("{} {} {client_id}", it.time, it.node).into()
             }
@@ -290,6 +299,8 @@ impl Row {
             Self::Stamps { pattern, .. } => RowKey::Stamps(pattern),
             Self::PreservedCount { pattern, .. } => RowKey::PreservedCount(pattern),
             Self::StandIn(queue) => RowKey::StandIn(*queue),
+            Self::PeerSite(it) => RowKey::PeerSite(&it.node),
+            Self::Tombstone(it) => RowKey::Tombstone(it.of, &it.name),
         }
     }
 
@@ -326,7 +337,8 @@ impl Row {
             Self::MirrorSpan(_, span) => format!("{} {}", span.first, span.last).into(),
             Self::Stamps { additions, .. } => additions.stored().into(),
             Self::PreservedCount { is_on, .. } => is_on.to_string().into(),
-            Self::StandIn(_) => "".into(),
+            Self::StandIn(_) | Self::Tombstone(_) => "".into(),
+            Self::PeerSite(it) => format!("{} {}", it.checkpoint, it.their_checkpoint).into(),
         }
     }
 
@@ -379,7 +391,9 @@ impl Row {
                 additions: Additions::from_stored(value)?,
             },
             // These are not stored as texts.
-            Table::PreservedCounts | Table::StandIns => return None,
+            Table::PreservedCounts | Table::StandIns | Table::PeerSites | Table::Tombstones => {
+                return None;
+            }
         })
     }
 

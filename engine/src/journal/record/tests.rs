@@ -408,6 +408,44 @@ fn all() -> Vec<Record> {
         0,
         Row::StandIn(QueueId(72)),
     )));
+    let former = |node: &str, is_complete| {
+        vec![sites::FormerNode {
+            node: node.into(),
+            last_id: 73,
+            is_complete,
+        }]
+    };
+    let peer = sites::PeerSite {
+        node: "there".into(),
+        checkpoint: 74,
+        their_checkpoint: 75,
+        their_last_id: 76,
+        trusted_from: 77,
+        their_trusted_from: sites::BEHIND,
+        restored_until: 78,
+        term: sites::Term::default().next(sites::ActiveSite::There, true),
+        is_dual: true,
+        is_sync_suspended: true,
+        is_replaced: false,
+        formers: former("lost here", true),
+        their_formers: former("lost there", false),
+    };
+    let tombstone = sites::Tombstone {
+        of: sites::Deleted::Session,
+        name: "device".into(),
+        seen: sites::Seen(vec![sites::SeenOf {
+            origin: 79,
+            received: 80,
+            existing: 81,
+        }]),
+    };
+    records.extend(
+        [
+            (0, Row::PeerSite(peer.into())),
+            (82, Row::Tombstone(tombstone)),
+        ]
+        .map(|(time, row)| Record::ClusterEntry(ClusterEntry::new(SettingId(83), time, row))),
+    );
     records
 }
 

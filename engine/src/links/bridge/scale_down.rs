@@ -145,7 +145,7 @@ impl Bridges {
     /// Starts all bridges that start with the broker.
     pub(crate) fn start_all(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         for source in &mut router.store.mirrors_mut().sources {
-            source.is_sync = source.settings.sync;
+            source.is_sync = source.settings.sync && source.suspended_at.is_none();
         }
         let all = self.iter().filter(|(_, it)| it.target.starts_by_itself());
         for id in Vec::from_iter(all.map(|(id, _)| id)) {

@@ -14,9 +14,11 @@ use hind_model::site::mirror::{Action, MirrorEvent, QueueHint, Traits};
 
 use super::Applied;
 use super::deletion::is_in_use;
-use super::mqtt::is_of_local_session;
+use super::seen::repeat_deletion;
+use super::session::is_of_local_session;
 use crate::bindings::queue_configuration::QueueConfiguration;
 use crate::bindings::{NewQueue, check_new_binding, create_queue, delete_queue, ensure_address};
+use crate::journal::record::sites::Deleted;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
 use crate::store::Store;
@@ -29,7 +31,7 @@ impl Applied<'_> {
     pub(super) fn change_address(
         &mut self,
         from: ConnectionId,
-        action: Action,
+        event: &MirrorEvent<'_>,
         body: &str,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
@@ -44,7 +46,17 @@ impl Applied<'_> {
         {
             return Ok(());
         }
-        match (action, self.router.store.addresses().id(name)) {
+        let store = &mut *self.router.store;
+        let (existing, is_trusted) = (store.addresses().id(name), store.trusts(event));
+        let has_queues = existing
+            .and_then(|id| store.address(id))
+            .is_some_and(|it| !it.queues.is_empty());
+        match (event.action, existing) {
+            (Action::DeleteAddress, _)
+                if !is_trusted || has_queues && event.has(Traits::REPAIRED) => {}
+            (Action::AddAddress, None)
+                if !is_trusted
+                    && repeat_deletion(store, event.via, Deleted::Address, name, turn) => {}
             (Action::DeleteAddress, Some(id))
                 if self.router.store.is_mirrored_address(id)
                     && !has_queue_in_use(self.router.store, id) =>
@@ -97,8 +109,10 @@ impl Applied<'_> {
         let is_own = !is_announced(self.router.store.settings(), &name)
             || !is_announced(self.router.store.settings(), &config.name);
         let existing = self.router.store.queues().named(&config.name);
+        let is_trusted = self.router.store.trusts(event);
         let is_changed = |it: &Queue| {
-            event.has(Traits::CHANGED)
+            is_trusted
+                && event.has(Traits::CHANGED)
                 && !it.is_configured()
                 && self.router.store.is_mirrored(it)
                 && *it.address_name() == name
@@ -110,6 +124,15 @@ impl Applied<'_> {
                 return Ok(());
             }
             Some(_) => return Ok(()),
+            None if !is_trusted
+                && self
+                    .router
+                    .store
+                    .tombstone(Deleted::Queue, &config.name, event.via, turn.now.wall)
+                    .is_some() =>
+            {
+                return Ok(());
+            }
             None => {}
         }
         check_new_binding(self.router.store, &config.name)?;

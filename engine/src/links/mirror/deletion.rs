@@ -1,41 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Applies the deletion of a queue. It may have waited for a long time, so it spares the messages that this broker's clients have
-//! sent and the source had not received.
+//! Applies the deletion of a queue. It takes only the messages that its source has [seen](super::seen), and the others keep the queue.
 
 use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::Message;
-use hind_model::site::mirror::{MirrorEvent, MirrorId, Traits};
+use hind_model::ordered::OrderedSet;
+use hind_model::site::mirror::{MirrorEvent, Traits};
 
 use super::Applied;
-use super::mqtt::is_of_local_session;
 use super::reader::Read;
 use super::removal::{Location, is_held, remove_at};
 use super::scan::{Portion, Scan};
+use super::seen::Observed;
+use super::session::is_of_local_session;
 use crate::bindings::delete_queue;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::commit::Change;
 use crate::store::facts::Subject;
-use crate::store::mirrors::{Announcement, identity_of};
+use crate::store::mirrors::{Announcement, identity_of, origin_hash};
 use crate::store::queue_json::is_auto_delete;
 use crate::turn::Turn;
 
-/// A deletion that takes several turns.
-#[derive(Debug)]
+/// The deletions of one event, which may take several turns.
+#[derive(Debug, Default)]
 pub(super) struct Deletion {
-    scan: Scan,
-    /// The scan has found a newer message, so the queue stays, and a second scan removes the others.
-    is_kept: bool,
+    scan: Option<Scan>,
+    /// The queues in which a scan has found an unseen message. A second scan removes their other messages.
+    kept: OrderedSet<QueueId>,
 }
 
 impl Deletion {
     pub fn is_waiting(&self) -> bool {
-        self.scan.is_waiting()
+        self.scan.as_ref().is_some_and(Scan::is_waiting)
     }
 
     pub fn complete(&mut self, read: Read<'_>) {
-        self.scan.complete(read);
+        self.scan.iter_mut().for_each(|it| it.complete(read));
     }
 }
 
@@ -45,11 +46,11 @@ impl Applied<'_> {
         &mut self,
         from: ConnectionId,
         event: &MirrorEvent<'_>,
-        running: &mut Option<Deletion>,
+        running: &mut Deletion,
         turn: &mut Turn<'_>,
     ) -> bool {
         let store = &mut *self.router.store;
-        let earlier = running.take();
+
         let Some(queue) = event
             .queues
             .first()
@@ -59,7 +60,13 @@ impl Applied<'_> {
             return true;
         };
         let id = queue.id();
-        if is_of_local_session(store, queue) {
+        let observed = Observed::of(store, event);
+        // A deletion from a tombstone is not meant for a later queue of that name, nor for one that a client has found a use for.
+        let is_renewed = event.has(Traits::REPAIRED)
+            && (id.0 > observed.own.existing && !queue.is_created_via(origin_hash(event.via))
+                || queue.is_configured()
+                || !queue.has_no_consumers());
+        if is_renewed || !store.trusts(event) || is_of_local_session(store, queue) {
             return true;
         }
         // The source may have lost these messages in a restore, and so have found its queue unused. A comparison decides.
@@ -72,27 +79,11 @@ impl Applied<'_> {
             return true;
         }
         // Another broker does not tell what it has received. Only an unused queue is known to have been empty there.
-        let received = event
-            .extension
-            .as_ref()
-            .map(|it| it.number)
-            .or(is_auto_delete(store.state(), queue).then_some(0));
-        let may_have_newer = queue.has_unmirrored() || store.message_count(id) > queue.len() as u64;
-        if let Some(received) = received.filter(|_| may_have_newer || earlier.is_some()) {
-            let mut deletion =
-                earlier
-                    .filter(|it| it.scan.queue == id)
-                    .unwrap_or_else(|| Deletion {
-                        scan: Scan::all(id),
-                        is_kept: false,
-                    });
-            if !self.continue_deletion(&mut deletion, received, turn) {
-                *running = Some(deletion);
-                return false;
-            }
-            if deletion.is_kept {
-                announce_again(self.router.store, id);
-                return true;
+        if event.extension.is_some() || is_auto_delete(store.state(), queue) {
+            match self.keeps_queue(id, &observed, running, turn) {
+                None => return false,
+                Some(true) => return true,
+                Some(false) => {}
             }
         }
         delete_queue(
@@ -105,51 +96,65 @@ impl Applied<'_> {
         true
     }
 
-    /// Returns whether the scans have ended.
-    fn continue_deletion(
+    /// Whether a queue has a message that the source has not seen. If so, removes the others. `None`: the scans continue in a later turn.
+    pub(super) fn keeps_queue(
         &mut self,
-        deletion: &mut Deletion,
-        received: u64,
+        queue: QueueId,
+        observed: &Observed,
+        running: &mut Deletion,
         turn: &mut Turn<'_>,
-    ) -> bool {
-        let (store, queue) = (&mut *self.router.store, deletion.scan.queue);
-        let is_newer = |it: &Message| it.id.0 > received && MirrorId::of(it).is_none();
+    ) -> Option<bool> {
+        let store = &mut *self.router.store;
+        let is_durable = store.queue(queue).is_some_and(Queue::is_durable);
+        let is_seen = |it: &Message| observed.includes(it, is_durable && it.durable);
+        let mut scan = match running.scan.take_if(|it| it.queue == queue) {
+            Some(scan) => scan,
+            None if running.kept.contains(&queue) => return Some(true),
+            None if store.message_count(queue) == 0 => return Some(false),
+            None => Scan::all(queue),
+        };
         loop {
-            match deletion.scan.next(store, self.depager, turn) {
-                Portion::End => return true,
-                Portion::Waiting => return false,
-                Portion::Messages(found) if deletion.is_kept => {
+            let is_kept = running.kept.contains(&queue);
+            match scan.next(store, self.depager, turn) {
+                Portion::End => {
+                    if is_kept {
+                        announce_again(store, queue);
+                    }
+                    return Some(is_kept);
+                }
+                Portion::Waiting => break,
+                Portion::Messages(found) if is_kept => {
                     let mut change = Change::new(self.cause, false);
-                    for (message, place) in found.iter().filter(|it| !is_newer(&it.0)) {
-                        let identity = identity_of(message);
-                        if !is_held(store, queue, message.id) {
-                            remove_at(
-                                store,
-                                Location {
-                                    queue,
-                                    message: message.id,
-                                    place: *place,
-                                },
-                                identity,
-                                Fate::Mirrored(Counter::Killed),
-                                &mut change,
-                            );
-                        }
+                    for (message, place) in found
+                        .iter()
+                        .filter(|it| is_seen(&it.0) && !is_held(store, queue, it.0.id))
+                    {
+                        remove_at(
+                            store,
+                            Location {
+                                queue,
+                                message: message.id,
+                                place: *place,
+                            },
+                            identity_of(message),
+                            Fate::Mirrored(Counter::Killed),
+                            &mut change,
+                        );
                     }
                     store.commit(&mut change, turn);
                 }
-                Portion::Messages(found) if found.iter().any(|it| is_newer(&it.0)) => {
-                    *deletion = Deletion {
-                        scan: Scan::up_to(queue, store.last_id()),
-                        is_kept: true,
-                    }
+                Portion::Messages(found) if found.iter().all(|it| is_seen(&it.0)) => {}
+                Portion::Messages(_) => {
+                    running.kept.insert(queue);
+                    scan = Scan::up_to(queue, store.last_id());
                 }
-                Portion::Messages(_) => {}
             }
             if store.is_exhausted() {
-                return false;
+                break;
             }
         }
+        running.scan = Some(scan);
+        None
     }
 }
 

@@ -14,15 +14,16 @@ use super::deletion::Deletion;
 use super::duplicates::remember_event;
 use super::permissions::Grant;
 use super::reader::Read;
+use super::site::standby;
 use super::target::Holders;
-use super::{Applied, Mirrors, log, mqtt};
+use super::{Applied, Mirrors, log};
 use crate::clients::Clients;
 use crate::journal::Level;
 use crate::journal::record::{Row, RowKey};
 use crate::keys::SessionKey;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
-use crate::routing::{Router, standby};
+use crate::routing::Router;
 use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
@@ -36,13 +37,18 @@ pub(super) struct Link {
     /// The store knows its source.
     is_noted: bool,
     comparison: Option<Responder>,
-    deletion: Option<Deletion>,
+    deletion: Deletion,
 }
 
 impl Link {
     pub fn complete(&mut self, read: Read<'_>) {
         self.comparison.iter_mut().for_each(|it| it.complete(read));
-        self.deletion.iter_mut().for_each(|it| it.complete(read));
+        self.deletion.complete(read);
+    }
+
+    pub fn may_meet(&self, store: &mut Store, clients: &mut Clients, from: ConnectionId) -> bool {
+        self.grant
+            .may_meet(store, clients, SessionKey::new(from, self.session))
     }
 
     /// Whether [`Link::advance`] would make progress.
@@ -109,7 +115,7 @@ impl Mirrors {
                 refusal: None,
                 is_noted: false,
                 comparison: None,
-                deletion: None,
+                deletion: Deletion::default(),
             },
         );
         Ok(())
@@ -180,6 +186,11 @@ impl Mirrors {
             .ok_or(Refusal::Unknown("mirror link"))?;
         if !link.is_noted && event.extension.is_some() && turn.storage.allows(Level::FOURTH) {
             link.is_noted = true;
+            to.router
+                .store
+                .mirrors_mut()
+                .incoming
+                .insert(from, event.via.into());
             standby::note_source(
                 &mut to.router,
                 event.via,
@@ -235,15 +246,17 @@ impl Mirrors {
             match event.action {
                 Action::CreateQueue => to.create_queue(event, text, turn)?,
                 Action::DeleteQueue if to.delete_queue(from, event, &mut link.deletion, turn) => {}
-                Action::DeleteQueue => {
-                    if link.deletion.as_ref().is_some_and(Deletion::is_waiting) {
+                Action::Session
+                    if to.apply_session(event, message, &mut link.deletion, turn)? => {}
+                Action::DeleteQueue | Action::Session => {
+                    if link.deletion.is_waiting() {
                         self.await_page(to.router.clients, from);
                     }
                     return Ok(false);
                 }
-                Action::Session => mqtt::apply_session(&mut to.router, to.cause, message, turn)?,
-                action => to.change_address(from, action, text, turn)?,
+                _ => to.change_address(from, event, text, turn)?,
             }
+            link.deletion = Deletion::default();
             to.router.store.write(Some(from), &unit, true, turn);
         }
         to.router.store.wait_for_everything(from, turn);

@@ -17,6 +17,9 @@ mod purge;
 mod reader;
 mod removal;
 mod scan;
+mod seen;
+mod session;
+pub(crate) mod site;
 mod source;
 mod target;
 
@@ -40,12 +43,14 @@ use crate::routing::Router;
 use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::commit::mirror_command::release_events;
+use crate::store::mirrors::acting::Following;
 use crate::store::mirrors::spans::restore_spans;
 use crate::turn::Turn;
 use compare::{Parts, Verified};
 use link::Link;
 use purge::Purge;
 use removal::Removals;
+use site::Meetings;
 use source::Jobs;
 
 pub(crate) use reader::Read;
@@ -65,6 +70,7 @@ pub(crate) struct Mirrors {
     removals: Removals,
     links: OrderedMap<ConnectionId, Link>,
     verified: Verified,
+    meetings: Meetings,
     /// The connections that wait for a page.
     reading: Vec<ConnectionId>,
     /// An acknowledgement has named an unknown queue, which is logged only once.
@@ -87,6 +93,7 @@ fn announce_mqtt(store: &mut Store, turn: &mut Turn<'_>) {
     {
         (0..store.mirrors().sources.len())
             .for_each(|index| mqtt::announce(store, index, &item, &change, turn));
+        mqtt::remember_end(store, &item, &change, turn);
     }
 }
 
@@ -113,7 +120,7 @@ impl Mirrors {
     /// After recovery.
     pub(crate) fn restore(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         restore_spans(store, turn);
-        store.refresh_standby();
+
         self.removals.restore(store);
     }
 
@@ -145,6 +152,24 @@ impl Mirrors {
             }
         }
         self.add_postponed(router.store, router.clients, turn);
+        for source in &mut router.store.mirrors_mut().sources {
+            source.has_coordinator = sites
+                .connections
+                .iter()
+                .any(|it| it.name == source.name && it.lock_coordinator.is_some());
+        }
+        let has_waited = router.store.mirrors().acting.own.is_some();
+        router.store.refresh_standby();
+        if router.store.mirrors_record().is_some() {
+            router.store.mirrors_mut().following = Some(Following::START);
+        }
+        if !has_waited && router.store.mirrors().acting.own.is_some() {
+            router
+                .store
+                .peer_sites()
+                .filter(|it| it.is_dual)
+                .for_each(|it| log(&it.node, MirrorNotice::Returning, turn));
+        }
         for (name, _) in &self.postponed {
             log(name, MirrorNotice::Postponed, turn);
         }
@@ -182,8 +207,28 @@ impl Mirrors {
             .iter()
             .position(|it| *it.name == *name)
         {
+            let former = store.mirrors().sources[index].target.clone();
             self.jobs[index].attached(store, index, connection, target, dialect, turn);
+            self.meetings.attached(store, index, former.as_ref(), turn);
         }
+    }
+
+    /// Takes the status of the other end of a link.
+    pub(crate) fn status_received(
+        &mut self,
+        router: &mut Router<'_>,
+        from: ConnectionId,
+        node: &Arc<str>,
+        status: &[u8],
+        turn: &mut Turn<'_>,
+    ) {
+        let may_meet = router.clients.role(from).is_outgoing()
+            || self
+                .links
+                .get(&from)
+                .is_some_and(|it| it.may_meet(router.store, router.clients, from));
+        self.meetings
+            .received(router, from, node, status, may_meet, turn);
     }
 
     /// Handles the reply of a target to a step of a comparison.
@@ -201,6 +246,8 @@ impl Mirrors {
             .position(|it| it.connection == Some(from))
         {
             self.jobs[index].schedule.replied(store, index, reply, turn);
+            let all = &store.mirrors().sources[index].comparisons;
+            store.mirrors_mut().has_news |= all.ended == all.begun;
         }
     }
 
@@ -209,6 +256,7 @@ impl Mirrors {
         let is_source = store.mirrors().is_on() || !self.postponed.is_empty();
         is_source
             || !self.links.is_empty()
+            || store.mirrors_record().is_some()
             || store.mirrors().has_lost_message
             || !store.mirrors().in_transit.is_empty()
             || self.removals.has_held()
@@ -252,6 +300,7 @@ impl Mirrors {
                     .deadline(source::transit_timeout(store), now.monotonic),
             )
             .chain(source::sync_deadline(store, clients))
+            .chain(self.meetings.deadline(store, now.monotonic))
             .min()
     }
 
@@ -274,6 +323,7 @@ impl Mirrors {
             }
         }
         self.add_postponed(router.store, router.clients, turn);
+        self.meetings.advance(router, turn);
         if self.removals.has_held() {
             self.removals.retry_held(router, turn);
         }
@@ -359,6 +409,8 @@ impl Mirrors {
     /// Forgets a connection.
     pub(crate) fn closed(&mut self, store: &mut Store, connection: ConnectionId) {
         self.links.remove(&connection);
+        store.mirrors_mut().incoming.remove(&connection);
+        self.meetings.closed(store, connection);
         for source in &mut store.mirrors_mut().sources {
             source.connection.take_if(|it| *it == connection);
         }

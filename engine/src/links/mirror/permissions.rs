@@ -15,7 +15,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::site::mirror::{Action, MirrorEvent, QueueHint, Traits, is_mirror_queue};
 
 use super::binding::address_of;
-use super::mqtt::queues_of;
+use super::session::queues_of;
 use crate::bindings::queue_configuration::QueueConfiguration;
 use crate::clients::Clients;
 use crate::clients::session::rule_on;
@@ -58,6 +58,11 @@ impl Grant {
             covers_events: is_named || !is_checked,
             address: Arc::clone(address),
         })
+    }
+
+    /// Whether the user may pause this broker, and decide which site is active.
+    pub fn may_meet(&self, store: &mut Store, clients: &mut Clients, caller: SessionKey) -> bool {
+        self.covers_events || clients.passes(store, caller, |it| it.is_administrator())
     }
 
     /// Whether a comparison may remove messages from a queue.

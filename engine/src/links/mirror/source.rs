@@ -15,6 +15,7 @@ use hind_model::time::Instant;
 use super::backlog::Backlog;
 use super::compare::Schedule;
 use super::log;
+use super::site::switch::resume_sync;
 use crate::bindings::{delete_queue, ensure_own_queue};
 use crate::clients::Clients;
 use crate::journal::record::{MirrorProgress, Record, Row, RowKey, Table};
@@ -81,10 +82,22 @@ impl Jobs {
             .and_then(|it| it.target_of(name))
             .cloned();
         let (index, is_extended) = (store.mirrors().sources.len(), store.has_runs());
+        let peer = target.as_ref().and_then(|it| store.peer_site(it));
+        let (has_addenda, suspended_at) = (
+            peer.is_some(),
+            peer.filter(|it| it.is_sync_suspended && settings.sync)
+                .map(|_| store.last_id()),
+        );
+        let sync_from = settings
+            .sync_timeout()
+            .map_or(MessageId(0), |_| store.last_id());
         let lacks_lock = store.mirrors().unlocked.contains(name);
         store.mirrors_mut().sources.push(Source {
             dialect: Dialect::Artemis,
-            has_addenda: target.is_some() && turn.storage.allows(Level::FIFTH),
+            has_addenda,
+            has_coordinator: false,
+            suspended_at,
+            sync_from,
             lacks_lock,
             name: Arc::clone(name),
             settings: settings.clone(),
@@ -92,7 +105,7 @@ impl Jobs {
             target,
             connection: None,
             backlog,
-            is_sync: settings.sync,
+            is_sync: settings.sync && suspended_at.is_none(),
             confirmed: MessageId(0),
             confirmed_time: turn.now.wall,
             barrier: Position(0),
@@ -157,7 +170,7 @@ impl Jobs {
         }
         let is_hind = dialect > Dialect::Artemis;
         source.dialect = dialect;
-        source.has_addenda = dialect == Dialect::Level5 && turn.storage.allows(Level::FIFTH);
+
         let (name, is_extended) = (
             Arc::clone(&source.name),
             is_hind && turn.storage.allows(Level::FOURTH),
@@ -288,6 +301,10 @@ pub(super) fn review_sync(store: &mut Store, clients: &Clients, turn: &mut Turn<
     let oldest = clients.oldest_mirror_wait();
     for index in 0..store.mirrors().sources.len() {
         let source = &store.mirrors().sources[index];
+        if source.suspended_at.is_some() {
+            resume_sync(store, index, turn);
+            continue;
+        }
         let Some(timeout) = source
             .settings
             .sync_timeout()
@@ -311,6 +328,7 @@ pub(super) fn review_sync(store: &mut Store, clients: &Clients, turn: &mut Turn<
         if let Some(notice) = notice {
             log(&source.name, notice, turn);
             store.mirrors_mut().sources[index].is_sync ^= true;
+            store.mirrors_mut().sources[index].sync_from = store.last_id();
         }
     }
 }

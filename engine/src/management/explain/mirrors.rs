@@ -10,8 +10,10 @@ use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
 use crate::address::registry::Address;
 use crate::clients::replies::Reason;
+use crate::journal::record::Standing;
+use crate::journal::record::sites::PeerSite;
 use crate::links::federation::orphans::is_for_federation;
-use crate::store::mirrors::Source;
+use crate::store::mirrors::{Source, origin_hash};
 
 /// A target that is connected counts as stalled after this many ms without a confirmation.
 const STALLED_AFTER: u64 = 10_000;
@@ -111,8 +113,9 @@ pub(super) fn check_stalled(of: Subject<'_>, report: &mut Report) -> bool {
     true
 }
 
-/// Reports what the last comparisons have found and must not repair, for one queue or for all.
+/// Reports a site that has not caught up, and what the last comparisons have found and must not repair, for one queue or for all.
 pub(super) fn check_differences(of: Scene<'_>, queue: Option<&str>, report: &mut Report) {
+    check_catching_up(of, report);
     for Source {
         name, comparisons, ..
     } in &of.store.mirrors().sources
@@ -164,29 +167,103 @@ pub(super) fn check_other_site(of: Subject<'_>, report: &mut Report) -> bool {
         report.add("federation-orphan", text, format!("Start that site. If it is connected, it has no subscriber for this queue any more; then delete it with `{delete}`."));
         return true;
     }
+    check_pause(of, report) || check_standby(of, report)
+}
+
+/// Reports a queue that delivers nothing because of a switch.
+fn check_pause(of: Subject<'_>, report: &mut Report) -> bool {
+    let is_paused = of.queue.pauses().site;
+    if is_paused && !of.queue.has_no_consumers() {
+        let text = match of
+            .store
+            .mirrors()
+            .contacts
+            .values()
+            .any(|it| it.is_handing_over)
+        {
+            true => {
+                "This site is handing over to the other site of its mirror, and delivers nothing meanwhile."
+            }
+            false => {
+                "The other site of the mirror is active and exclusive, so this site delivers nothing."
+            }
+        };
+        report.add(
+            "mirror-paused",
+            text,
+            "Connect the consumers to the other site, or run `hind site switch` for this one.",
+        );
+        return true;
+    }
+    false
+}
+
+/// Reports a queue whose oldest message this site leaves to the other.
+fn check_standby(of: Subject<'_>, report: &mut Report) -> bool {
+    let (store, id) = (of.store, of.queue.id());
     let oldest = of.queue.entries().next().map(|(_, it)| &it.message);
-    let is_standby = oldest.map_or(
-        of.store.mirrors().standby.is_some() && of.store.is_mirrored(of.queue),
-        |it| of.store.mirrors().stands_by(it),
-    );
-    if !is_standby
-        || of
-            .consumers()
-            .any(|(key, it)| !of.clients.role_of(key.0, it.session).is_link())
-    {
+    let is_standby = store
+        .standby_of(id)
+        .is_some_and(|standby| oldest.map_or(store.is_mirrored(of.queue), |it| standby.covers(it)));
+    if !is_standby || of.consumers().any(|(_, it)| it.standby.is_none()) {
         return false;
     }
-    let text = format!(
-        "This broker is the standby of a mirror, and the queue's consumers are at the other site. It holds {}, which this broker neither expires, bridges nor redistributes.",
-        counted(of.messages, "message")
-    );
-    let command = of.shell.manage("broker", "takeOverMirrors", &[]);
-    report.add(
-        "mirror-standby",
-        text,
-        format!("None while the other site works. If that is lost, take over with `{command}`."),
-    );
+    let messages = counted(of.messages, "message");
+    let hash = origin_hash(of.queue.name());
+    let mut statuses = store
+        .mirrors()
+        .contacts
+        .values()
+        .filter(|it| it.is_connected)
+        .filter_map(|it| it.status.as_ref());
+    if !of.queue.has_no_consumers()
+        && store.peer_sites().next().is_some()
+        && !statuses.any(|it| it.report.linked_queues.binary_search(&hash).is_ok())
+    {
+        let text = format!(
+            "The queue holds {messages}. Its link leaves the oldest to the other site of the mirror, which is not connected or has no link on this queue."
+        );
+        report.add("mirror-left-to-other-site", text, "Start that site and its link, or run `hind site switch` for this site; with `--force` if the other site is lost.");
+    } else {
+        let text = format!(
+            "This broker is the standby of a mirror, and the queue's consumers are at the other site. It holds {messages}, which this broker neither expires nor bridges."
+        );
+        let command = of.shell.manage("broker", "takeOverMirrors", &[]);
+        report.add("mirror-standby", text, format!("None while the other site works. If that is lost, take over with `hind site switch --force` or `{command}`."));
+    }
     true
+}
+
+/// Reports that this site has not caught up with another since its start.
+fn check_catching_up(of: Scene<'_>, report: &mut Report) {
+    let (store, watch) = (of.store, of.store.mirrors());
+    let is_awaited = |peer: &&PeerSite| {
+        peer.is_dual
+            && store.standing(&peer.node) != Some(Standing::TakenOver)
+            && (peer.is_behind()
+                || watch.acting.own.is_some()
+                    && !watch
+                        .contacts
+                        .get(&peer.node)
+                        .is_some_and(|it| it.is_ready(peer)))
+    };
+    let Some(peer) = store.peer_sites().find(is_awaited) else {
+        return;
+    };
+    let state = match watch
+        .contacts
+        .get(&peer.node)
+        .is_some_and(|it| it.is_connected)
+    {
+        false => "is not connected, and may have taken over",
+        true if peer.is_behind() => "has data that this broker has lost",
+        true => "has not sent all that it did in this broker's absence",
+    };
+    let text = format!(
+        "The other site of the mirror, node {}, {state}. This broker serves clients, but does not bridge or expire its old messages until it has caught up.",
+        excerpt(&peer.node)
+    );
+    report.add("mirror-catching-up", text, "Start that site and the mirrors in both directions, and follow with `hind site status`. If that site is lost, run `hind site switch --force`.");
 }
 
 /// Whether a purge or a deletion here would reach another site, or remove what that relies on.

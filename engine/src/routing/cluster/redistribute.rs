@@ -29,6 +29,7 @@ use crate::routing::deploy::Deployment;
 use crate::routing::plan::balance::routing_of;
 use crate::state::State;
 use crate::store::Store;
+use crate::store::mirrors::acting::Taker;
 use crate::turn::Turn;
 
 /// Redistribution to a member pauses while its store-and-forward queue has this many messages or bytes, and continues at half
@@ -163,7 +164,10 @@ impl Cluster {
         };
         let cost: usize = demands.iter().map(Demand::cost).sum();
         store.spend_each(2 + cost);
-        let standby = store.mirrors().standby.clone();
+        let standby = match demands.is_empty() {
+            true => store.standby_of(id).cloned(),
+            false => store.standby_for(Taker::Demand, id),
+        };
         let redistribution = &mut self.redistribution;
         let Some(queue) = store.queue_mut(id) else {
             return redistribution.cancel_delay(id);

@@ -7,14 +7,16 @@ use bytes::Bytes;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
 use hind_model::message::Message;
-use hind_model::site::mirror::{Action, Extension, MirrorEvent, Traits};
+use hind_model::site::mirror::{Action, Addendum, Extension, MirrorEvent, Traits};
 
 use super::placement::Placement;
+use crate::journal::record::sites::Deleted;
 use crate::journal::record::{AddressRecord, MessageRecord, Record, Route};
 use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::facts::Subject;
+use crate::store::mirrors::tombstones::seen_addendum;
 use crate::store::mirrors::{Announcement, highest_received};
 use crate::store::paged::page_for;
 use crate::store::queue_json::to_json;
@@ -63,6 +65,19 @@ pub(super) fn mirror_deletion(
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
+    let deleted = match subject {
+        Subject::Queue(id) => store
+            .queue(id)
+            .filter(|it| store.mirrors().is_on() && it.is_durable() && store.is_mirrored(it))
+            .map(|it| (Deleted::Queue, it.name())),
+        Subject::Address(id) => store
+            .address(id)
+            .filter(|it| !it.record.auto_created && store.mirrors_concern(it))
+            .map(|it| (Deleted::Address, &it.record.name)),
+    };
+    if let Some((of, name)) = deleted {
+        store.add_tombstone(of, Arc::clone(name), unit, turn);
+    }
     for source in 0..store.mirrors().sources.len() {
         if store.mirrors().sources[source].settings.queue_removal {
             stage_binding(
@@ -113,17 +128,13 @@ enum BindingEvent {
     Deleted,
 }
 
-fn stage_binding(
-    store: &mut Store,
-    source: usize,
-    via: Option<&str>,
-    subject: Subject,
-    change: BindingEvent,
-    unit: &mut Unit,
-    turn: &mut Turn<'_>,
-) {
-    let (state, is_created) = (store.state(), change != BindingEvent::Deleted);
-    let (action, address, queue, body) = match subject {
+/// The action, the address, the queue and the body of a command.
+type Description = (Action, Arc<str>, Option<Arc<str>>, String);
+
+/// `None` if mirrors do not concern the subject.
+fn describe(store: &Store, subject: Subject, is_created: bool) -> Option<Description> {
+    let state = store.state();
+    Some(match subject {
         Subject::Address(id)
             if let Some(it) = state.addresses().get(id)
                 && store.is_mirrored_address(id) =>
@@ -158,7 +169,22 @@ fn stage_binding(
                 body,
             )
         }
-        _ => return,
+        _ => return None,
+    })
+}
+
+fn stage_binding(
+    store: &mut Store,
+    source: usize,
+    via: Option<&str>,
+    subject: Subject,
+    change: BindingEvent,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let (state, is_created) = (store.state(), change != BindingEvent::Deleted);
+    let Some((action, address, queue, body)) = describe(store, subject, is_created) else {
+        return;
     };
     let mirror = &store.mirrors().sources[source];
     let is_taken = match is_created {
@@ -166,6 +192,8 @@ fn stage_binding(
         false => mirror.takes(state, &address, via),
     };
     if is_taken {
+        let addendum =
+            (action == Action::DeleteQueue).then(|| seen_addendum(mirror, &store.seen()));
         let is_empty =
             !is_created && matches!(subject, Subject::Queue(id) if store.message_count(id) == 0);
         let extension = mirror.extension(
@@ -182,8 +210,10 @@ fn stage_binding(
             number: received.unwrap_or(0),
             ..it
         });
+
         store.spend(crate::work::BINDING);
         let event = MirrorEvent {
+            addendum: Addendum(addendum.as_deref().unwrap_or_default()),
             id: store.new_id(turn),
             via: via.unwrap_or_default(),
             queues: queue.as_deref().into_iter().collect(),

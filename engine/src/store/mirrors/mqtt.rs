@@ -9,6 +9,9 @@ use hind_model::id::ClientSessionId;
 use crate::journal::record::Record;
 use crate::store::Store;
 
+/// A target keeps a session this many seconds longer than its source, which tells it of the end, or of a return just before.
+pub(crate) const SESSION_GRACE: u32 = 24 * 3_600;
+
 /// A part of MQTT's state, which is mirrored as a whole.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum MqttItem {
@@ -32,6 +35,10 @@ pub(crate) struct MqttChange {
     pub via: Option<Arc<str>>,
     /// See [`ClientSession::connected_at`](crate::mqtt_state::ClientSession::connected_at). It outlasts the session.
     pub connected_at: u64,
+    /// The session has been persistent.
+    pub was_kept: bool,
+    /// Nothing has changed: a comparison offers the item to the target.
+    pub is_offer: bool,
     /// The session's first known owner since the mirrors were last told.
     pub former_owner: Option<Arc<str>>,
 }
@@ -83,6 +90,7 @@ impl Store {
         let (connected_at, owner) = (session.connected_at, self.owner(id.0).cloned());
         let change = self.change_of(MqttItem::Session(Arc::clone(&session.client_id)), via);
         change.connected_at = change.connected_at.max(connected_at);
+        change.was_kept = true;
         change.former_owner = change.former_owner.take().or(owner);
     }
 

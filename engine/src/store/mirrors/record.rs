@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Changes the [`MirrorsRecord`]: the runs of a source's ids, and what a target is to each of its sources.
 
-use hind_model::id::{QueueId, SettingId};
-use std::sync::Arc;
+use hind_model::id::SettingId;
 
 use crate::journal::record::{MirrorsRecord, Record, Runs, Standing};
-use crate::queue::standby::Standby;
 use crate::store::Store;
-
 use crate::turn::Turn;
 
 /// The most runs, and the most sources. A further one replaces the oldest.
@@ -40,13 +37,28 @@ impl Store {
         }
     }
 
+    /// What this broker is to the messages of a source.
+    pub(crate) fn standing(&self, source: &str) -> Option<Standing> {
+        self.mirrors_record()?.standing(source)
+    }
+
+    /// Ends a takeover of a source's messages.
+    pub(crate) fn end_takeover(&mut self, source: &str, turn: &mut Turn<'_>) {
+        if self.standing(source) == Some(Standing::TakenOver) {
+            self.change_mirrors_record(turn, |record| {
+                record
+                    .sources
+                    .iter_mut()
+                    .filter(|it| *it.0 == *source)
+                    .for_each(|it| it.1 = Standing::Standby)
+            });
+        }
+    }
+
     /// Whether this broker and a node mirror to each other.
     pub(crate) fn is_dual_with(&self, node: &str) -> bool {
         let mut mirrors = self.mirrors().sources.iter();
-        mirrors.any(|it| it.target.as_deref() == Some(node))
-            && self
-                .mirrors_record()
-                .is_some_and(|it| it.standing(node).is_some())
+        mirrors.any(|it| it.target.as_deref() == Some(node)) && self.standing(node).is_some()
     }
 
     /// Whether the store keeps its runs.
@@ -80,6 +92,7 @@ impl Store {
     /// After a merge: this broker has all that is left of its peer's ids above `common`, so those are no gap in its runs.
     pub(crate) fn join_runs(&mut self, common: u64, turn: &mut Turn<'_>) {
         self.skip_ids_of_peer(turn);
+        self.mirrors.has_merged = true;
         if self.has_runs() {
             self.change_mirrors_record(turn, |record| {
                 let before = record.runs.partition_point(|it| it.0 <= common);
@@ -104,27 +117,5 @@ impl Store {
                 record.runs.push((next, next));
             });
         }
-    }
-
-    /// The messages that a consumer leaves alone if it is a link. A queue that scales down hands over all.
-    pub(crate) fn standby_for(&self, is_link: bool, queue: QueueId) -> Option<Arc<Standby>> {
-        let standby = self.mirrors.standby.as_ref().filter(|_| is_link)?;
-        self.queue(queue)
-            .is_some_and(|it| self.is_mirrored(it) && !it.is_handed_over())
-            .then(|| Arc::clone(standby))
-    }
-
-    /// Makes [`MirrorWatch::standby`](super::mirrors::MirrorWatch::standby) agree with the record.
-    pub(crate) fn refresh_standby(&mut self) {
-        let sources = self.mirrors_record().map_or(&[][..], |it| &it.sources);
-        let is_standby = sources.iter().any(|it| it.1 == Standing::Standby);
-        let others = sources
-            .iter()
-            .filter(|it| it.1 != Standing::Standby)
-            .map(|it| &it.0);
-        let standby =
-            is_standby.then(|| Arc::new(Standby::except(others.chain([&self.node_id]).cloned())));
-
-        self.mirrors.standby = standby;
     }
 }

@@ -21,9 +21,13 @@ const AHEAD: u64 = 1_024;
 pub(crate) struct Spans(OrderedMap<PageId, Vec<Span>>);
 
 impl Spans {
-    /// Whether the page may hold a mirrored message.
-    pub fn has(&self, page: PageId) -> bool {
-        self.0.contains_key(&page)
+    /// The origins of the mirrored messages that the page may hold.
+    pub fn origins(&self, page: PageId) -> impl Iterator<Item = &str> {
+        self.0
+            .get(&page)
+            .into_iter()
+            .flatten()
+            .map(|it| &*it.origin)
     }
 
     /// Whether the page may hold a message with this mark.

@@ -4,9 +4,9 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::Failure::{LinkLoss, Restart, Restore, ScaleDown, SiteLoss, SiteOutage, SplitBrain};
+use super::Failure::{LinkLoss, Restart, ScaleDown, SiteLoss, SiteOutage, SplitBrain};
 use super::case::Case;
-use super::incident::Incident;
+
 use super::{Event, Finding, Kind, Oracle};
 use crate::simulator::clock;
 use crate::simulator::feature::Feature::*;
@@ -53,19 +53,6 @@ pub(super) fn recognise(
         })
 }
 
-/// Whether a node of a restored site had restarted so often that its lost ids were still ahead of the clock.
-fn has_ids_ahead(oracle: &Oracle, scenario: &Scenario, restore: &Incident) -> bool {
-    /// The time that corresponds to the block of ids which a start skips.
-    const BLOCK: u64 = 512 * clock::MILLISECOND;
-    let mut nodes = scenario.nodes_of(scenario.nodes[restore.node].site);
-    nodes.any(|node| {
-        let lost = oracle.incidents.during(restore.settled, restore.from);
-        let starts =
-            lost.filter(|it| it.node == node && it.is(&[Restart]) && it.until < restore.from);
-        starts.fold(0, |ids, it| it.until.max(ids + BLOCK)) > restore.from
-    })
-}
-
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
@@ -83,73 +70,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "mirror_restored_source_ends_subscription",
-        issue: 88,
-        features: "LoseSource,Resubscribe",
-        seed: 1,
-        checks: &["no_loss", "order"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind == Kind::Session
-                && it
-                    .oracle
-                    .incidents
-                    .during(0, at)
-                    .any(|it| it.is(&[Restore]))
-        }),
-    },
-    KnownFault {
-        name: "mirror_empty_site_ends_sessions",
-        issue: 88,
-        features: "EarlyClients,LoseSource,Mqtt",
-        seed: 6,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind == Kind::Session
-                && it.scenario.has(EarlyClients)
-                && it.has_suffered(&[SiteLoss], at)
-        }),
-    },
-    KnownFault {
-        name: "mirror_restored_spare_revives_queue",
-        issue: 88,
-        features: "DualMirror,WipeTarget,Resubscribe",
-        seed: 4,
-        checks: &["stuck", "leftover", "mirror"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            scenario.has(Resubscribe)
-                && it.violation.what.contains("-device")
-                && oracle.incidents.has_failed(0, &[Restore])
-        }),
-    },
-    KnownFault {
-        name: "mirror_missed_deletion_revives_queue",
-        issue: 88,
-        features: "Cluster,DualMirror,Mqtt,Paging,MirrorFilter",
-        seed: 59,
-        checks: &["stuck", "order"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            scenario.has(DualMirror)
-                && scenario.has(Cluster)
-                && scenario.features.any(&[MirrorFilter, PurgeMirror])
-                && ["without its session", "for Session of"]
-                    .iter()
-                    .any(|words| it.violation.what.contains(words))
-                && oracle.incidents.has(0, Event::Divergence)
-        }),
-    },
-    KnownFault {
-        name: "mirror_failback_strands_messages",
-        issue: 88,
-        features: "DualMirror,TakeOver,QueueFederation",
-        seed: 0,
-        checks: &["stranded", "stuck", "last_value"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            scenario.has(DualMirror)
-                && oracle.incidents.has(0, Event::SiteReturn)
-                && (it.violation.check != "stuck" || it.violation.what.starts_with("federat"))
-        }),
-    },
-    KnownFault {
         name: "mirror_repeats_duplicate_id",
         issue: 88,
         features: "DualMirror,TakeOver,DuplicateIds",
@@ -157,18 +77,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         checks: &["duplicates"],
         signature: Signature::Copy(|it, at| {
             it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
-                && it.has_met(Event::SiteReturn, at)
-        }),
-    },
-    KnownFault {
-        name: "mirror_failback_bridges_again",
-        issue: 88,
-        features: "DualMirror,TakeOver,CoreBridge",
-        seed: 17,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            it.is_linked()
-                && it.has_suffered(&[SiteOutage], at)
                 && it.has_met(Event::SiteReturn, at)
         }),
     },
@@ -214,70 +122,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "mirror_restored_under_slow_clock",
-        issue: 88,
-        features: "DualMirror,LoseSource,ClockStep,Kill",
-        seed: 10,
-        checks: &["mirror", "stuck"],
-        signature: Signature::Run(|oracle, scenario, _| {
-            scenario.features.any(&[ClockStep, SkewedClocks])
-                && oracle.incidents.all.iter().any(|it| {
-                    it.is(&[Restore])
-                        && oracle.incidents.clock_offsets(it.settled, it.from) != (0..=0)
-                })
-        }),
-    },
-    KnownFault {
-        name: "mirror_restored_after_crash_loop",
-        issue: 88,
-        features: "Cluster,DualMirror,PullBridge,Block,AmqpBridge,Move,RemoteFilter,LoseSource,CrashLoop,DiskErrors,Exhaustion,LostFiles",
-        seed: 1_000_002_148,
-        checks: &["mirror", "stuck"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            let mut earlier = oracle.incidents.during(0, it.at);
-            earlier.any(|it| it.is(&[Restore]) && has_ids_ahead(oracle, scenario, it))
-        }),
-    },
-    KnownFault {
-        name: "mirror_failback_strands_session",
-        issue: 88,
-        features: "Cluster,DualMirror,TakeOver,Mqtt",
-        seed: 53,
-        checks: &["stuck", "leftover"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            scenario.has(Cluster)
-                && it.violation.what.contains("-device")
-                && oracle.incidents.has_failed(0, &[SiteOutage])
-        }),
-    },
-    KnownFault {
-        name: "mirror_chain_keeps_orphans",
-        issue: 88,
-        features: "ChainedMirror,DualMirror,LoseSource,NonDurable,Stop",
-        seed: 3,
-        checks: &["mirror", "stuck"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            oracle.incidents.has_failed(0, &[SiteLoss])
-                && scenario
-                    .nodes_of(Site::Chained)
-                    .any(|node| it.violation.what.contains(&format!("node {node}")))
-        }),
-    },
-    KnownFault {
-        name: "mirror_restored_under_slow_clock_removes",
-        issue: 88,
-        features: "SyncMirror,LoseSource,ClockStep,Kill",
-        seed: 0,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.incidents(at).any(|restore| {
-                restore.is(&[Restore])
-                    && it.has_vanished_in(restore)
-                    && it.oracle.incidents.clock_offsets(0, restore.from) != (0..=0)
-            })
-        }),
-    },
-    KnownFault {
         name: "shared_subscription_loses_at_crash",
         issue: 89,
         features: "Cluster,SharedSubscription,Kill,PowerLoss",
@@ -307,6 +151,16 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
                     .incidents
                     .during(0, at)
                     .any(|it| it.is(&[SplitBrain]))
+        }),
+    },
+    KnownFault {
+        name: "split_brain_shared_subscription_misses_messages",
+        issue: 89,
+        features: "Pair,Topic,SharedSubscription,SplitBrain",
+        seed: 1_798_844_506_209_995_465,
+        checks: &["no_loss"],
+        signature: Signature::Copy(|it, _| {
+            it.place.kind == Kind::Shared && it.has_suffered(&[SplitBrain], it.sent.confirmed_at)
         }),
     },
     KnownFault {

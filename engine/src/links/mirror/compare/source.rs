@@ -57,9 +57,17 @@ impl Session {
         send_command(store, self.index, command, turn);
     }
 
-    /// The ids of this broker so far.
+    /// The ids of this broker so far, and those that it has adopted.
     pub fn own_ids(&self, store: &Store) -> Certain {
-        Certain(vec![(self.scope.own, store.runs())])
+        let adopted = store
+            .adopted_origins()
+            .map(|it| (origin_hash(&it.node), vec![(0, it.last_id)]));
+        Certain(
+            [(self.scope.own, store.runs())]
+                .into_iter()
+                .chain(adopted)
+                .collect(),
+        )
     }
 }
 
@@ -388,9 +396,16 @@ impl Comparison {
                 }
                 self.repairs.extend(Repair::of(id, last, &ranges, verdict));
             }
-            Item::Mqtt(item, _) => {
-                mqtt::announce(store, index, &item, &MqttChange::default(), turn)
-            }
+            Item::Mqtt(item, _) => mqtt::announce(
+                store,
+                index,
+                &item,
+                &MqttChange {
+                    is_offer: true,
+                    ..MqttChange::default()
+                },
+                turn,
+            ),
         }
     }
 }

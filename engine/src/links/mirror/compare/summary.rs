@@ -9,6 +9,7 @@ use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::{MirrorId, filter_selects};
 
 use crate::journal::record::Runs;
+pub(super) use crate::store::mirrors::origin_hash;
 
 /// The messages in a range, unless there are too many ranges or the ids are out of order.
 const RANGE_SIZE: u64 = 1_024;
@@ -22,13 +23,6 @@ pub(super) type Key = (u64, u64);
 pub(super) type Bounds = (Key, Key);
 
 pub(super) const ALL: Bounds = ((0, 0), (u64::MAX, u64::MAX));
-
-/// FNV-1a. Both sites must compute the same.
-pub(in crate::links::mirror) fn origin_hash(node: &str) -> u64 {
-    node.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
-    })
-}
 
 /// Whether one of these sorted and separate ranges has the key.
 pub(super) fn is_within(ranges: &[Bounds], key: Key) -> bool {

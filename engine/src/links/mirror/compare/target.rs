@@ -17,10 +17,12 @@ use super::summary::{ALL, Key, Range, Scope, origin_hash, tally};
 use super::{Equality, Parts, Verified};
 use crate::clients::Clients;
 use crate::journal::record::Standing;
+use crate::journal::record::sites::{BEHIND, Deleted};
 use crate::links::mirror::mqtt;
 use crate::links::mirror::reader::Read;
 use crate::links::mirror::removal::forget_early;
 use crate::links::mirror::scan::{Portion, Scan};
+use crate::links::mirror::seen::repeat_deletion;
 use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::commit::mirror_command::definition;
@@ -194,6 +196,7 @@ impl Responder {
             .flat_map(|it| &it.sources)
             .map(|it| &it.0)
             .filter(|it| ***it != *source);
+        let others = others.chain(store.adopted_origins().map(|it| &it.node));
         let excluded = Vec::from_iter(others.chain([store.node_id()]).map(|it| origin_hash(it)));
         let reply = match accepts(store, source) {
             true => Reply::Accepted(excluded.clone()),
@@ -320,7 +323,18 @@ impl Responder {
                     let is_behind = |it: &str| !self.scope.excluded.contains(&origin_hash(it));
                     match forget_early(to.store, &self.source, rows, is_behind, turn) {
                         Some(after) => Work::Forgetting((after, rows.1), reconciliation),
-                        None => reconciled(reconciliation, MessageId(0)),
+                        None => {
+                            let awaited = if to
+                                .store
+                                .peer_site(&self.source)
+                                .is_some_and(|it| it.their_trusted_from == BEHIND)
+                            {
+                                to.store.last_id()
+                            } else {
+                                MessageId(0)
+                            };
+                            reconciled(reconciliation, awaited)
+                        }
                     }
                 }
                 Work::Replying(reply, _) => {
@@ -381,6 +395,19 @@ impl Responder {
                     };
                     return Work::Replying(Reply::Verdicts(verdicts), awaited);
                 };
+                // The source has the deletion before it has the verdict.
+                let absent = match &item {
+                    Item::Queue(name, ..) => to
+                        .store
+                        .queues()
+                        .named(name)
+                        .is_none()
+                        .then_some((Deleted::Queue, name)),
+                    Item::Mqtt(item, _) => mqtt::absent(to.store, item),
+                };
+                if let Some((of, name)) = absent {
+                    repeat_deletion(to.store, &self.source, of, name, turn);
+                }
                 let (verdict, scan) = self.begin_item(to.store, item);
                 verdicts.push(Verdict {
                     item: index,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The stages for the causes that `why` names at mirrors. Each returns a broker with the queue to ask for.
 
+use super::dual::Dual;
 use super::*;
 
 pub(crate) fn sync() -> (Broker, String) {
@@ -52,4 +53,33 @@ pub(crate) fn orphan() -> (Broker, String) {
     upstream.create_queue_on(queue, "news", "MULTICAST");
     upstream.send_many(1, "news", 0..2);
     (upstream, queue.to_owned())
+}
+
+fn dual_with_messages() -> Dual {
+    let mut sites = Dual::new();
+    sites.main.send_many(1, "q", 0..2);
+    sites.run();
+    sites
+}
+
+pub(crate) fn catching_up() -> (Broker, String) {
+    let mut sites = dual_with_messages();
+    sites.restart();
+    (sites.main, "q".to_owned())
+}
+
+pub(crate) fn paused() -> (Broker, String) {
+    let mut sites = dual_with_messages();
+    sites
+        .spare
+        .result("broker", "switchSite", super::disasters::EXCLUSIVE);
+    sites.run();
+    sites.main.open_reader(3, "q");
+    (sites.main, "q".to_owned())
+}
+
+pub(crate) fn left_to_other_site() -> (Broker, String) {
+    let mut sites = dual_with_messages();
+    sites.spare.federate(3, "q");
+    (sites.spare, "q".to_owned())
 }

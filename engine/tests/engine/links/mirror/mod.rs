@@ -2,6 +2,8 @@
 //! Mirrors between nodes. The test takes the place of the two ends of each link.
 
 pub(crate) mod causes;
+mod disasters;
+mod dual;
 mod events;
 mod repair;
 mod standby;
@@ -281,6 +283,10 @@ impl Broker {
 
     /// Makes the mirror's connection, and attaches its link to a Hind.
     fn attach_mirror(&mut self, target: &str) {
+        self.attach_in(target, Dialect::Level4);
+    }
+
+    fn attach_in(&mut self, target: &str, dialect: Dialect) {
         self.result("broker", "startBrokerConnection", r#"["dr"]"#);
         let dial = self.bridge_dial(0);
         self.open_bridge(LINK, &dial);
@@ -288,7 +294,7 @@ impl Broker {
         self.report_to_bridge(LINK, &dial, Report::Established { node_id, is_hind });
         self.ask(
             LINK,
-            Command::Site(SiteCommand::MirrorTarget(target.into(), Dialect::Level4)),
+            Command::Site(SiteCommand::MirrorTarget(target.into(), dialect)),
         );
     }
 

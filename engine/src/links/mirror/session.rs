@@ -1,0 +1,351 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies the state of an MQTT session that a mirror has brought.
+
+use std::sync::Arc;
+
+use hind_model::client_session::SessionExpiry;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ClientSessionId, SubscriptionId};
+use hind_model::message::Message;
+use hind_model::ordered::OrderedSet;
+use hind_model::security::rights::OwnershipPolicy;
+use hind_model::site::mirror::{MirrorEvent, Part, SESSION_OWNERS, Traits};
+
+use super::Applied;
+use super::deletion::Deletion;
+use super::mqtt::SessionState;
+use super::seen::Observed;
+use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::journal::record::sites::{Deleted, PeerSite};
+use crate::journal::record::{Record, SubscriptionRecord};
+use crate::mqtt::attach::set_session_timers;
+use crate::mqtt::unsubscribe::drop_subscription;
+use crate::mqtt_state::sessions::ClientSession;
+use crate::queue::Queue;
+use crate::store::Store;
+use crate::store::causes::Cause;
+use crate::store::mirrors::mqtt::{MqttChange, MqttItem, SESSION_GRACE};
+use crate::turn::{Turn, Unit};
+
+/// The queues that a session's event subscribes to or takes from their owner, the latter with `true`.
+pub(super) fn queues_of(store: &Store, event: &Message) -> Vec<(Arc<str>, bool)> {
+    let Some(state) = event.body.inline().and_then(|it| SessionState::decode(it)) else {
+        return Vec::new();
+    };
+    let mut queues = Vec::from_iter(
+        state
+            .subscriptions
+            .iter()
+            .map(|it| (it.queue.clone(), false)),
+    );
+    let own = store.client_sessions().of_client(&state.client_id);
+    if let Some(own) = own.filter(|it| !is_newer(it, &state) && !is_of_other_user(store, it, event))
+    {
+        let owners = store.owner(own.id.0).zip(owners_in(event)[0]);
+        let stays = state.lifetime.is_some() && owners.is_none_or(|(old, new)| **old == *new);
+        let kept = OrderedSet::from_iter(
+            state
+                .subscriptions
+                .iter()
+                .map(|it| (&it.subscription.filter, &it.queue)),
+        );
+        queues.extend(
+            store
+                .client_sessions()
+                .subscriptions_by_filter(own.id)
+                .map(|it| {
+                    let is_kept =
+                        it.shared || stays && kept.contains(&(&it.subscription.filter, &it.queue));
+                    (it.queue.clone(), !is_kept)
+                }),
+        );
+    }
+    queues
+}
+
+/// The values of [`SESSION_OWNERS`].
+fn owners_in(event: &Message) -> [Option<&str>; 2] {
+    SESSION_OWNERS.map(|it| event.properties.text(it))
+}
+
+/// Whether an event is about a session of the same client id that the owner of `own` has not had. The source has then never
+/// checked that its user may take `own`.
+fn is_of_other_user(store: &Store, own: &ClientSession, event: &Message) -> bool {
+    let (theirs, ours) = (owners_in(event), store.owner(own.id.0));
+    store.ownership() != OwnershipPolicy::None
+        && theirs != [None; 2]
+        && ours.is_some_and(|it| !theirs.contains(&Some(it)))
+}
+
+/// Whether the session's client has been here since it was at the source.
+fn is_newer(own: &ClientSession, offered: &SessionState) -> bool {
+    own.connection.is_some() || !own.kept || own.connected_at > offered.connected_at
+}
+
+/// In a dual mirror, the other half may offer its copy of this one's session. A copy is no newer, and lasts longer.
+fn is_copy_of(
+    store: &Store,
+    cause: Cause<'_>,
+    own: &ClientSession,
+    offered: &SessionState,
+) -> bool {
+    let is_dual = cause.via.is_some_and(|it| store.is_dual_with(it));
+    let lifetime = offered
+        .lifetime
+        .filter(|it| is_dual && offered.connected_at == 0 && it.0 != 0);
+    lifetime.is_some_and(|(left, expiry)| {
+        left < own.left || left == own.left && expiry.0 > own.expiry.0
+    })
+}
+
+impl Applied<'_> {
+    /// Makes a session what it is at the source, unless its client has been here since or it is another user's. If either site has lost
+    /// data, the session gets the subscriptions of both. Returns false if the event must be repeated to continue `deletion`.
+    ///
+    /// # Errors
+    /// The body is malformed, or the sessions have reached their memory limit.
+    pub(super) fn apply_session(
+        &mut self,
+        event: &MirrorEvent<'_>,
+        message: &Message,
+        deletion: &mut Deletion,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let mut state = message
+            .body
+            .inline()
+            .and_then(|it| SessionState::decode(it))
+            .ok_or(Refusal::Unknown("MQTT session of a mirror"))?;
+        let store = &*self.router.store;
+        let (own, peer) = (
+            store.client_sessions().of_client(&state.client_id),
+            store.peer_site(event.via),
+        );
+        if own.is_some_and(|it| is_of_other_user(store, it, message)) {
+            return Ok(true);
+        }
+        // A one-way source never gets back what it has lost.
+        let is_doubtful = !store.trusts(event)
+            || event.has(Traits::REPEATED)
+                && peer.is_some_and(|it| !it.is_dual && it.their_trusted_from > 0);
+        let is_behind = peer.is_some_and(PeerSite::is_behind);
+        if is_doubtful || peer.is_some() && event.has(Traits::REPEATED) {
+            state.subscriptions.retain(|it| {
+                store.queues().named(&it.queue).is_some()
+                    || store
+                        .tombstone(Deleted::Queue, &it.queue, event.via, turn.now.wall)
+                        .is_none()
+            });
+        }
+        let is_outdated = own.is_some_and(|it| {
+            is_newer(it, &state) || !is_behind && is_copy_of(store, self.cause, it, &state)
+        });
+        if let Some(own) = own.map(|it| it.id) {
+            if is_outdated || is_doubtful {
+                // Without a connection, the source has the session only from its old data.
+                if is_behind
+                    || is_doubtful && (state.connected_at > 0 || peer.is_some_and(|it| !it.is_dual))
+                {
+                    self.merge_subscriptions(own, state.subscriptions, turn);
+                }
+                return Ok(true);
+            }
+            let Some(keeps_any) = self.end_subscriptions(own, &state, event, deletion, turn) else {
+                return Ok(false);
+            };
+            let store = &mut *self.router.store;
+            if state.lifetime.is_none() && !keeps_any {
+                store.write(self.cause, &[Record::ClientSessionRemoved(own)], true, turn);
+            } else if state.lifetime.is_none() && store.mirrors().is_on() {
+                // The source gets the session back with its remaining messages.
+                store.mirrors_mut().mqtt.insert(
+                    MqttItem::Session(Arc::clone(&state.client_id)),
+                    MqttChange::default(),
+                );
+            }
+        } else if is_doubtful
+            && state.connected_at == 0
+            && store
+                .tombstone(Deleted::Session, &state.client_id, event.via, turn.now.wall)
+                .is_some()
+        {
+            return Ok(true);
+        }
+        self.put_session(state, owners_in(message)[0], turn)
+            .map(|()| true)
+    }
+
+    /// Ends the subscriptions that the source's state lacks. Returns whether one stays; `None`: a scan continues in a later turn.
+    fn end_subscriptions(
+        &mut self,
+        session: ClientSessionId,
+        state: &SessionState,
+        event: &MirrorEvent<'_>,
+        deletion: &mut Deletion,
+        turn: &mut Turn<'_>,
+    ) -> Option<bool> {
+        let wanted =
+            OrderedSet::from_iter(state.subscriptions.iter().map(|it| &it.subscription.filter));
+        let observed = event
+            .addendum
+            .get(Part::Seen)
+            .map(|_| Observed::of(self.router.store, event));
+        let all = self
+            .router
+            .store
+            .client_sessions()
+            .subscriptions_by_filter(session);
+        let mut keeps_any = false;
+        for ended in Vec::from_iter(
+            all.filter(|it| !wanted.contains(&it.subscription.filter))
+                .cloned(),
+        ) {
+            let store = &mut *self.router.store;
+            let is_shared = ended.shared && store.client_sessions().sharing(&ended.queue) > 1;
+            let stays = match (store.queues().named(&ended.queue), &observed) {
+                // The queue's own tombstone has come first, so a queue that is left is a later one.
+                (Some(_), Some(observed)) if event.has(Traits::REPAIRED) => {
+                    !ended.shared || ended.id.0 > observed.own.existing
+                }
+                (Some(queue), Some(observed)) if !ended.shared => {
+                    let queue = queue.id();
+                    self.keeps_queue(queue, observed, deletion, turn)?
+                }
+                (Some(queue), _)
+                    if !is_shared
+                        && (may_have_own(store, queue)
+                            || observed.is_some() && store.message_count(queue.id()) > 0) =>
+                {
+                    store.write(
+                        self.cause,
+                        &[Record::SubscriptionRemoved(ended.id)],
+                        true,
+                        turn,
+                    );
+                    continue;
+                }
+                _ => false,
+            };
+            keeps_any |= stays;
+            if !stays {
+                drop_subscription(&mut self.router, self.cause, &ended, turn);
+            }
+        }
+        Some(keeps_any)
+    }
+
+    /// Adds the subscriptions that a session lacks. A connected client must connect again to consume from them.
+    fn merge_subscriptions(
+        &mut self,
+        session: ClientSessionId,
+        mut offered: Vec<SubscriptionRecord>,
+        turn: &mut Turn<'_>,
+    ) {
+        let store = &mut *self.router.store;
+        offered.retain(|it| {
+            store
+                .client_sessions()
+                .subscription(session, &it.subscription.filter)
+                .is_none()
+        });
+        let Some(connection) = store
+            .client_sessions()
+            .get(session)
+            .filter(|it| it.kept && !offered.is_empty())
+            .map(|it| it.connection)
+        else {
+            return;
+        };
+        let unit = subscription_records(store, session, offered, turn);
+        store.write(self.cause, &unit, true, turn);
+        if let Some(client) = connection {
+            for event in [
+                Event::Dismissed(
+                    "its session has got subscriptions from the other site of a mirror",
+                ),
+                Event::Stopping,
+            ] {
+                self.router.clients.send_event(store, client, event, turn);
+            }
+        }
+    }
+
+    /// Stores a session as a copy of the source's, unless that has ended.
+    fn put_session(
+        &mut self,
+        state: SessionState,
+        owner: Option<&str>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let store = &mut *self.router.store;
+        let Some((left, expiry)) = state.lifetime else {
+            return Ok(());
+        };
+        let mut record = match store.client_sessions().of_client(&state.client_id) {
+            Some(own) => own.record(),
+            None => {
+                check_session_memory(store)?;
+                ClientSession::new(ClientSessionId(store.new_id(turn)), state.client_id, true)
+                    .record()
+            }
+        };
+        (record.left, record.expiry) = match left {
+            0 => (turn.now.wall.max(1), SessionExpiry::NEVER),
+            left => (left, SessionExpiry(expiry.0.saturating_add(SESSION_GRACE))),
+        };
+        let (session, mut unit) = (record.id, Unit::from_iter([Record::ClientSession(record)]));
+        unit.extend(subscription_records(
+            store,
+            session,
+            state.subscriptions,
+            turn,
+        ));
+        store.set_owner(session.0, owner.map(Arc::from), turn);
+        store.write(self.cause, &unit, true, turn);
+        store
+            .client_sessions_mut()
+            .get_mut(session)
+            .into_iter()
+            .for_each(|it| it.connected_at = 0);
+        set_session_timers(store, session);
+        Ok(())
+    }
+}
+
+/// The records that give a session these subscriptions.
+fn subscription_records(
+    store: &mut Store,
+    session: ClientSessionId,
+    subscriptions: Vec<SubscriptionRecord>,
+    turn: &mut Turn<'_>,
+) -> Unit {
+    let mut unit = Unit::new();
+    for subscription in subscriptions {
+        let before = store
+            .client_sessions()
+            .subscription(session, &subscription.subscription.filter)
+            .cloned();
+        let id = before
+            .as_ref()
+            .map_or_else(|| SubscriptionId(store.new_id(turn)), |it| it.id);
+        let record = SubscriptionRecord {
+            id,
+            session,
+            ..subscription
+        };
+        unit.extend((before.as_ref() != Some(&record)).then_some(Record::Subscription(record)));
+        store.spend(1);
+    }
+    unit
+}
+
+/// Whether a queue may hold a message that a client of this broker has sent.
+fn may_have_own(store: &Store, queue: &Queue) -> bool {
+    store.message_count(queue.id()) > queue.len() as u64 || queue.has_unmirrored()
+}
+
+/// Whether the queue is a subscription of a client that has used this broker since the source last told of its session.
+pub(super) fn is_of_local_session(store: &Store, queue: &Queue) -> bool {
+    let mut subscribers = store.client_sessions().subscribers_of(queue.name());
+    subscribers.any(|it| it.connected_at > 0)
+}

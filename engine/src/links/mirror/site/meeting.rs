@@ -1,0 +1,415 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The exchange with one other site, over one or both links of a mirror.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, QueueId};
+use hind_model::ordered::OrderedMap;
+use hind_model::outgoing::Order;
+use hind_model::site::SiteOrder;
+use hind_model::time::{Instant, Now};
+
+use super::flush::Flush;
+use super::loss::{check_own_data, last_known_id, learn_formers, peer_or_new};
+use super::standby::enter_term;
+use super::switch::HandOver;
+use crate::journal::record::sites::{ActiveSite, BEHIND, PeerSite};
+use crate::links::mirror::log;
+use crate::notice::site::MirrorNotice;
+use crate::queue::Queue;
+use crate::routing::Router;
+use crate::store::Store;
+use crate::store::mirrors::Source;
+use crate::store::mirrors::figures::MirrorFigures;
+use crate::store::mirrors::peers::OwnMessages;
+use crate::store::mirrors::status::{
+    MeetingStage, MirrorsBack, SiteClaim, SiteReport, SiteStatus, SwitchRequest,
+};
+use crate::turn::Turn;
+
+/// The events that a status examines for its figures.
+const SAMPLE: usize = 512;
+
+/// One link of a meeting.
+#[derive(Debug, Default)]
+pub(super) struct StatusLink {
+    stage: MeetingStage,
+    pub heard: Option<Arc<SiteStatus>>,
+    sent: Option<SiteStatus>,
+    /// The mirror's queue, which is suspended until the target knows whether this site is behind.
+    pub suspended: Option<QueueId>,
+}
+
+/// What all meetings share in one review.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Review<'a> {
+    /// Changed figures are sent.
+    pub is_tick: bool,
+    /// The store has changed since the last checkpoint.
+    pub has_traffic: bool,
+    pub linked_queues: &'a [u64],
+}
+
+/// The links to one peer, and the work for it.
+#[derive(Debug, Default)]
+pub(super) struct Meeting {
+    pub links: OrderedMap<ConnectionId, StatusLink>,
+    began: Option<Instant>,
+    /// This site's last id at its latest checkpoint.
+    last_id: u64,
+    /// The peer's claim, and how far this site is from confirming it.
+    claim: (SiteClaim, Flush),
+    /// The comparison in which the peer gives back what this site has lost.
+    recovery: Flush,
+    hand_over: Option<HandOver>,
+}
+
+impl Meeting {
+    /// The peer has more messages to adopt, so its claim is confirmed anew.
+    pub fn withdraw_confirmation(&mut self) {
+        self.claim = Default::default();
+    }
+
+    /// Acts on the peer's status, and sends this site's. Returns whether the meeting waits for something that no status will announce.
+    pub fn review(
+        &mut self,
+        router: &mut Router<'_>,
+        node: &Arc<str>,
+        review: Review<'_>,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let store = &mut *router.store;
+        let mut peer = peer_or_new(store, node);
+        self.began.get_or_insert(turn.now.monotonic);
+        let is_new = self.check_links(store, &mut peer, turn);
+        let heard = self
+            .links
+            .values()
+            .filter_map(|it| it.heard.as_ref())
+            .filter(|it| it.stage > MeetingStage::Greeting);
+        let latest = heard.max_by_key(|it| (it.claim.run, it.serial)).cloned();
+        if is_new || review.has_traffic && latest.is_some() {
+            (peer.checkpoint, self.last_id) = (peer.checkpoint + 1, store.last_id().0);
+            let contact = store.contact_mut(node);
+            if contact.run == 0 {
+                contact.run = peer.checkpoint;
+            }
+        }
+        let contact = store.contact_mut(node);
+        contact.is_connected = latest.is_some();
+        contact.is_handing_over &= latest.is_some();
+        if let Some(status) = &latest {
+            self.follow(store, &mut peer, status, turn);
+        }
+        if is_new || latest.is_some() {
+            store.put_peer_site(&peer, turn);
+        }
+        store.refresh_standby();
+        if let Some(status) = &latest {
+            self.confirm(store, &peer, status);
+        }
+        let status = self.status(store, &peer, review.linked_queues, turn.now);
+        let has_unsent = self.send(router, &status, review.is_tick, turn);
+        let has_events = status
+            .report
+            .mirror
+            .is_some_and(|it| it.is_connected && it.events > 0);
+        latest.is_some()
+            && (has_unsent
+                || has_events
+                || peer.is_behind()
+                || self.claim.1 != Flush::Done
+                || self.hand_over.is_some()
+                || status.request.is_some())
+    }
+
+    /// Advances the stage of each link. Returns whether one has had its first status.
+    fn check_links(&mut self, store: &mut Store, peer: &mut PeerSite, turn: &mut Turn<'_>) -> bool {
+        let mut is_new = false;
+        for (connection, link) in &mut self.links {
+            let Some(status) = &link.heard else { continue };
+            if link.stage == MeetingStage::Greeting {
+                is_new = true;
+                check_own_data(store, peer, status, turn);
+                if store.mirrors().back_to(&peer.node).is_some() {
+                    store.end_takeover(&peer.node, turn);
+                }
+            }
+            link.stage = match status.stage {
+                MeetingStage::Greeting => MeetingStage::Checked,
+                _ => MeetingStage::Informed,
+            };
+            if status.stage == MeetingStage::Informed {
+                store.resume_queues(Vec::from_iter(link.suspended.take()));
+                for source in store
+                    .mirrors_mut()
+                    .sources
+                    .iter_mut()
+                    .filter(|it| it.connection == Some(*connection))
+                {
+                    source.comparisons.is_wanted |=
+                        !std::mem::replace(&mut source.has_addenda, true);
+                }
+            }
+        }
+        is_new
+    }
+
+    /// Updates the peer's record and contact from its latest status.
+    fn follow(
+        &mut self,
+        store: &mut Store,
+        peer: &mut PeerSite,
+        status: &Arc<SiteStatus>,
+        turn: &mut Turn<'_>,
+    ) {
+        let is_dual = status.mirrors_back == MirrorsBack::Yes
+            && store.mirrors().back_to(&peer.node).is_some();
+        let contact = store.contact_mut(&peer.node);
+        let before = contact.status.replace(Arc::clone(status));
+        contact.has_lost_nothing &= before
+            .as_ref()
+            .is_some_and(|it| it.claim.run == status.claim.run);
+        contact.has_lost_nothing |= is_dual
+            && status
+                .report
+                .mirror
+                .as_ref()
+                .is_some_and(|it| it.is_compared && it.differences == 0);
+        if !peer.is_dual && !peer.is_behind() && peer.term.number == 0 {
+            contact.own = OwnMessages::All;
+        }
+        if before.is_none_or(|it| !Arc::ptr_eq(&it, status)) {
+            contact.heard_at = Some(turn.now.monotonic);
+            if store.mirrors().has_merged {
+                store.skip_known_ids(status.report.your_last_id, turn);
+            }
+        }
+        // In a split brain, the other broker of this pair makes checkpoints too.
+        peer.checkpoint = peer.checkpoint.max(status.your_checkpoint);
+        peer.their_checkpoint = peer.their_checkpoint.max(status.checkpoint);
+        peer.their_last_id = peer.their_last_id.max(status.last_id);
+        peer.is_dual = is_dual || peer.is_dual && status.mirrors_back == MirrorsBack::Perhaps;
+        // The peer's deletions while it was behind are undone.
+        if std::mem::replace(&mut peer.their_trusted_from, status.claim.trusted_from)
+            != status.claim.trusted_from
+        {
+            compare_with(store, &peer.node);
+        }
+        learn_formers(store, peer, status, turn);
+        let term = peer
+            .term
+            .later(status.claim.term.reversed(), store.node_id(), &peer.node);
+        enter_term(store, peer, term, turn);
+        HandOver::advance(&mut self.hand_over, status.request, store, peer, turn);
+        if peer.is_behind() {
+            self.catch_up(store, peer, status, turn);
+        }
+        let contact = store.contact_mut(&peer.node);
+        if contact.request.is_some_and(|it| it.1 <= turn.now.monotonic) {
+            contact.timed_out.get_or_insert_with(|| Arc::clone(status));
+        }
+        if peer.term.active == ActiveSite::There {
+            (contact.own, contact.is_excluded) = (OwnMessages::None, peer.term.is_exclusive);
+        } else if contact.is_ready(peer) {
+            if contact.own == OwnMessages::New && peer.is_dual {
+                log(&peer.node, MirrorNotice::CaughtUp, turn);
+            }
+            (contact.own, contact.is_excluded) = (OwnMessages::All, false);
+            contact.has_switched |= contact.request.is_some_and(|it| it.0.term == peer.term);
+            if peer.term.active == ActiveSite::Here && peer.is_dual {
+                store.end_takeover(&peer.node, turn);
+            }
+        }
+    }
+
+    /// Ends the time in which this site is behind, after a comparison in each direction. A one-way source has nothing to wait for.
+    fn catch_up(
+        &mut self,
+        store: &mut Store,
+        peer: &mut PeerSite,
+        status: &SiteStatus,
+        turn: &mut Turn<'_>,
+    ) {
+        if status.mirrors_back != MirrorsBack::No {
+            if !store.contact_mut(&peer.node).is_confirmed(peer) {
+                return self.recovery = Flush::default();
+            }
+            self.recovery.advance(store, &peer.node, |_| false, true);
+            if self.recovery != Flush::Done {
+                return;
+            }
+            peer.formers
+                .iter_mut()
+                .for_each(|it| it.is_complete |= status.has_sent_all);
+            // The peer has ignored this site's creations so far.
+            compare_with(store, &peer.node);
+        }
+        (peer.trusted_from, self.recovery) = (store.new_id(turn), Flush::default());
+    }
+
+    /// Works towards confirming the peer's claim. A peer that is behind is compared first.
+    fn confirm(&mut self, store: &mut Store, peer: &PeerSite, status: &SiteStatus) {
+        if self.claim.0 != status.claim {
+            self.claim = (status.claim, Flush::default());
+        }
+        let is_behind = status.claim.trusted_from == BEHIND;
+        if status.claim.term == peer.term.reversed()
+            && (!is_behind || self.mirrors_back(store, &peer.node) == MirrorsBack::Yes)
+        {
+            self.claim
+                .1
+                .advance(store, &peer.node, Queue::has_covered_in_flight, is_behind);
+        }
+    }
+
+    fn mirrors_back(&self, store: &Store, node: &str) -> MirrorsBack {
+        let watch = store.mirrors();
+        let way = |source: &Source| match source.target.as_deref() {
+            _ if source.lacks_lock || !source.settings.acknowledgements => MirrorsBack::No,
+            Some(target) if target == node => MirrorsBack::Yes,
+            // The link to a lost host can look connected for a while.
+            Some(target)
+                if store.standing(target).is_some()
+                    && watch
+                        .contacts
+                        .get(target)
+                        .map_or(source.connection.is_none(), |it| it.heard_at <= self.began) =>
+            {
+                MirrorsBack::Perhaps
+            }
+            _ => MirrorsBack::No,
+        };
+        watch
+            .sources
+            .iter()
+            .map(way)
+            .max_by_key(|it| *it as u8)
+            .unwrap_or_default()
+    }
+
+    /// This site's status, without its stage and serial.
+    fn status(
+        &self,
+        store: &mut Store,
+        peer: &PeerSite,
+        linked_queues: &[u64],
+        now: Now,
+    ) -> SiteStatus {
+        let contact = store.contact_mut(&peer.node);
+        let (claim, is_ready) = (contact.claim(peer), contact.is_ready(peer));
+        let is_open = |it: &SwitchRequest| {
+            contact.timed_out.is_none()
+                && !peer.is_behind()
+                && (it.term.number > peer.term.number
+                    || it.term == peer.term && !contact.has_switched)
+        };
+        let request = contact.request.map(|it| it.0).filter(is_open);
+        let mirror = store
+            .mirrors()
+            .sources
+            .iter()
+            .find(|it| it.target.as_ref() == Some(&peer.node));
+        let mut runs = store.runs();
+        runs.last_mut().into_iter().for_each(|it| it.1 = u64::MAX);
+        let flush = self.hand_over.as_ref().map(|it| it.flush);
+        let draining = match flush {
+            Some(Flush::Draining(after)) => store.queues().next_after(after),
+            _ => None,
+        };
+        SiteStatus {
+            name: (*store.settings().management.name).into(),
+            checkpoint: peer.checkpoint,
+            last_id: self.last_id,
+            your_checkpoint: peer.their_checkpoint,
+            claim,
+            confirmed: if self.claim.1 == Flush::Done {
+                self.claim.0
+            } else {
+                SiteClaim::default()
+            },
+            mirrors_back: self.mirrors_back(store, &peer.node),
+            is_ready,
+            has_sent_all: mirror.is_some_and(|it| {
+                it.settings.address_filter.is_empty()
+                    && it.settings.queue_creation
+                    && !it.comparisons.last.is_declined
+                    && it.comparisons.last.withheld == 0
+            }),
+            runs,
+            formers: peer.formers.clone(),
+            your_formers: peer.their_formers.clone(),
+            request,
+            has_drained: flush.is_some() && draining.is_none(),
+            draining: draining
+                .filter(|it| it.pauses().site && it.delivering.all.messages > 0)
+                .map(|it| Arc::clone(it.name()))
+                .unwrap_or_default(),
+            report: SiteReport {
+                your_last_id: last_known_id(store, peer),
+                mirror: mirror.map(|it| MirrorFigures::of(store.state(), it, SAMPLE, now.wall)),
+                linked_queues: linked_queues.to_vec(),
+            },
+            ..SiteStatus::default()
+        }
+    }
+
+    /// Sends the status on each link that has had another. Returns whether a changed report waits for the next tick.
+    fn send(
+        &mut self,
+        router: &mut Router<'_>,
+        status: &SiteStatus,
+        is_tick: bool,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let (mut serial, mut has_unsent) = (None, false);
+        for (connection, link) in &mut self.links {
+            let mut status = SiteStatus {
+                stage: link.stage,
+                ..status.clone()
+            };
+            if let Some(sent) = &link.sent {
+                let is_urgent = *sent
+                    != SiteStatus {
+                        serial: sent.serial,
+                        report: sent.report.clone(),
+                        ..status.clone()
+                    };
+                let has_figures = sent.report != status.report;
+                // A greeting is sent once: it restarts the meeting at the target.
+                if link.stage == MeetingStage::Greeting || !(is_urgent || is_tick && has_figures) {
+                    has_unsent |= has_figures && link.stage != MeetingStage::Greeting;
+                    continue;
+                }
+            }
+            status.serial = *serial.get_or_insert_with(|| router.store.new_id(turn));
+            send_status(router, *connection, status.encode(), turn);
+            link.sent = Some(status);
+        }
+        has_unsent
+    }
+}
+
+fn compare_with(store: &mut Store, node: &str) {
+    if let Some(index) = store.mirrors().index_back_to(node) {
+        store.mirrors_mut().sources[index].comparisons.request();
+    }
+}
+
+/// Sends a status once all that it tells is durable.
+pub(super) fn send_status(
+    router: &mut Router<'_>,
+    to: ConnectionId,
+    status: Bytes,
+    turn: &mut Turn<'_>,
+) {
+    router.store.wait_for_everything(to, turn);
+    router.clients.send_event(
+        router.store,
+        to,
+        Event::Outgoing(Box::new(Order::Site(SiteOrder::MirrorStatus(status)))),
+        turn,
+    );
+}

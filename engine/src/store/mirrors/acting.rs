@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Decides which messages this site acts on, and whether it delivers. To act on a message is to expire, replace or bridge it.
+
+use std::sync::Arc;
+
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::message::Message;
+use hind_model::ordered::OrderedSet;
+use hind_model::site::mirror::filter_selects;
+use hind_model::time::Instant;
+
+use super::peers::{Contact, OwnMessages};
+use crate::address::pages::Page;
+use crate::journal::record::Standing;
+use crate::journal::record::sites::ActiveSite;
+use crate::queue::standby::Standby;
+use crate::store::Store;
+
+/// The most queues whose links take the other site's messages on demand.
+pub(crate) const LINKED_MAX: usize = 4_096;
+
+/// What follows from the records and the contacts of all sites.
+#[derive(PartialEq, Eq, Debug, Default)]
+pub(crate) struct Acting {
+    /// The messages of other sites that this site leaves alone.
+    pub foreign: Option<Arc<Standby>>,
+    /// Set if it leaves some of its own alone too: which ones it acts on, and all that it leaves alone.
+    pub own: Option<(OwnMessages, Arc<Standby>)>,
+    /// It delivers nothing from mirrored queues.
+    pub is_paused: bool,
+    /// The address filters of the mirrors to the sites that have caused `own` or `is_paused`.
+    filters: Vec<String>,
+}
+
+/// Why a consumer takes messages.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Taker {
+    Client,
+    /// A bridge of this broker.
+    Bridge,
+    /// Redistribution, a federation or another broker's link, for a consumer elsewhere.
+    Demand,
+}
+
+/// Whether [`Taker::Demand`] may take the other site's messages from a queue. While both sites have such a taker, each would move a copy.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum LinkedQueue {
+    New,
+    /// It may from then on, unless the other site reports a taker first.
+    HeldUntil(Instant),
+    Free,
+}
+
+impl Acting {
+    pub fn own_messages(&self) -> OwnMessages {
+        self.own.as_ref().map_or(OwnMessages::All, |it| it.0)
+    }
+}
+
+impl Store {
+    /// The messages of a queue that this site leaves to another.
+    #[inline]
+    pub(crate) fn standby_of(&self, queue: QueueId) -> Option<&Arc<Standby>> {
+        match &self.mirrors.acting.own {
+            Some((_, standby)) if self.is_at_other_site(queue) => Some(standby),
+            _ => self.mirrors.acting.foreign.as_ref(),
+        }
+    }
+
+    /// Whether this site leaves a message to another.
+    pub(crate) fn stands_by(&self, queue: QueueId, message: &Message) -> bool {
+        self.standby_of(queue).is_some_and(|it| it.covers(message))
+    }
+
+    /// Whether a queue has a copy at a site that limits what this site does.
+    fn is_at_other_site(&self, queue: QueueId) -> bool {
+        self.queue(queue).is_some_and(|queue| {
+            self.is_mirrored(queue)
+                && self
+                    .mirrors
+                    .acting
+                    .filters
+                    .iter()
+                    .any(|it| filter_selects(it, queue.address_name()))
+        })
+    }
+
+    /// Whether expiry leaves a queue's part of a page unread, because the other site's messages there would only fill memory.
+    pub(crate) fn leaves_page_to_other_site(
+        &self,
+        queue: QueueId,
+        id: PageId,
+        page: &Page,
+        wall: u64,
+    ) -> bool {
+        /// By then, in ms, a connected site has removed its expired messages, so the rest are this site's.
+        const OVERDUE: u64 = 60_000;
+        self.standby_of(queue).is_some_and(|standby| {
+            let is_overdue = page.expires.saturating_add(OVERDUE) < wall
+                && self.mirrors.contacts.values().any(|it| it.is_connected);
+            standby.covers_own(page.first)
+                || !is_overdue
+                    && self
+                        .mirrors
+                        .spans
+                        .origins(id)
+                        .any(|it| standby.covers_origin(it))
+        })
+    }
+
+    /// The messages that a taker leaves alone. A queue that scales down hands over all.
+    pub(crate) fn standby_for(&mut self, taker: Taker, queue: QueueId) -> Option<Arc<Standby>> {
+        if taker == Taker::Client
+            || self.mirrors_record().is_none()
+            || !self
+                .queue(queue)
+                .is_some_and(|it| self.is_mirrored(it) && !it.is_handed_over())
+        {
+            return None;
+        }
+        let watch = &mut self.mirrors;
+        if watch.linked.len() < LINKED_MAX && !watch.linked.contains_key(&queue) {
+            watch.linked.insert(queue, LinkedQueue::New);
+            watch.has_news = true;
+        }
+        let is_free =
+            taker == Taker::Demand && watch.linked.get(&queue) == Some(&LinkedQueue::Free);
+        self.standby_of(queue).filter(|_| !is_free).cloned()
+    }
+
+    /// Pauses or resumes a queue according to [`Acting::is_paused`].
+    pub(crate) fn follow_site_pause(&mut self, id: QueueId) {
+        let is_paused = self.mirrors.acting.is_paused && self.is_at_other_site(id);
+        if self
+            .queue(id)
+            .is_some_and(|it| it.pauses().site != is_paused)
+            && let Some(queue) = self.queue_mut(id)
+        {
+            queue.follow_site_pause(is_paused);
+        }
+    }
+
+    /// Makes [`Acting`] agree with the records and the contacts. The queues follow over the next turns.
+    pub(crate) fn refresh_standby(&mut self) {
+        let acting = self.acting();
+        if acting != self.mirrors.acting {
+            self.mirrors.acting = acting;
+            self.mirrors.following = Some(Following::START);
+        }
+    }
+
+    fn acting(&self) -> Acting {
+        let sources = self.mirrors_record().map_or(&[][..], |it| &it.sources);
+        let mut theirs = OrderedSet::from_iter(
+            sources
+                .iter()
+                .filter(|it| it.1 != Standing::Standby)
+                .map(|it| &it.0),
+        );
+        let mut ours = OrderedSet::from_iter([&self.node_id]);
+        let (mut acting, mut own, unknown) =
+            (Acting::default(), OwnMessages::All, Contact::default());
+        let mut has_former = false;
+        for peer in self.peer_sites() {
+            let contact = self.mirrors.contacts.get(&peer.node).unwrap_or(&unknown);
+            let is_taken = self.standing(&peer.node) == Some(Standing::TakenOver);
+            let mirror = self.mirrors.back_to(&peer.node).filter(|_| !is_taken);
+            // Under a lock coordinator, the lock decides which site is in use.
+            let waits = peer.is_dual && mirror.is_some_and(|it| !it.has_coordinator);
+            if is_taken
+                || peer.term.active == ActiveSite::Here
+                    && (contact.is_ready(peer) || !waits && contact.status.is_none())
+            {
+                theirs.extend(
+                    peer.their_formers
+                        .iter()
+                        .map(|it| &it.node)
+                        .chain([&peer.node]),
+                );
+            } else {
+                has_former |= !peer.their_formers.is_empty();
+            }
+            if is_taken || contact.own == OwnMessages::All {
+                ours.extend(peer.formers.iter().map(|it| &it.node));
+            }
+            let Some(mirror) = mirror else { continue };
+            let is_standby = peer.term.active == ActiveSite::There;
+            let limit = if waits || is_standby {
+                contact.own
+            } else {
+                OwnMessages::All
+            };
+            let is_paused = contact.is_handing_over
+                || contact.is_excluded
+                || is_standby && peer.term.is_exclusive;
+            if is_paused || limit < OwnMessages::All {
+                acting
+                    .filters
+                    .push(mirror.settings.address_filter.to_string());
+            }
+            acting.is_paused |= is_paused;
+            own = own.min(limit);
+        }
+        acting.filters.sort();
+        let standby = |origins: &OrderedSet<&Arc<str>>, own_from| {
+            Arc::new(Standby::except(origins.iter().copied().cloned(), own_from))
+        };
+        acting.own = match own {
+            OwnMessages::All => None,
+            OwnMessages::New => Some((own, standby(&theirs, self.mirrors.first_id))),
+            OwnMessages::None => Some((own, standby(&OrderedSet::new(), MessageId(u64::MAX)))),
+        };
+        ours.extend(theirs.iter().copied());
+        acting.foreign = (has_former || sources.iter().any(|it| !ours.contains(&it.0)))
+            .then(|| standby(&ours, MessageId(0)));
+        acting
+    }
+}
+
+/// The last queue or MQTT session to which a new [`Acting`] has been applied.
+#[derive(Debug)]
+pub(crate) enum Following {
+    Queue(QueueId),
+    Session(Option<Arc<str>>),
+}
+
+impl Following {
+    pub const START: Self = Self::Queue(QueueId(0));
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Remembers deletions, so that the other half of a dual mirror cannot undo one that it has lost or missed.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use hind_model::site::mirror::Part;
+
+use super::{Source, highest_received, origin_hash};
+use crate::journal::record::sites::{Deleted, Seen, SeenOf, Tombstone};
+use crate::journal::record::{ClusterEntry, Record, Row, RowKey, Table};
+use crate::store::Store;
+use crate::turn::{Turn, Unit};
+
+/// How long a deletion is remembered, in ms: 30 days.
+const LIFETIME: u64 = 30 * 24 * 3_600_000;
+/// The most tombstones. A further one replaces the oldest.
+const TOMBSTONES_MAX: usize = 100_000;
+
+impl Store {
+    /// What this site has received from its sources so far.
+    pub(crate) fn seen(&self) -> Seen {
+        let sources = self.mirrors_record().into_iter().flat_map(|it| &it.sources);
+        Seen(
+            sources
+                .map(|(node, _)| {
+                    let received = highest_received(&self.state, node).unwrap_or(0);
+                    SeenOf {
+                        origin: origin_hash(node),
+                        received,
+                        existing: self
+                            .peer_site(node)
+                            .map_or(0, |it| it.their_last_id)
+                            .max(received),
+                    }
+                })
+                .collect(),
+        )
+    }
+
+    /// Adds the records that remember a deletion to `unit`, if this broker is half of a dual mirror.
+    pub(crate) fn add_tombstone(
+        &mut self,
+        of: Deleted,
+        name: Arc<str>,
+        unit: &mut Unit,
+        turn: &mut Turn<'_>,
+    ) {
+        if !self.peer_sites().any(|it| it.is_dual) {
+            return;
+        }
+        let all = self.cluster_entries().of(Table::Tombstones);
+        let oldest = all.after(0).take(2);
+        unit.extend(
+            oldest
+                .filter(|it| all.len() >= TOMBSTONES_MAX || is_outdated(it, turn.now.wall))
+                .map(|it| Record::SettingRemoved(it.id)),
+        );
+        let tombstone = Tombstone {
+            of,
+            name,
+            seen: self.seen(),
+        };
+        unit.push(self.row_record(Row::Tombstone(tombstone), turn.now.wall, turn));
+    }
+
+    /// A tombstone with its time, if it counts against a peer. One from before this site last caught up does not: the lost data may have
+    /// renewed what it names.
+    pub(crate) fn tombstone(
+        &self,
+        of: Deleted,
+        name: &str,
+        peer: &str,
+        wall: u64,
+    ) -> Option<(&Tombstone, u64)> {
+        let entry = self.cluster_entries().entry(RowKey::Tombstone(of, name))?;
+        match &*entry.row {
+            Row::Tombstone(it)
+                if entry.id.0 >= self.peer_site(peer)?.trusted_from
+                    && !is_outdated(entry, wall) =>
+            {
+                Some((it, entry.time))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn is_outdated(entry: &ClusterEntry, wall: u64) -> bool {
+    wall.saturating_sub(entry.time) > LIFETIME
+}
+
+/// The addendum of an event that deletes something; empty for a mirror without addenda.
+pub(crate) fn seen_addendum(source: &Source, seen: &Seen) -> BytesMut {
+    let (mut content, mut addendum) = (Vec::new(), BytesMut::new());
+    if source.has_addenda {
+        seen.encode(&mut content);
+        Part::Seen.write(&content, &mut addendum);
+    }
+    addendum
+}
