@@ -56,6 +56,8 @@ pub struct ClientSession {
     /// When its client last connected to this broker, ms since 1970; 0 after a restart, and once a mirror has replaced it. Of two
     /// sites, the one with the later time has the current session.
     pub(crate) connected_at: u64,
+    /// With a mirror: the last id when this broker last changed the session.
+    pub(crate) changed_at: u64,
     /// Its client last connected with a clean start.
     pub(crate) is_clean: bool,
 }
@@ -80,6 +82,7 @@ impl ClientSession {
             ends_at: None,
             claimed_at: 0,
             connected_at: 0,
+            changed_at: 0,
             is_clean: false,
         }
     }

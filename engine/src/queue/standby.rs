@@ -21,6 +21,11 @@ pub(crate) struct Standby {
 }
 
 impl Standby {
+    pub const ALL: Self = Self {
+        others: Vec::new(),
+        own_from: MessageId(u64::MAX),
+    };
+
     pub fn except(origins: impl Iterator<Item = Arc<str>>, own_from: MessageId) -> Self {
         Self {
             others: origins.collect(),

@@ -43,12 +43,14 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
     let is_dual = features.has(DualMirror);
     lose_site(world, is_dual && !features.has(LoseSource))?;
     // A planned switch would wait for the prepared branches.
+    let mut has_taken_over = false;
     let switches = features.has(TakeOver) && !features.has(Xa) && world.hosts.random.chance(50);
     if features.has(TakeOver) {
         // Users of Artemis move their clients without `takeOverMirrors`.
+        has_taken_over = switches || world.hosts.random.chance(75);
         if switches {
             switch(world, Site::Standby, true)?;
-        } else if world.hosts.random.chance(75) {
+        } else if has_taken_over {
             take_over(world)?;
         }
         move_clients(world, Site::Standby);
@@ -72,6 +74,19 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
     faults::switch_off(&mut world.hosts, &main, Crash::Kill);
     world.run_for(RECONNECT_MS * MILLISECOND)?;
     move_clients(world, Site::Standby);
+    // A target that stands by copies the subscriptions of a restored source, so their clients drain them.
+    if !has_taken_over && world.oracle.incidents.has_failed(0, &[Failure::Restore]) {
+        for address in world
+            .hosts
+            .layout
+            .scenario
+            .addresses
+            .iter_mut()
+            .filter(|it| it.has(Resubscribe))
+        {
+            address.is_subscribed = true;
+        }
+    }
     take_over(world)
 }
 

@@ -59,7 +59,7 @@ impl Applied<'_> {
                     && repeat_deletion(store, event.via, Deleted::Address, name, turn) => {}
             (Action::DeleteAddress, Some(id))
                 if self.router.store.is_mirrored_address(id)
-                    && !has_queue_in_use(self.router.store, id) =>
+                    && !has_queue_in_use(self.router.store, id, event) =>
             {
                 self.deletions.delete_address_and_queues(
                     self.router.store,
@@ -253,10 +253,12 @@ impl Applied<'_> {
 }
 
 /// Whether the deletions of an address's queues, which come first, have spared one.
-fn has_queue_in_use(store: &Store, address: AddressId) -> bool {
+fn has_queue_in_use(store: &Store, address: AddressId, event: &MirrorEvent<'_>) -> bool {
     let ids = store.address(address).into_iter().flat_map(|it| &it.queues);
     ids.filter_map(|id| store.queue(*id)).any(|it| {
-        is_in_use(store, it) || is_of_local_session(store, it) || store.message_count(it.id()) > 0
+        is_in_use(store, it)
+            || is_of_local_session(store, it, event)
+            || store.message_count(it.id()) > 0
     })
 }
 

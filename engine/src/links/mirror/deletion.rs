@@ -66,7 +66,7 @@ impl Applied<'_> {
             && (id.0 > observed.own.existing && !queue.is_created_via(origin_hash(event.via))
                 || queue.is_configured()
                 || !queue.has_no_consumers());
-        if is_renewed || !store.trusts(event) || is_of_local_session(store, queue) {
+        if is_renewed || !store.trusts(event) || is_of_local_session(store, queue, event) {
             return true;
         }
         // The source may have lost these messages in a restore, and so have found its queue unused. A comparison decides.

@@ -173,7 +173,7 @@ fn needs(
     match event.action {
         Action::Send => for_missing_queues(store, event),
         Action::Session => {
-            let names = queues_of(store, message)
+            let names = queues_of(store, event, message)
                 .into_iter()
                 .filter(|(_, is_taken)| !(*is_taken && takes_sessions));
             names

@@ -28,8 +28,16 @@ use crate::store::mirrors::mqtt::{MqttChange, MqttItem, SESSION_GRACE};
 use crate::turn::{Turn, Unit};
 
 /// The queues that a session's event subscribes to or takes from their owner, the latter with `true`.
-pub(super) fn queues_of(store: &Store, event: &Message) -> Vec<(Arc<str>, bool)> {
-    let Some(state) = event.body.inline().and_then(|it| SessionState::decode(it)) else {
+pub(super) fn queues_of(
+    store: &Store,
+    event: &MirrorEvent<'_>,
+    message: &Message,
+) -> Vec<(Arc<str>, bool)> {
+    let Some(state) = message
+        .body
+        .inline()
+        .and_then(|it| SessionState::decode(it))
+    else {
         return Vec::new();
     };
     let mut queues = Vec::from_iter(
@@ -39,9 +47,10 @@ pub(super) fn queues_of(store: &Store, event: &Message) -> Vec<(Arc<str>, bool)>
             .map(|it| (it.queue.clone(), false)),
     );
     let own = store.client_sessions().of_client(&state.client_id);
-    if let Some(own) = own.filter(|it| !is_newer(it, &state) && !is_of_other_user(store, it, event))
+    if let Some(own) = own
+        .filter(|it| !is_newer(store, it, &state, event) && !is_of_other_user(store, it, message))
     {
-        let owners = store.owner(own.id.0).zip(owners_in(event)[0]);
+        let owners = store.owner(own.id.0).zip(owners_in(message)[0]);
         let stays = state.lifetime.is_some() && owners.is_none_or(|(old, new)| **old == *new);
         let kept = OrderedSet::from_iter(
             state
@@ -77,9 +86,25 @@ fn is_of_other_user(store: &Store, own: &ClientSession, event: &Message) -> bool
         && ours.is_some_and(|it| !theirs.contains(&Some(it)))
 }
 
-/// Whether the session's client has been here since it was at the source.
-fn is_newer(own: &ClientSession, offered: &SessionState) -> bool {
-    own.connection.is_some() || !own.kept || own.connected_at > offered.connected_at
+/// Whether the session's client has been here since it was at the source. The clocks decide only if the source had not seen this
+/// broker's last change.
+fn is_newer(
+    store: &Store,
+    own: &ClientSession,
+    offered: &SessionState,
+    event: &MirrorEvent<'_>,
+) -> bool {
+    own.connection.is_some()
+        || !own.kept
+        || own.connected_at > offered.connected_at && !has_seen_change(store, own, event)
+}
+
+/// Whether an event follows this broker's last change of a session. An offer may come from a site that has missed the change.
+fn has_seen_change(store: &Store, own: &ClientSession, event: &MirrorEvent<'_>) -> bool {
+    event.addendum.get(Part::Seen).is_some()
+        && !event.has(Traits::REPEATED)
+        && own.connection.is_none()
+        && Observed::of(store, event).own.received > own.changed_at
 }
 
 /// In a dual mirror, the other half may offer its copy of this one's session. A copy is no newer, and lasts longer.
@@ -138,7 +163,8 @@ impl Applied<'_> {
             });
         }
         let is_outdated = own.is_some_and(|it| {
-            is_newer(it, &state) || !is_behind && is_copy_of(store, self.cause, it, &state)
+            is_newer(store, it, &state, event)
+                || !is_behind && is_copy_of(store, self.cause, it, &state)
         });
         if let Some(own) = own.map(|it| it.id) {
             if is_outdated || is_doubtful {
@@ -345,7 +371,7 @@ fn may_have_own(store: &Store, queue: &Queue) -> bool {
 }
 
 /// Whether the queue is a subscription of a client that has used this broker since the source last told of its session.
-pub(super) fn is_of_local_session(store: &Store, queue: &Queue) -> bool {
+pub(super) fn is_of_local_session(store: &Store, queue: &Queue, event: &MirrorEvent<'_>) -> bool {
     let mut subscribers = store.client_sessions().subscribers_of(queue.name());
-    subscribers.any(|it| it.connected_at > 0)
+    subscribers.any(|it| it.connected_at > 0 && !has_seen_change(store, it, event))
 }

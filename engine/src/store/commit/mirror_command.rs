@@ -68,7 +68,7 @@ pub(super) fn mirror_deletion(
     let deleted = match subject {
         Subject::Queue(id) => store
             .queue(id)
-            .filter(|it| store.mirrors().is_on() && it.is_durable() && store.is_mirrored(it))
+            .filter(|it| it.is_durable() && store.is_mirrored(it))
             .map(|it| (Deleted::Queue, it.name())),
         Subject::Address(id) => store
             .address(id)

@@ -123,9 +123,29 @@ impl Store {
             watch.linked.insert(queue, LinkedQueue::New);
             watch.has_news = true;
         }
-        let is_free =
-            taker == Taker::Demand && watch.linked.get(&queue) == Some(&LinkedQueue::Free);
-        self.standby_of(queue).filter(|_| !is_free).cloned()
+        let is_free = watch.linked.get(&queue) == Some(&LinkedQueue::Free);
+        let standby = self
+            .standby_of(queue)
+            .filter(|_| !is_free || taker == Taker::Bridge)?;
+        // After an ordinary restart the sites soon meet, and new messages must not have overtaken the old ones by then.
+        let of = self.queue(queue)?;
+        let first_paged = self
+            .pages()
+            .after(of.address_id(), PageId(0))
+            .next()
+            .map(|(_, it)| it.first);
+        let has_old = of
+            .entries()
+            .next()
+            .map(|it| it.0)
+            .into_iter()
+            .chain(first_paged)
+            .any(|it| standby.covers_own(it));
+        Some(if has_old && !is_free {
+            Arc::new(Standby::ALL)
+        } else {
+            Arc::clone(standby)
+        })
     }
 
     /// Pauses or resumes a queue according to [`Acting::is_paused`].
@@ -208,7 +228,7 @@ impl Store {
         acting.own = match own {
             OwnMessages::All => None,
             OwnMessages::New => Some((own, standby(&theirs, self.mirrors.first_id))),
-            OwnMessages::None => Some((own, standby(&OrderedSet::new(), MessageId(u64::MAX)))),
+            OwnMessages::None => Some((own, Arc::new(Standby::ALL))),
         };
         ours.extend(theirs.iter().copied());
         acting.foreign = (has_former || sources.iter().any(|it| !ours.contains(&it.0)))

@@ -92,6 +92,15 @@ impl Store {
         change.connected_at = change.connected_at.max(connected_at);
         change.was_kept = true;
         change.former_owner = change.former_owner.take().or(owner);
+        let last = self.last_id().0;
+        if let Some(session) = self
+            .state
+            .client_sessions
+            .get_mut(id)
+            .filter(|_| via.is_none())
+        {
+            session.changed_at = last;
+        }
     }
 
     fn change_of(&mut self, item: MqttItem, via: Option<&str>) -> &mut MqttChange {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Remembers deletions, so that the other half of a dual mirror cannot undo one that it has lost or missed.
+//! Remembers deletions, so that a mirror's source cannot undo one that it has lost or missed.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ impl Store {
         )
     }
 
-    /// Adds the records that remember a deletion to `unit`, if this broker is half of a dual mirror.
+    /// Adds the records that remember a deletion to `unit`, if a peer mirrors to this broker.
     pub(crate) fn add_tombstone(
         &mut self,
         of: Deleted,
@@ -46,7 +46,10 @@ impl Store {
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) {
-        if !self.peer_sites().any(|it| it.is_dual) {
+        if !self
+            .peer_sites()
+            .any(|it| it.is_dual || self.standing(&it.node).is_some())
+        {
             return;
         }
         let all = self.cluster_entries().of(Table::Tombstones);

@@ -241,7 +241,7 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         issue: 89,
         features: "Cluster,DuplicateIds",
         seed: 1,
-        checks: &["duplicates"],
+        checks: &["duplicates", "attempts"],
         signature: Signature::Copy(|it, _| {
             it.scenario.has(Cluster) && it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
         }),

@@ -10,6 +10,7 @@ use crate::queue::Queue;
 use crate::routing::Router;
 use crate::store::mirrors::acting::{LINKED_MAX, LinkedQueue};
 use crate::store::mirrors::origin_hash;
+use crate::store::mirrors::peers::OwnMessages;
 
 /// How long a new taker waits for the other site to report one too.
 const FIRST_HOLD: Duration = Duration::from_secs(1);
@@ -39,6 +40,8 @@ pub(super) fn review_demand(router: &mut Router<'_>, now: Instant) -> Vec<u64> {
     } else {
         HOLD
     };
+    let is_catching_up =
+        !statuses.is_empty() && store.mirrors().acting.own_messages() == OwnMessages::New;
     let mut hashes = Vec::new();
     for (id, before) in router.store.mirrors().linked.clone() {
         router.store.spend(1);
@@ -63,7 +66,7 @@ pub(super) fn review_demand(router: &mut Router<'_>, now: Instant) -> Vec<u64> {
         let after = match before {
             _ if is_linked_there => LinkedQueue::HeldUntil(now.after(HOLD)),
             LinkedQueue::New => LinkedQueue::HeldUntil(now.after(first_hold)),
-            LinkedQueue::HeldUntil(end) if end > now => before,
+            LinkedQueue::HeldUntil(end) if end > now || is_catching_up => before,
             LinkedQueue::HeldUntil(_) | LinkedQueue::Free => LinkedQueue::Free,
         };
         router.store.mirrors_mut().linked.insert(id, after);
