@@ -46,7 +46,7 @@ use crate::routing::Router;
 use crate::routing::address_stamps::prepare_will;
 use crate::store::Store;
 use crate::store::commit::removal::{Removal, purge_returned};
-use crate::store::mirrors::mqtt::SESSION_GRACE;
+
 use crate::store::mirrors::peers::OwnMessages;
 use crate::turn::Turn;
 
@@ -574,6 +574,8 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
 
 /// Sets the will and expiry timers of a disconnected session.
 pub(crate) fn set_session_timers(store: &mut Store, id: ClientSessionId) {
+    /// Ten years in ms. The timer is set again when the site has caught up.
+    const POSTPONED: u64 = 3_650 * 86_400_000;
     if let Some(session) = store.client_sessions().get(id) {
         let (will_at, mut ends_at) = times(session);
         // The client may have gone on at the other site of a mirror.
@@ -581,7 +583,7 @@ pub(crate) fn set_session_timers(store: &mut Store, id: ClientSessionId) {
             && session.connected_at == 0
             && store.mirrors().acting.own_messages() == OwnMessages::New
         {
-            ends_at = ends_at.map(|it| it.saturating_add(u64::from(SESSION_GRACE) * 1_000));
+            ends_at = ends_at.map(|it| it.saturating_add(POSTPONED));
         }
         store.client_sessions_mut().set_times(id, will_at, ends_at);
     }

@@ -24,8 +24,11 @@ use crate::mqtt_state::sessions::ClientSession;
 use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::causes::Cause;
-use crate::store::mirrors::mqtt::{MqttChange, MqttItem, SESSION_GRACE};
+use crate::store::mirrors::mqtt::{MqttChange, MqttItem};
 use crate::turn::{Turn, Unit};
+
+/// A target keeps a session this many seconds longer than its source, which tells it of the end, or of a return just before.
+const GRACE: u32 = 24 * 3_600;
 
 /// The queues that a session's event subscribes to or takes from their owner, the latter with `true`.
 pub(super) fn queues_of(
@@ -317,7 +320,7 @@ impl Applied<'_> {
         };
         (record.left, record.expiry) = match left {
             0 => (turn.now.wall.max(1), SessionExpiry::NEVER),
-            left => (left, SessionExpiry(expiry.0.saturating_add(SESSION_GRACE))),
+            left => (left, SessionExpiry(expiry.0.saturating_add(GRACE))),
         };
         let (session, mut unit) = (record.id, Unit::from_iter([Record::ClientSession(record)]));
         unit.extend(subscription_records(

@@ -9,9 +9,6 @@ use hind_model::id::ClientSessionId;
 use crate::journal::record::Record;
 use crate::store::Store;
 
-/// A target keeps a session this many seconds longer than its source, which tells it of the end, or of a return just before.
-pub(crate) const SESSION_GRACE: u32 = 24 * 3_600;
-
 /// A part of MQTT's state, which is mirrored as a whole.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum MqttItem {

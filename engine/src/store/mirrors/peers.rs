@@ -134,6 +134,7 @@ impl Store {
             .and_then(|it| it.runs.first())
             .is_some_and(|it| it.0 == 0);
         self.peer_sites()
+            .filter(|it| !it.is_behind())
             .flat_map(|it| &it.formers)
             .filter(move |it| it.is_complete && is_whole)
     }

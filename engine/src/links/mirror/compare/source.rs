@@ -59,11 +59,20 @@ impl Session {
 
     /// The ids of this broker so far, and those that it has adopted.
     pub fn own_ids(&self, store: &Store) -> Certain {
+        let target = store.mirrors().sources[self.index].target.as_deref();
+        // A site that is behind is certain of nothing, so it also gets back what it has deleted since its start.
+        let runs = match target
+            .and_then(|it| store.peer_site(it))
+            .is_some_and(|it| it.is_behind())
+        {
+            true => vec![(0, 0), (self.serial, self.serial)],
+            false => store.runs(),
+        };
         let adopted = store
             .adopted_origins()
             .map(|it| (origin_hash(&it.node), vec![(0, it.last_id)]));
         Certain(
-            [(self.scope.own, store.runs())]
+            [(self.scope.own, runs)]
                 .into_iter()
                 .chain(adopted)
                 .collect(),

@@ -77,14 +77,19 @@ fn a_restored_site_neither_deletes_nor_revives_a_queue() {
     for name in ["ended", "kept"] {
         sites.main.create_queue_on(name, "news", "MULTICAST");
     }
+    sites.spare.send_many(1, "orders", 0..2);
     sites.run();
     let restore = sites.spare.back_up();
     sites.main.result("broker", "destroyQueue", r#"["ended"]"#);
     sites.run();
     sites.main.restart();
     restore(&mut sites.spare);
+    sites
+        .spare
+        .result("broker", "destroyQueue", r#"["orders"]"#);
     sites.spare.result("broker", "destroyQueue", r#"["kept"]"#);
     sites.connect();
+    assert_eq!(sites.lengths("orders"), [Some(2); 2]);
     assert!(sites.spare.mirror_notices().contains(&MirrorNotice::Behind));
     assert_eq!(
         (sites.lengths("ended"), sites.lengths("kept")),
