@@ -48,6 +48,8 @@ pub struct History {
     pub(crate) open: Option<OpenPage>,
     /// The last name that the search for idle offsets has examined, while that takes several turns.
     pub(crate) examined: Option<Arc<str>>,
+    /// The time of the last message that was deleted, if that was since the start or its record was replayed.
+    pub(crate) deleted_until: Option<u64>,
     /// Its place in [`Histories::largest_first`].
     size_class: u32,
 }
@@ -179,6 +181,11 @@ impl Histories {
     /// The same for the stored offsets.
     pub(crate) fn offsets_weight(&self) -> u64 {
         self.offset_names + 256 * self.offsets.len() as u64
+    }
+
+    /// The stored offset with this id.
+    pub(crate) fn stored(&self, id: HistoryId) -> Option<&StoredOffset> {
+        self.offsets.get(&id)
     }
 
     /// All stored offsets, oldest first.
@@ -364,6 +371,7 @@ impl Histories {
             && let Some((_, page)) = history.pages.pop_first()
         {
             let bytes = pages.get(page).map_or(0, Page::history_bytes);
+            history.deleted_until = pages.of_history(page).map(|it| it.1.last_time);
             history.bytes -= bytes;
             self.bytes -= bytes;
             self.padding -= pages.get(page).map_or(0, Page::history_padding);

@@ -27,7 +27,7 @@ use crate::turn::Turn;
 pub(crate) const CHUNK: u64 = 256 * 1024;
 
 /// A position in a history.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Cursor {
     history: HistoryId,
     /// The offset of the next message to examine.
@@ -41,6 +41,8 @@ pub(crate) struct Cursor {
     read: Option<Read>,
     /// How many messages it has skipped as unreadable, and the offset after the last of them.
     damaged: (u64, u64),
+    /// It also reads the messages that are not durable yet.
+    reads_all: bool,
 }
 
 /// A read of a page's file.
@@ -107,10 +109,16 @@ impl Cursor {
             next: next.min(end),
             // As with an offset, a time in the future is the end.
             not_before: not_before.min(wall.max(history.bounds().time + 1)),
-            resume: None,
-            at_least: 0,
-            read: None,
-            damaged: (0, 0),
+            ..Self::default()
+        }
+    }
+
+    /// A cursor that also reads the messages which are not durable yet. A mirror's events wait for those anyway.
+    pub fn of_mirror(history: HistoryId) -> Self {
+        Self {
+            history,
+            reads_all: true,
+            ..Self::default()
         }
     }
 
@@ -194,7 +202,11 @@ impl Cursor {
         let Some(history) = store.histories().get(self.history) else {
             return HistoryRead::End;
         };
-        let (first, end) = (history.bounds().first, wanted.end.min(history.end()));
+        let end = match self.reads_all {
+            true => history.bounds().next,
+            false => history.end(),
+        };
+        let (first, end) = (history.bounds().first, wanted.end.min(end));
         if self.next >= end {
             return HistoryRead::End;
         }

@@ -13,6 +13,7 @@ use crate::journal::record::{HistoryId, HistoryRecord, OffsetOwner, Record, Stor
 use crate::paging::history::WEIGHT_MAX;
 use crate::queue::Queue;
 use crate::store::Store;
+use crate::store::mirrors::offsets::OffsetChange;
 use crate::turn::Turn;
 
 /// The most stored offsets of one user, beside those of MQTT sessions.
@@ -63,6 +64,13 @@ pub(crate) fn store_offset(
         |it| (it.not_before, it.idle_since) = (cursor.not_before(), 0),
         turn,
     );
+    if known.is_some() {
+        store.note_offset(
+            (stored.history, Arc::clone(&stored.name)),
+            OffsetChange::Revised,
+            None,
+        );
+    }
     Ok(stored)
 }
 
@@ -134,14 +142,22 @@ pub(super) fn expire_offsets(
         let is_used = reader_of(store, offset).is_some()
             || owner.is_of_session && store.client_sessions().of_client(&name).is_some();
         match owner.idle_since {
-            _ if is_used => change_owner(store, None, offset, |it| it.idle_since = 0, turn),
+            _ if is_used => {
+                change_owner(store, None, offset, |it| it.idle_since = 0, turn);
+                // The name has no consumer at a mirror's target, and would expire there.
+                store.note_offset((id, name), OffsetChange::Advanced, None);
+            }
             0 => change_owner(store, None, offset, |it| it.idle_since = wall, turn),
-            since if since.saturating_add(max_idle) <= wall => store.write(
-                None,
-                &[Record::History(HistoryRecord::Removed(offset))],
-                false,
-                turn,
-            ),
+            since if since.saturating_add(max_idle) <= wall => {
+                store.write(
+                    None,
+                    &[Record::History(HistoryRecord::Removed(offset))],
+                    false,
+                    turn,
+                );
+                // Each site expires its own, because the name may be in use at a site that is out of reach.
+                store.mirrors_mut().offsets.remove(&(id, name));
+            }
             _ => {}
         }
         store.spend(2);

@@ -158,6 +158,16 @@ pub(crate) fn begin_after_move(
     Some(())
 }
 
+/// Whether the session whose client id is the name of a stored offset has a subscription that reads at it.
+pub(crate) fn is_subscribed(state: &State, stored: &StoredOffset) -> bool {
+    let sessions = state.client_sessions();
+    sessions.of_client(&stored.name).is_some_and(|session| {
+        sessions
+            .subscriptions_by_filter(session.id)
+            .any(|it| offset_of(state, it) == Some(stored))
+    })
+}
+
 fn offset_of<'a>(state: &'a State, record: &SubscriptionRecord) -> Option<&'a StoredOffset> {
     let (address, options) = state.stream_in(&record.queue)?;
     let name = StreamOptions::parse(options).ok()?.consumer?;

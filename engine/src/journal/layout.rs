@@ -107,6 +107,12 @@ impl<'a> Reader<'a> {
         Some(u64::from_le_bytes(self.array()?))
     }
 
+    /// Eight bytes for each.
+    pub(crate) fn u64s<const N: usize>(&mut self) -> Option<[u64; N]> {
+        let (words, _) = self.take(8 * N)?.as_chunks();
+        Some(std::array::from_fn(|at| u64::from_le_bytes(words[at])))
+    }
+
     /// Sixteen bytes.
     pub fn id(&mut self) -> Option<[u8; 16]> {
         self.array()

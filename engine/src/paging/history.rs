@@ -121,10 +121,22 @@ impl PageStore {
             HistoryLink::Off => return None,
             HistoryLink::Unknown => self.link_history(store, address, turn)?,
         };
-        let (wall, open) = (turn.now.wall, store.histories().get(id)?.open);
+        self.place_in(store, id, turn.now.wall, turn)
+    }
+
+    /// Assigns the next offset of a history to a message of the time `wall`. The caller must commit the entry.
+    #[inline]
+    pub(crate) fn place_in(
+        &mut self,
+        store: &mut Store,
+        id: HistoryId,
+        wall: u64,
+        turn: &mut Turn<'_>,
+    ) -> Option<Box<HistoryPlace>> {
+        let open = store.histories().get(id)?.open;
         let page = match open.filter(|it| takes(store, it, wall)) {
             Some(open) => open.id,
-            None => self.open_history_page(store, id, address, turn)?,
+            None => self.open_history_page(store, id, wall, turn)?,
         };
         let (at, page) = store.reserve_in_history((id, page), wall);
         if !std::mem::replace(&mut page.has_new_entries, true) {
@@ -194,11 +206,11 @@ impl PageStore {
         &mut self,
         store: &mut Store,
         history: HistoryId,
-        address: AddressId,
+        wall: u64,
         turn: &mut Turn<'_>,
     ) -> Option<PageId> {
-        let address = store.address(address)?;
-        let settings = history_settings(store.settings(), &address.record.name);
+        let address = &store.histories().get(history)?.bounds().address;
+        let settings = history_settings(store.settings(), address);
         let retention = store.settings().address_settings.retention();
         let limits = [
             settings.max_bytes,
@@ -207,10 +219,7 @@ impl PageStore {
         let parts = limits.into_iter().flatten().map(|it| it / PAGES_PER_LIMIT);
         let age = settings.max_age.map(|it| it.as_millis().try_into());
         let span = age.map_or(u64::MAX, |it| it.unwrap_or(u64::MAX) / PAGES_PER_LIMIT);
-        let (bytes_max, wall) = (
-            parts.fold(address.settings.page_size_bytes, u64::min),
-            turn.now.wall,
-        );
+        let bytes_max = parts.fold(store.settings_for(address).page_size_bytes, u64::min);
         let open_since = |id, time: u64| OpenPage {
             id,
             bytes_max,

@@ -5,9 +5,13 @@
 //! written unpaged, so that it is atomic with its cause where the pages are out of reach.
 
 pub(crate) mod acting;
+mod consumed;
+pub(crate) mod copy;
 pub(crate) mod figures;
+pub(crate) mod history;
 pub(crate) mod moves;
 pub(crate) mod mqtt;
+pub(crate) mod offsets;
 pub(crate) mod peers;
 pub(crate) mod record;
 pub(crate) mod spans;
@@ -31,6 +35,7 @@ use super::own_address::is_announced;
 use crate::address::registry::Address;
 use crate::fate::Fate;
 use crate::journal::Position;
+use crate::journal::record::{HistoryId, IdBits, IdBlock};
 use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
 use crate::store::state::State;
@@ -51,6 +56,11 @@ pub(crate) struct MirrorWatch {
     /// New addresses and queues. They are announced later in the turn, when it is known whether they are temporary.
     pub created: VecDeque<Announcement>,
     pub mqtt: OrderedMap<MqttItem, MqttChange>,
+    pub offsets: offsets::OffsetChanges,
+    /// The histories that a source has refilled. The mirrors have got no events for that.
+    pub refilled: OrderedSet<HistoryId>,
+    /// The [consumed] messages of the change that is being committed.
+    pub(super) consumed: OrderedMap<IdBlock, IdBits>,
     pub in_transit: InTransit,
     pub moves: Moves,
     pub acting: Acting,
@@ -122,7 +132,7 @@ pub(crate) struct Findings {
     pub unknown: u64,
     /// The target has taken over, or its store may not have format level 4.
     pub is_declined: bool,
-    /// The first queues that differ.
+    /// The first queues and histories that differ.
     pub queues: Vec<Arc<str>>,
 }
 
@@ -400,7 +410,7 @@ pub(crate) fn identity_of(message: &Message) -> MirrorId<'_> {
     })
 }
 
-/// FNV-1a. Both sites must compute the same.
+/// FNV-1a of a node id or a name. It is stored, and both sites must compute the same.
 pub(crate) fn origin_hash(node: &str) -> u64 {
     node.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)

@@ -16,11 +16,8 @@ use crate::simulator::feature::Features;
 
 /// Empties all queues, and reads all histories.
 pub fn drain(world: &mut World) -> Result<(), Violation> {
-    // Stored offsets are neither mirrored nor merged.
-    if world.oracle.incidents.has_failed(
-        0,
-        &[Failure::SiteOutage, Failure::SiteLoss, Failure::SplitBrain],
-    ) {
+    // Stored offsets are not merged.
+    if world.oracle.incidents.has_failed(0, &[Failure::SplitBrain]) {
         world
             .consumers
             .iter_mut()

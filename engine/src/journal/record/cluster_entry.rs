@@ -30,11 +30,15 @@ pub enum Table {
     StandIns = 12,
     PeerSites = 13,
     Tombstones = 14,
+    /// These three share a record kind, which does not store these numbers.
+    MirrorConsumed = 15,
+    MirrorAlignments = 16,
+    OffsetRevisions = 17,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 18] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -50,6 +54,9 @@ impl Table {
         Self::StandIns,
         Self::PeerSites,
         Self::Tombstones,
+        Self::MirrorConsumed,
+        Self::MirrorAlignments,
+        Self::OffsetRevisions,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -88,6 +95,9 @@ impl ClusterEntry {
             Table::StandIns => kind::STAND_IN,
             Table::PeerSites => kind::PEER_SITE,
             Table::Tombstones => kind::TOMBSTONE,
+            Table::MirrorConsumed | Table::MirrorAlignments | Table::OffsetRevisions => {
+                kind::MIRROR_COPY
+            }
             _ => kind::CLUSTER_ENTRY,
         }
     }
@@ -99,6 +109,7 @@ impl ClusterEntry {
                 out.u8(u8::from(*is_on));
                 out.text(pattern);
             }
+            Row::MirrorCopy(row) => row.encode(out),
             Row::StandIn(queue) => out.u64(queue.0),
             Row::PeerSite(peer) => peer.encode(out),
             Row::Tombstone(tombstone) => {

@@ -58,8 +58,9 @@ pub const PRESERVED_COUNT: u8 = 51;
 pub const STAND_IN: u8 = 52;
 pub const PEER_SITE: u8 = 53;
 pub const TOMBSTONE: u8 = 54;
+pub const MIRROR_COPY: u8 = 55;
 /// The highest kind of this build.
-pub const LAST: u8 = TOMBSTONE;
+pub const LAST: u8 = MIRROR_COPY;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

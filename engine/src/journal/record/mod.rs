@@ -25,6 +25,7 @@ pub(crate) mod kind;
 pub(crate) mod level_2;
 pub(crate) mod merged;
 mod message;
+mod mirror_copy;
 mod mirrors;
 mod note;
 mod owner;
@@ -56,6 +57,7 @@ pub use key::Key;
 pub use merged::MergedRecord;
 pub(crate) use message::Neighbours;
 pub use message::{LastAddress, MessageRecord, Route};
+pub(crate) use mirror_copy::{Alignment, CopyKey, CopyRow, IdBits, IdBlock, Revision, Stretch};
 #[doc(hidden)]
 pub use mirrors::MirrorsRecord;
 pub(crate) use mirrors::{Runs, Standing, decode_runs, encode_runs};
@@ -390,6 +392,7 @@ impl Record {
             kind::OWNER => Self::Owner(OwnerRecord::decode(from)?),
             kind::PEER_SITE => Self::ClusterEntry(ClusterEntry::decode_peer_site(from)?),
             kind::TOMBSTONE => Self::ClusterEntry(ClusterEntry::decode_tombstone(from)?),
+            kind::MIRROR_COPY => Self::ClusterEntry(CopyRow::decode_entry(from)?),
             kind::STAND_IN => Self::ClusterEntry(ClusterEntry::decode_stand_in(from)?),
             kind::PRESERVED_COUNT => {
                 Self::ClusterEntry(ClusterEntry::decode_preserved_count(from)?)

@@ -10,7 +10,7 @@ use hind_model::json::Json;
 use hind_model::site::mirror::{Action, MirrorId};
 
 use super::sites::{Deleted, PeerSite, Tombstone};
-use super::{PagePlace, Table};
+use super::{CopyKey, CopyRow, PagePlace, Table};
 use crate::additions::Additions;
 use crate::connector_url;
 
@@ -64,6 +64,7 @@ pub(crate) enum Row {
     MirrorTarget,
     MirrorAcknowledgement(PendingAcknowledgement),
     MirrorSpan(PageId, Span),
+    MirrorCopy(CopyRow),
     /// An entry of a connection router's persisted cache.
     RouterTarget {
         router: Arc<str>,
@@ -99,6 +100,7 @@ pub(crate) enum RowKey<'a> {
     MirrorTarget,
     MirrorAcknowledgement(QueueId, MirrorId<'a>),
     MirrorSpan(PageId, &'a str),
+    MirrorCopy(CopyKey<'a>),
     RouterTarget { router: &'a str, key: &'a str },
     Stamps(&'a str),
     PreservedCount(&'a str),
@@ -235,6 +237,7 @@ impl<'a> RowKey<'a> {
             Self::Mirror(_) | Self::MirrorTarget => Table::Mirrors,
             Self::MirrorAcknowledgement(..) => Table::MirrorAcknowledgements,
             Self::MirrorSpan(..) => Table::MirrorSpans,
+            Self::MirrorCopy(key) => key.table(),
             Self::RouterTarget { .. } => Table::RouterTargets,
             Self::Stamps(_) => Table::Stamps,
             Self::PreservedCount(_) => Table::PreservedCounts,
@@ -265,6 +268,7 @@ impl<'a> RowKey<'a> {
             Self::MirrorAcknowledgement(queue, it) => {
                 format!("{} {} {}", queue.0, it.id, it.origin).into()
             }
+            Self::MirrorCopy(key) => key.text().into(),
             Self::MirrorSpan(page, origin) => format!("{} {origin}", page.0).into(),
             // A name from broker.xml cannot contain a NUL.
             Self::RouterTarget { router, key } => format!("{router}\0{key}").into(),
@@ -294,6 +298,7 @@ impl Row {
             Self::MirrorAcknowledgement(it) => {
                 RowKey::MirrorAcknowledgement(it.queue, it.identity())
             }
+            Self::MirrorCopy(row) => RowKey::MirrorCopy(row.key()),
             Self::MirrorSpan(page, span) => RowKey::MirrorSpan(*page, &span.origin),
             Self::RouterTarget { router, key, .. } => RowKey::RouterTarget { router, key },
             Self::Stamps { pattern, .. } => RowKey::Stamps(pattern),
@@ -311,7 +316,9 @@ impl Row {
             | Self::Connector { url: text, .. }
             | Self::Bridge { json: text, .. }
             | Self::RouterTarget { node: text, .. } => (**text).into(),
-            Self::Deletion { is_own: true, .. } | Self::MirrorTarget => "".into(),
+            Self::Deletion { is_own: true, .. } | Self::MirrorCopy(_) | Self::MirrorTarget => {
+                "".into()
+            }
             Self::Deletion { is_own: false, .. } => ELSEWHERE.into(),
             Self::ScaleDown { target, .. } => {
                 format!("{} {}", target.address, target.node_id).into()
@@ -391,9 +398,13 @@ impl Row {
                 additions: Additions::from_stored(value)?,
             },
             // These are not stored as texts.
-            Table::PreservedCounts | Table::StandIns | Table::PeerSites | Table::Tombstones => {
-                return None;
-            }
+            Table::PreservedCounts
+            | Table::StandIns
+            | Table::PeerSites
+            | Table::Tombstones
+            | Table::MirrorConsumed
+            | Table::MirrorAlignments
+            | Table::OffsetRevisions => return None,
         })
     }
 

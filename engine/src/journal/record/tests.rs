@@ -446,7 +446,44 @@ fn all() -> Vec<Record> {
         ]
         .map(|(time, row)| Record::ClusterEntry(ClusterEntry::new(SettingId(83), time, row))),
     );
+    records.extend(of_mirror_copies());
     records
+}
+
+fn of_mirror_copies() -> [Record; 3] {
+    let stretch = Stretch {
+        first: 1,
+        end: 5,
+        source: 2,
+        source_end: 7,
+        unmatched: 3,
+    };
+    let alignment = Alignment {
+        next: 8,
+        last_id: 9,
+        deleted_end: 1,
+        stretches: vec![stretch],
+    };
+    let rows = [
+        CopyRow::Consumed(
+            IdBlock {
+                queue: 1,
+                origin: 2,
+                number: 3,
+            },
+            [4; 8],
+        ),
+        CopyRow::Alignment(HistoryId(1), 2, alignment),
+        CopyRow::Revision(
+            HistoryId(1),
+            "billing".into(),
+            Revision {
+                time: 2,
+                is_removed: true,
+            },
+        ),
+    ];
+    rows.map(|it| Record::ClusterEntry(ClusterEntry::new(SettingId(81), 0, Row::MirrorCopy(it))))
 }
 
 /// The records that have another form at level 2.

@@ -7,11 +7,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use bytes::BytesMut;
 use hind_model::address::name::split_fqqn;
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
-use hind_model::site::mirror::{MirrorId, Traits};
+use hind_model::site::mirror::{Addendum, MirrorId, Traits};
 
+use super::is_compared;
 use super::reader::{Paged, Portion, Read, next_portion};
 use crate::links::mirror::source::progress_record;
 use crate::paging::Depager;
@@ -21,9 +23,10 @@ use crate::queue::page_cursor::Place;
 use crate::routing::Router;
 use crate::store::Store;
 use crate::store::commit::Change;
-use crate::store::commit::mirror_send::{To, repetition, send_event};
+use crate::store::commit::mirror_send::{To, describe_send, repetition};
 use crate::store::commit::placement::Placement;
 use crate::store::mirrors::Source;
+use crate::store::mirrors::history::Recording;
 use crate::turn::Turn;
 
 /// The pass pauses while this many events wait for the target.
@@ -51,7 +54,9 @@ impl Backlog {
 
     /// Whether [`Backlog::advance`] would make progress.
     pub fn is_ready(&self, store: &Store, source: &Source) -> bool {
-        source.backlog.is_some()
+        source
+            .backlog
+            .is_some_and(|it| !awaits_link(store, source, it.0))
             && !self.reader.as_ref().is_some_and(Cursor::is_waiting)
             && store.message_count(source.queue) < WINDOW
     }
@@ -125,7 +130,9 @@ impl Backlog {
         }) {
             return Next::End;
         }
-        if !self.fill(store, address, after, depager, turn) {
+        if awaits_link(store, &store.mirrors().sources[index], address)
+            || !self.fill(store, address, after, depager, turn)
+        {
             return Next::Later;
         }
         store.spend_each(ids.len() / 4);
@@ -246,13 +253,39 @@ fn event_of(
         return None;
     }
     let extension = repetition(store, index, message, Traits::REPEATED, turn);
-    Some(send_event(
+    let (source, mut addendum) = (&store.mirrors().sources[index], BytesMut::new());
+    if source.has_addenda && has_history(store, split_fqqn(&message.address).0) {
+        Recording::Backlog.write(&mut addendum);
+    }
+    let mut event = describe_send(
         store,
-        &store.mirrors().sources[index],
+        source,
         message,
         To::Queues(queues),
         extension,
         None,
         turn.now.wall,
-    ))
+    );
+    event.addendum = Addendum(&addendum);
+    Some(event.wrap(message))
+}
+
+/// Whether an address has a history with messages that a comparison would send.
+fn has_history(store: &Store, address: &str) -> bool {
+    let history = store.histories().named(address);
+    history.is_some_and(|it| it.pages().next().is_some() && is_compared(store, it))
+}
+
+/// Whether the backlog pauses at an address until the target is known. Its queued messages would otherwise enter the target's history
+/// ahead of the consumed ones.
+fn awaits_link(store: &Store, source: &Source, address: AddressId) -> bool {
+    let is_meeting = store
+        .queue(source.queue)
+        .is_some_and(|it| it.pauses().returning > 0);
+    (source.target.is_none() || is_meeting)
+        && store.address(address).is_some_and(|it| {
+            !it.queues.is_empty()
+                && source.settings.selects(&it.record.name)
+                && has_history(store, &it.record.name)
+        })
 }

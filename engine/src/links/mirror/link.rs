@@ -9,6 +9,7 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::{Body, Message};
 use hind_model::site::mirror::{Action, MirrorEvent, Traits};
 
+use super::compare::history::{Intake, Receiver};
 use super::compare::{Parts, Responder, ask_for_comparison};
 use super::deletion::Deletion;
 use super::duplicates::remember_event;
@@ -36,12 +37,14 @@ pub(super) struct Link {
     refusal: Option<Refusal>,
     /// The store knows its source.
     is_noted: bool,
+    histories: Receiver,
     comparison: Option<Responder>,
     deletion: Deletion,
 }
 
 impl Link {
     pub fn complete(&mut self, read: Read<'_>) {
+        self.histories.complete(read);
         self.comparison.iter_mut().for_each(|it| it.complete(read));
         self.deletion.complete(read);
     }
@@ -56,6 +59,7 @@ impl Link {
         self.comparison
             .as_ref()
             .is_some_and(|it| it.is_ready(store))
+            || self.histories.is_ready()
     }
 
     pub fn advance(
@@ -65,6 +69,7 @@ impl Link {
         from: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
+        self.histories.advance(to, clients, turn);
         if let Some(comparison) = &mut self.comparison {
             comparison.advance(
                 to,
@@ -114,6 +119,7 @@ impl Mirrors {
                 grant,
                 refusal: None,
                 is_noted: false,
+                histories: Receiver::new(caller.connection),
                 comparison: None,
                 deletion: Deletion::default(),
             },
@@ -154,7 +160,7 @@ impl Mirrors {
         &mut self,
         mut to: Applied<'_>,
         from: ConnectionId,
-        event: MirrorEvent<'e>,
+        mut event: MirrorEvent<'e>,
         turn: &mut Turn<'_>,
     ) -> Option<Prepared<'e>> {
         let holders = match event.action {
@@ -164,7 +170,16 @@ impl Mirrors {
         if holders.is_none() {
             self.await_page(to.router.clients, from);
         }
-        holders.map(|holders| Prepared { event, holders })
+        let (holders, histories) = (holders?, &mut self.links.get_mut(&from)?.histories);
+        let intake = histories.prepare(&mut to, &mut event, turn);
+        if intake.is_none() && histories.is_waiting() {
+            self.await_page(to.router.clients, from);
+        }
+        intake.map(|intake| Prepared {
+            event,
+            holders,
+            intake,
+        })
     }
 
     /// Applies a prepared event, whose large body is `upload`. Returns false if it must be repeated.
@@ -177,7 +192,11 @@ impl Mirrors {
         from: ConnectionId,
         send: &Send,
         upload: Option<Body>,
-        Prepared { event, holders }: Prepared<'_>,
+        Prepared {
+            event,
+            holders,
+            intake,
+        }: Prepared<'_>,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let link = self
@@ -204,6 +223,10 @@ impl Mirrors {
             Action::Send => {
                 let mut message = MirrorEvent::unwrap(&send.message);
                 message.body = upload.unwrap_or(message.body);
+                if intake != Intake::Usual {
+                    link.histories.take(&mut to, intake, &event, message, turn);
+                    return Ok(true);
+                }
                 let has_created = to.store(from, &event, message, holders, turn);
                 if has_created == Ok(true) {
                     ask_for_comparison(to.router.store, to.router.clients, from, turn);
@@ -212,6 +235,15 @@ impl Mirrors {
             }
             Action::Acknowledge | Action::Kill | Action::Expire => {
                 Ok(self.acknowledge(&mut to.router, to.depager, from, &event, turn))
+            }
+            Action::Stream => {
+                let caller = SessionKey::new(from, link.session);
+                let allows = |router: &mut Router<'_>, permission, address: &Arc<str>| {
+                    link.grant.allows(router, caller, permission, address)
+                };
+                link.histories
+                    .receive(&mut to.router, event.via, body, allows, turn)
+                    .map(|()| true)
             }
             Action::Compare => Responder::receive(
                 &mut link.comparison,
@@ -303,4 +335,5 @@ impl Mirrors {
 pub(crate) struct Prepared<'e> {
     event: MirrorEvent<'e>,
     holders: Holders,
+    intake: Intake,
 }

@@ -53,6 +53,7 @@ use removal::Removals;
 use site::Meetings;
 use source::Jobs;
 
+pub(crate) use compare::history::is_compared;
 pub(crate) use reader::Read;
 
 /// How often held messages are looked at if nothing else happens.
@@ -274,6 +275,8 @@ impl Mirrors {
         if watch.has_staged()
             || !watch.created.is_empty()
             || !watch.mqtt.is_empty()
+            || !watch.offsets.is_empty()
+            || !watch.refilled.is_empty()
             || self.links.values().any(|it| it.is_ready(store))
             || self.purge.is_ready(store)
             || jobs.any(|(it, source)| {
@@ -345,6 +348,7 @@ impl Mirrors {
             }
         }
         announce_mqtt(router.store, turn);
+        compare::history::announce_changes(router.store, &mut self.jobs, turn);
         if !router.store.has_fan_out() {
             self.compare(router, depager, turn);
         }

@@ -21,6 +21,7 @@ use crate::clients::Clients;
 use crate::clients::session::rule_on;
 use crate::keys::SessionKey;
 use crate::queue::Queue;
+use crate::routing::Router;
 use crate::store::Store;
 use crate::store::own_address::is_announced;
 
@@ -89,6 +90,27 @@ impl Grant {
                     )
                     .is_ok()
             })
+    }
+
+    /// Whether the mirror has a permission on an address.
+    pub fn allows(
+        &self,
+        router: &mut Router<'_>,
+        caller: SessionKey,
+        permission: Permission,
+        address: &Arc<str>,
+    ) -> bool {
+        self.covers_events
+            || router
+                .clients
+                .authorize(
+                    router.store,
+                    caller.connection,
+                    caller.session,
+                    permission,
+                    address,
+                )
+                .is_ok()
     }
 
     /// Checks one event.

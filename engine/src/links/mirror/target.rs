@@ -22,7 +22,7 @@ use crate::paging::history::history_settings;
 use crate::queue::Queue;
 use crate::routing::Target;
 use crate::routing::origin::{Duplicates, Origin};
-use crate::routing::plan::{Arrival, Given, is_read_as_stream};
+use crate::routing::plan::{Arrival, Given, InHistory, is_read_as_stream};
 use crate::store::chosen::Named;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
@@ -221,6 +221,13 @@ impl Applied<'_> {
         let mut plan = self
             .router
             .plan_accepted(message.into(), arrival, given, turn);
+        // A subscriber at this site must not keep a non-durable message out of a stream.
+        if plan.first.history == InHistory::No
+            && origin == Origin::Mirror
+            && event.is_only_for_history()
+        {
+            plan.first.history = InHistory::Archived;
+        }
         let mut unit = Unit::new();
         for (queue, fate) in take_early(
             self.router.store,

@@ -8,6 +8,7 @@ use crate::address::histories::History;
 use crate::history::lag::Lag;
 use crate::history::streams::Streams;
 use crate::journal::record::{HistoryId, StoredOffset};
+use crate::links::mirror::is_compared;
 use crate::management::operation::Look;
 use crate::paging::history::history_settings;
 use crate::store::Store;
@@ -102,7 +103,7 @@ fn consumer(of: Look<'_, ()>, history: (&History, HistorySettings), stored: &Sto
     ])
 }
 
-fn summary(store: &Store, address: &str, history: &History) -> [(&'static str, Json); 11] {
+fn summary(store: &Store, address: &str, history: &History) -> [(&'static str, Json); 12] {
     let (bounds, settings) = (
         history.bounds(),
         history_settings(store.settings(), address),
@@ -124,6 +125,7 @@ fn summary(store: &Store, address: &str, history: &History) -> [(&'static str, J
         ("bytes", history.bytes().into()),
         ("maxAge", limit(max_age)),
         ("maxBytes", limit(settings.max_bytes)),
+        ("comparedByMirrors", is_compared(store, history).into()),
         ("storedOffsetCount", history.consumer_count().into()),
     ]
 }

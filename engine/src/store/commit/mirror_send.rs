@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The events that tell mirrors of placed messages.
 
+use bytes::BytesMut;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
-use hind_model::site::mirror::{Action, Extension, MirrorEvent, MirrorId, QueueHint, Traits};
+use hind_model::site::mirror::{
+    Action, Addendum, Extension, MirrorEvent, MirrorId, QueueHint, Traits,
+};
 use smallvec::SmallVec;
 
 use super::mirror_command::release_events;
@@ -15,6 +18,7 @@ use crate::store::causes::Cause;
 use crate::store::chosen::Named;
 use crate::store::duplicate_id::is_duplicate;
 use crate::store::mirrors::Source;
+use crate::store::mirrors::history::Recording;
 use crate::turn::Turn;
 
 /// The most queues that an event names without need. Beyond it, the target finds them by the address.
@@ -64,6 +68,19 @@ pub(crate) fn send_event(
     via: Option<&str>,
     wall: u64,
 ) -> Message {
+    describe_send(store, source, message, to, extension, via, wall).wrap(message)
+}
+
+/// [`send_event`] before it is wrapped, for a caller that adds an addendum.
+pub(crate) fn describe_send<'a>(
+    store: &'a Store,
+    source: &Source,
+    message: &'a Message,
+    to: To<'_>,
+    extension: Option<Extension<'_>>,
+    via: Option<&'a str>,
+    wall: u64,
+) -> MirrorEvent<'a> {
     let identity = MirrorId::of(message);
     let mut event = MirrorEvent {
         origin: identity.map_or("", |it| it.origin),
@@ -101,7 +118,7 @@ pub(crate) fn send_event(
             }
         }
     }
-    event.wrap(message)
+    event
 }
 
 /// The extension of an event for a message that has waited on its queues, so that the source may have sent it before.
@@ -210,8 +227,13 @@ fn mirror_message(
         let extension = source
             .extension(traits)
             .map(|it| Extension { number, ..it });
-        let (event, barrier) = (
-            send_event(
+        let mut addendum = BytesMut::new();
+        recording(store, source, placement, send)
+            .into_iter()
+            .for_each(|it| it.write(&mut addendum));
+        let event = MirrorEvent {
+            addendum: Addendum(&addendum),
+            ..describe_send(
                 store,
                 source,
                 message,
@@ -219,9 +241,10 @@ fn mirror_message(
                 extension,
                 cause.via,
                 turn.now.wall,
-            ),
-            source.barrier,
-        );
+            )
+        }
+        .wrap(message);
+        let barrier = source.barrier;
         if let Some(event) = Placement::moved(store, event, source.queue, 0, turn) {
             if let Some(client) = cause.client {
                 store.wait_for(client, barrier);
@@ -230,6 +253,22 @@ fn mirror_message(
             events.push(event);
         }
     }
+}
+
+/// What lets a target keep the order of a stream. With `sync` it must store the message at once, whatever it lacks.
+fn recording(
+    store: &Store,
+    source: &Source,
+    placement: &Placement,
+    send: MirroredSend,
+) -> Option<Recording> {
+    let at = placement.history.as_deref().filter(|_| {
+        send.is_for_history && source.has_addenda && !source.is_sync && !source.lacks_lock
+    })?;
+    Some(Recording::New {
+        first: store.histories().get(at.history)?.bounds().first,
+        offset: at.offset,
+    })
 }
 
 /// The queues of a message that a mirror is to be told of now, and whether it has any that are mirrored.

@@ -130,6 +130,9 @@ impl Store {
         for removal in removals.iter() {
             remover.remove(removal, turn);
         }
+        if !self.mirrors.consumed.is_empty() {
+            self.add_consumed_rows(unit, turn);
+        }
         if !trailer.is_empty() {
             unit.append(trailer);
         }
@@ -202,6 +205,9 @@ impl Store {
         for record in unit {
             if self.mirrors.is_on() {
                 self.note_mqtt_change(record, cause.via, turn.now.wall);
+                if let Record::History(record) = record {
+                    self.note_history_record(record, cause.via);
+                }
             }
             self.state.apply(record, turn.storage.live());
         }

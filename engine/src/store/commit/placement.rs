@@ -398,6 +398,7 @@ pub(super) fn deliver_directly(
 ) -> bool {
     let has_capacity = turn.events.len() < DIRECT_EVENTS_MAX;
     let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
+    let is_ready = is_ready && !store.must_note_consumption(message);
     // Plugins and the tracer report the deliveries of dispatch.
     let is_ready = is_ready && has_capacity && !store.plugins().reports_deliveries();
     let is_ready = is_ready

@@ -330,6 +330,9 @@ impl Remover<'_> {
         if fate.counter() == Counter::Acknowledged {
             log_acknowledged(store, queued.queue, queued.message, turn);
         }
+        if store.mirrors_record().is_some() {
+            store.note_consumption(queued, fate, turn);
+        }
         if let Some(queue) = store.queues_mut().stream_mut(queued.queue) {
             advance_offset(queue, queued.message, self.unit);
             // This frees memory for the stream's next messages.

@@ -56,20 +56,6 @@ pub(super) fn recognise(
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
-        name: "mirror_history_not_refilled",
-        issue: 88,
-        features: "DualMirror,LoseSource,History",
-        seed: 0,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind == Kind::Stream
-                && it.has_suffered(&[SiteLoss], at)
-                && (it.scenario.has(DualMirror)
-                    || it.has_met(Event::Divergence, at)
-                    || it.has_suffered(&[SplitBrain], at))
-        }),
-    },
-    KnownFault {
         name: "mirror_repeats_duplicate_id",
         issue: 88,
         features: "DualMirror,TakeOver,DuplicateIds",
@@ -78,24 +64,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         signature: Signature::Copy(|it, at| {
             it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
                 && it.has_met(Event::SiteReturn, at)
-        }),
-    },
-    KnownFault {
-        name: "mirror_repair_returns_consumed",
-        issue: 88,
-        features: "TakeOver",
-        seed: 6,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            !it.scenario.has(DualMirror)
-                && it.copy.deliveries.iter().any(|first| {
-                    it.scenario.nodes[it.visit(first).node].site == Site::Standby
-                        && it
-                            .oracle
-                            .incidents
-                            .during(first.at, at)
-                            .any(|it| it.event == Event::SiteReturn)
-                })
         }),
     },
     KnownFault {

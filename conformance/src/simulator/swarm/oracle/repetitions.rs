@@ -4,13 +4,20 @@
 use super::case::{Case, Excuse};
 use super::guarantees::{COLUMNS, Guarantee, Way};
 use super::{Event, Failure, Incident, Kind};
+use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::*;
+
+/// How long a stored offset may wait for its mirror's queue, while the brokers count as settled.
+const OFFSET_LAG: u64 = 500 * MILLISECOND;
 
 impl Case<'_> {
     /// The reason for which it may arrive at the time `again`, although it has left its queue at the time `first`.
     pub fn excuse_repetition(self, first: u64, again: u64) -> Option<Excuse> {
         if self.may_be_routed_again() {
             return Some("excuse.repeated.returned_by_federation");
+        }
+        if self.may_follow_unread(first, again) {
+            return Some("excuse.repeated.stream_in_another_order");
         }
         let ways = self.ways(again);
         self.incidents(again)
@@ -33,6 +40,33 @@ impl Case<'_> {
             })
     }
 
+    /// A stream's consumer resumes at its first unread message. At another site, that can be ahead of one that it has read: the
+    /// site has kept it through an outage, or has stored it at once for `sync` while older ones were missing.
+    fn may_follow_unread(self, first: u64, again: u64) -> bool {
+        let site = |node: usize| self.scenario.nodes[node].site;
+        let is_ahead = |it: Self| match self.copy.deliveries.first() {
+            Some(read) if site(it.sent.node) != site(self.visit(read).node) => it.sent.at < first,
+            _ => {
+                self.scenario.has(SyncMirror)
+                    && [Event::Divergence, Event::SiteReturn]
+                        .into_iter()
+                        .any(|event| it.has_met(event, it.sent.confirmed_at))
+            }
+        };
+        self.place.kind == Kind::Stream
+            && (self.has_met(Event::SiteReturn, again)
+                || self.has_suffered(&Failure::OF_SITES, again))
+            && self.neighbours().any(|it| {
+                it.consumed_at() > first
+                    && it
+                        .copy
+                        .deliveries
+                        .iter()
+                        .any(|it| (first..=again).contains(&it.at))
+                    && is_ahead(it)
+            })
+    }
+
     /// A message that federation brings back is routed again: into the history, and through diverts.
     pub fn may_be_routed_again(self) -> bool {
         self.scenario.has(TwoWayFederation)
@@ -50,8 +84,9 @@ impl Case<'_> {
     fn is_in_doubt(self, way: Way, incident: &Incident, left_at: u64) -> bool {
         let is_recent = incident.settled <= left_at;
         match way {
-            // Stored offsets are neither mirrored nor merged.
-            Way::Stream => true,
+            // Stored offsets are not merged.
+            Way::Stream if incident.is(&[Failure::SplitBrain]) => true,
+            Way::Stream => incident.settled <= left_at.saturating_add(OFFSET_LAG),
             // A merge repeats the last page that both brokers have.
             _ if incident.is(&[Failure::SplitBrain]) => is_recent || self.scenario.has(Paging),
             _ if !incident.is(&[Failure::SiteOutage, Failure::SiteLoss]) => is_recent,

@@ -77,7 +77,7 @@ pub(super) enum Likeness {
     Different = 2,
 }
 
-fn put_list<T>(items: &[T], out: &mut Vec<u8>, mut put: impl FnMut(&T, &mut Vec<u8>)) {
+pub(super) fn put_list<T>(items: &[T], out: &mut Vec<u8>, mut put: impl FnMut(&T, &mut Vec<u8>)) {
     out.count(items.len());
     items.iter().for_each(|it| put(it, out));
 }
@@ -99,7 +99,7 @@ fn read_certain(from: &mut Reader<'_>) -> Option<Certain> {
 }
 
 /// The bytes that `write` appends to the number of a comparison.
-fn numbered(serial: u64, write: impl FnOnce(&mut Vec<u8>)) -> Bytes {
+pub(super) fn numbered(serial: u64, write: impl FnOnce(&mut Vec<u8>)) -> Bytes {
     let mut out = Vec::new();
     out.u64(serial);
     write(&mut out);
@@ -287,7 +287,7 @@ impl Reply {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use hind_model::random::Random;
 
     use super::*;
@@ -361,8 +361,8 @@ mod tests {
     }
 
     /// Checks the golden bytes, and that a mutation of them is refused or is written as it was read.
-    fn check<T: PartialEq + std::fmt::Debug>(
-        all: [(T, &str); 5],
+    pub(crate) fn check<T: PartialEq + std::fmt::Debug, const N: usize>(
+        all: [(T, &str); N],
         encode: fn(&T, u64) -> Bytes,
         decode: fn(&[u8]) -> Option<(u64, T)>,
     ) {

@@ -16,9 +16,12 @@
 //! - The target removes only a message that the keys lack and of which the source is [`Certain`].
 //! - The target replies only when the source has its acknowledgements, so a message that it has consumed does not return.
 //!
+//! The [histories](history) are compared meanwhile, and `End` follows their refills too.
+//!
 //! A source cannot tell a restart from a restore, so it begins a new run of ids at each start. An id between two runs may be
 //! that of a lost message, which the target must keep.
 
+pub(super) mod history;
 mod message;
 mod reconciliation;
 mod repair;
@@ -42,6 +45,7 @@ use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::mirrors::{Findings, Source};
 use crate::turn::Turn;
+use history::Passes;
 use message::Reply;
 use source::Comparison;
 use summary::Certain;
@@ -89,21 +93,26 @@ pub(super) struct Schedule {
     due: Option<Instant>,
     /// How many comparisons in a row have repaired something.
     repairs: u32,
+    pub histories: Passes,
 }
 
 impl Schedule {
     pub fn complete(&mut self, read: Read<'_>) {
         self.running.iter_mut().for_each(|it| it.0.complete(read));
+        self.histories.complete(read);
     }
 
     /// When [`Schedule::advance`] has work.
     pub fn deadline(&self, store: &Store, source: &Source, now: Instant) -> Option<Instant> {
-        match &self.running {
-            _ if !can_compare(source) => None,
+        let own = match &self.running {
+            _ if !can_compare(source) => return None,
             _ if source.comparisons.is_wanted => Some(now),
             Some((running, _)) => running.is_ready(store, source).then_some(now),
             None => self.due,
-        }
+        };
+        own.into_iter()
+            .chain(self.histories.deadline(store, source, now))
+            .min()
     }
 
     pub fn advance(
@@ -121,10 +130,10 @@ impl Schedule {
             source.comparisons.is_wanted |= self.running.take().is_some();
             return;
         }
-        if std::mem::take(&mut source.comparisons.is_wanted)
-            || self.running.is_none() && self.due.is_some_and(|it| it <= now)
-        {
+        let is_wanted = std::mem::take(&mut source.comparisons.is_wanted);
+        if is_wanted || self.running.is_none() && self.due.is_some_and(|it| it <= now) {
             source.comparisons.begun += 1;
+            self.histories.begin(source, !is_wanted);
             (self.running, self.due) = (
                 Some((Comparison::begin(to.store, index, verified, turn), now)),
                 None,
@@ -134,10 +143,21 @@ impl Schedule {
             running.move_to(index);
             running.advance(to, verified, turn);
         }
+        self.histories.advance(to, index, turn);
+        self.follow_histories();
+    }
+
+    fn follow_histories(&mut self) {
+        if let Some((running, _)) = &mut self.running {
+            running.awaits_histories = self.histories.is_awaited();
+        }
     }
 
     /// Handles the target's reply. A malformed one ends the comparison, and the next one is due after the period.
     pub fn replied(&mut self, store: &mut Store, index: usize, reply: &[u8], turn: &mut Turn<'_>) {
+        if self.histories.replied(store, index, reply, turn.now.wall) {
+            return self.follow_histories();
+        }
         let (now, period) = (
             turn.now.monotonic,
             store.mirrors().sources[index].settings.compare_period(),
@@ -154,10 +174,12 @@ impl Schedule {
             }),
             (_, None) => None,
         };
-        let Some((findings, (_, began))) = findings.and_then(|it| Some((it, self.running.take()?)))
+        let Some((mut findings, (_, began))) =
+            findings.and_then(|it| Some((it, self.running.take()?)))
         else {
             return;
         };
+        self.histories.report(&mut findings);
         self.repairs = if findings.repaired() > 0 {
             self.repairs + 1
         } else {

@@ -49,6 +49,21 @@ impl Ticks {
         )
     }
 
+    /// Ticks off the keys at these indices that `is_wanted` accepts. Returns whether further keys follow.
+    pub fn tick_if(
+        &mut self,
+        indices: std::ops::Range<usize>,
+        is_wanted: impl Fn(Key) -> bool,
+    ) -> bool {
+        for index in indices.start..indices.end.min(self.keys.len()) {
+            let (byte, bit) = (&mut self.open[index / 8], 1 << (index % 8));
+            if *byte & bit != 0 && is_wanted(self.keys[index]) {
+                *byte &= !bit;
+            }
+        }
+        indices.end < self.keys.len()
+    }
+
     /// The bits of the keys that are not ticked off.
     pub fn into_open(self) -> Vec<u8> {
         self.open

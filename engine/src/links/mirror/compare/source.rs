@@ -113,6 +113,8 @@ pub(super) struct Comparison {
     items: Vec<(Item, MessageId)>,
     length: usize,
     repairs: VecDeque<Repair>,
+    /// The passes over the histories have not ended, and the end must follow them.
+    pub awaits_histories: bool,
 }
 
 impl Comparison {
@@ -151,6 +153,7 @@ impl Comparison {
             items: Vec::new(),
             length: 0,
             repairs: VecDeque::new(),
+            awaits_histories: true,
         }
     }
 
@@ -170,10 +173,14 @@ impl Comparison {
     pub fn is_ready(&self, store: &Store, source: &Source) -> bool {
         match &self.phase {
             Phase::Acceptance | Phase::Verdicts | Phase::End => false,
-            Phase::Turn => self
-                .repairs
-                .front()
-                .is_none_or(|it| it.is_ready(store, source)),
+            Phase::Turn => match self.repairs.front() {
+                Some(repair) => repair.is_ready(store, source),
+                None => {
+                    !(self.awaits_histories
+                        && self.items.is_empty()
+                        && matches!(self.position, Position::End))
+                }
+            },
             Phase::Summary(scan, _) => !scan.is_waiting(),
         }
     }

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedSet;
@@ -45,6 +46,8 @@ enum Work {
         scan: Option<Tally>,
     },
     Reconciling(Scan, Reconciliation),
+    /// The target looks for the messages that were consumed here among the missing ones, from this index on.
+    Excluding(QueueId, usize, Reconciliation),
     /// The target reconciles the queues that the source has not named, from this one on.
     Clearing {
         after: QueueId,
@@ -71,15 +74,14 @@ pub(in crate::links::mirror) struct Responder {
     work: Work,
 }
 
-fn send(
+pub(super) fn send_reply(
     store: &mut Store,
     clients: &mut Clients,
     to: ConnectionId,
-    serial: u64,
-    reply: &Reply,
+    reply: Bytes,
     turn: &mut Turn<'_>,
 ) {
-    let order = Order::Site(SiteOrder::MirrorReply(reply.encode(serial)));
+    let order = Order::Site(SiteOrder::MirrorReply(reply));
     clients.send_event(store, to, Event::Outgoing(Box::new(order)), turn);
 }
 
@@ -90,7 +92,7 @@ pub(in crate::links::mirror) fn ask_for_comparison(
     to: ConnectionId,
     turn: &mut Turn<'_>,
 ) {
-    send(store, clients, to, 0, &Reply::Differs, turn);
+    send_reply(store, clients, to, Reply::Differs.encode(0), turn);
 }
 
 impl Responder {
@@ -190,14 +192,7 @@ impl Responder {
         serial: u64,
         filter: Arc<str>,
     ) -> Self {
-        let others = store
-            .mirrors_record()
-            .into_iter()
-            .flat_map(|it| &it.sources)
-            .map(|it| &it.0)
-            .filter(|it| ***it != *source);
-        let others = others.chain(store.adopted_origins().map(|it| &it.node));
-        let excluded = Vec::from_iter(others.chain([store.node_id()]).map(|it| origin_hash(it)));
+        let excluded = other_origins(store, source);
         let reply = match accepts(store, source) {
             true => Reply::Accepted(excluded.clone()),
             false => Reply::Declined,
@@ -248,7 +243,10 @@ impl Responder {
             | Work::Clearing {
                 scan: Some(scan), ..
             } => !scan.is_waiting(),
-            Work::Judging { .. } | Work::Clearing { .. } | Work::Forgetting(..) => true,
+            Work::Judging { .. }
+            | Work::Clearing { .. }
+            | Work::Forgetting(..)
+            | Work::Excluding(..) => true,
             Work::Replying(_, event) => {
                 event.0 == 0
                     || !store
@@ -277,7 +275,7 @@ impl Responder {
                 } => self.judge(to, clients, items, verdicts, scan, turn),
                 Work::Reconciling(mut scan, mut reconciliation) => {
                     match reconciliation.advance(to, &mut scan, &self.scope, &self.source, turn) {
-                        true => reconciled(reconciliation, to.store.last_id()),
+                        true => exclude_consumed(to.store, scan.queue, 0, reconciliation),
                         false => Work::Reconciling(scan, reconciliation),
                     }
                 }
@@ -319,6 +317,9 @@ impl Responder {
                         }
                     }
                 },
+                Work::Excluding(queue, from, reconciliation) => {
+                    exclude_consumed(to.store, queue, from, reconciliation)
+                }
                 Work::Forgetting(rows, reconciliation) => {
                     let is_behind = |it: &str| !self.scope.excluded.contains(&origin_hash(it));
                     match forget_early(to.store, &self.source, rows, is_behind, turn) {
@@ -338,12 +339,11 @@ impl Responder {
                     }
                 }
                 Work::Replying(reply, _) => {
-                    send(
+                    send_reply(
                         to.store,
                         clients,
                         self.connection,
-                        self.serial,
-                        &reply,
+                        reply.encode(self.serial),
                         turn,
                     );
                     Work::Nothing
@@ -373,9 +373,11 @@ impl Responder {
                 }
                 Portion::Waiting => Some((scan, theirs, own)),
                 Portion::End => {
+                    let is_moving = self.hides_moves(to.store, scan.queue);
                     let likeness = |(theirs, own): (&Range, &Range)| match own.count {
-                        _ if own == theirs => Likeness::Equal,
-                        0 => Likeness::Empty,
+                        _ if own == theirs || is_moving => Likeness::Equal,
+                        // Only the keys show which of the messages were consumed here.
+                        0 if !to.store.has_consumed() => Likeness::Empty,
                         _ => Likeness::Different,
                     };
                     if let Some(verdict) = verdicts.last_mut() {
@@ -459,6 +461,15 @@ impl Responder {
         }
     }
 
+    /// Whether messages have left a queue for another node, and the source has not been told yet. It must not send those again. A site
+    /// that is behind prefers such a repetition to a gap.
+    fn hides_moves(&self, store: &Store, queue: QueueId) -> bool {
+        store.has_moving_messages(queue)
+            && !store
+                .peer_site(&self.source)
+                .is_some_and(|it| it.is_behind())
+    }
+
     fn is_in_use(&self, store: &Store, clients: &Clients, queue: QueueId) -> bool {
         let mut consumers = store.queue(queue).into_iter().flat_map(Queue::consumers);
         store.mirrors().back_to(&self.source).is_none()
@@ -467,11 +478,44 @@ impl Responder {
 }
 
 /// Whether this broker lets a source repair it.
-fn accepts(store: &Store, source: &str) -> bool {
+pub(super) fn accepts(store: &Store, source: &str) -> bool {
     store
         .mirrors_record()
         .and_then(|it| it.standing(source))
         .is_some_and(|it| it != Standing::TakenOver || store.mirrors().back_to(source).is_some())
+}
+
+/// Keeps a portion of the keys from counting as missing if their messages were consumed here.
+fn exclude_consumed(
+    store: &mut Store,
+    queue: QueueId,
+    from: usize,
+    mut reconciliation: Reconciliation,
+) -> Work {
+    let end = from + store.portion().min(256);
+    if store.has_consumed()
+        && reconciliation
+            .keys
+            .tick_if(from..end, |key| store.was_consumed(queue, key))
+    {
+        store.spend_each(end - from);
+        return Work::Excluding(queue, end, reconciliation);
+    }
+    reconciled(reconciliation, store.last_id())
+}
+
+/// The hashes of this node, of those that it has adopted, and of its sources but one.
+pub(super) fn other_origins(store: &Store, source: &str) -> Vec<u64> {
+    let sources = store
+        .mirrors_record()
+        .into_iter()
+        .flat_map(|it| &it.sources);
+    let others = sources.map(|it| &it.0).filter(|it| ***it != *source);
+    others
+        .chain([store.node_id()])
+        .chain(store.adopted_origins().map(|it| &it.node))
+        .map(|it| origin_hash(it))
+        .collect()
 }
 
 fn reconciled(reconciliation: Reconciliation, awaited: MessageId) -> Work {

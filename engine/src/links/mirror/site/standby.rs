@@ -58,6 +58,9 @@ pub(crate) fn take_over(store: &mut Store, is_taken: bool, turn: &mut Turn<'_>) 
             .map(|it| Arc::clone(&it.0)),
     );
     if !changed.is_empty() {
+        if !is_taken {
+            store.forget_consumed(turn);
+        }
         store.change_mirrors_record(turn, |record| {
             record
                 .sources

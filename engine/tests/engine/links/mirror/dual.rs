@@ -7,7 +7,7 @@ use super::*;
 
 impl Broker {
     /// Passes the statuses and replies on one of its connections to the other end. Returns how many there were.
-    fn pass_orders(&mut self, from: u64, other: &mut Self, to: u64) -> usize {
+    pub(super) fn pass_orders(&mut self, from: u64, other: &mut Self, to: u64) -> usize {
         self.rest();
         let (node, mut count) = (self.node_id(), 0);
         for (_, event) in Vec::from_iter(self.events.extract_if(.., |it| it.0.0 == from)) {

@@ -2,9 +2,11 @@
 //! Mirrors between nodes. The test takes the place of the two ends of each link.
 
 pub(crate) mod causes;
+mod consumed;
 mod disasters;
 mod dual;
 mod events;
+mod histories;
 mod repair;
 mod standby;
 mod storage;
@@ -308,26 +310,21 @@ impl Broker {
     /// Returns the bytes in the bodies of the events.
     fn exchange_with(&mut self, target: &mut Self) -> usize {
         let mut bytes = 0;
-        while let events @ [_, ..] = &self.mirror_events()[..] {
-            target.send_events(events);
+        loop {
+            let orders = self.pass_orders(LINK, target, IN);
+            let events = self.mirror_events();
+            if !events.is_empty() {
+                target.send_events(&events);
+            }
             bytes += events
                 .iter()
                 .filter_map(|it| it.body.inline())
                 .map(Bytes::len)
                 .sum::<usize>();
-            for (_, event) in Vec::from_iter(target.events.extract_if(.., |(to, _)| to.0 == IN)) {
-                match &event {
-                    Event::Outgoing(order)
-                        if let Order::Site(SiteOrder::MirrorReply(reply)) = &**order =>
-                    {
-                        self.ask(LINK, Command::Site(SiteCommand::MirrorReply(reply.clone())))
-                    }
-                    Event::Refused(_, refusal) => panic!("{refusal}"),
-                    _ => {}
-                }
+            if orders + events.len() + target.pass_orders(IN, self, LINK) == 0 {
+                return bytes;
             }
         }
-        bytes
     }
 
     /// Runs a comparison over the attached link.

@@ -6,11 +6,11 @@ use hind_model::message::Qos;
 use super::*;
 use crate::harness::client::attach;
 
-fn purge(site: &mut Broker, queue: &str) {
+pub(super) fn purge(site: &mut Broker, queue: &str) {
     site.result(&format!("queue.{queue}"), "removeAllMessages", "");
 }
 
-fn repairs(source: &mut Broker) -> Vec<MirrorNotice> {
+pub(super) fn repairs(source: &mut Broker) -> Vec<MirrorNotice> {
     let is_finding = |it: &MirrorNotice| {
         matches!(
             it,
