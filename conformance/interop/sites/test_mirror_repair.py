@@ -10,14 +10,14 @@ import pytest
 
 from sites.linked import PLAIN_INSTANCE, SECONDS, Site, addresses, connected
 from sites.test_mirror import LARGE, MIRROR, PAGED, amqp_port, compare
-from support.broker import PASSWORD, USER, Broker, changes, free_offsets, wait_until
+from support.broker import PASSWORD, USER, Broker, address_setting, changes, free_offsets, wait_until
 from support.paho import Mqtt
 from support.stomp_py import text
 
 pytestmark = pytest.mark.hind_only
 
 EVENTS = "$ACTIVEMQ_ARTEMIS_MIRROR_far"
-QUEUES = changes(PAGED, addresses("orders paged.orders"))
+QUEUES = changes(PAGED, addresses("orders paged.orders", "news"), address_setting("news", history_enabled="true"))
 
 
 @pytest.fixture
@@ -67,12 +67,48 @@ def test_the_drill_leaves_each_message_once_at_the_main_site(sites, hind, queue,
     main.await_count(queue, 0)
 
 
+def test_a_wiped_site_gets_its_stream_back_in_order_and_a_named_consumer_goes_on(sites, hind):
+    main, spare = sites
+
+    def read(site, count):
+        with site.client() as consumer:
+            consumer.subscribe("news;x-stream-offset=first;x-stream-consumer=billing")
+            frames = []
+            for _ in range(count):
+                frames.append(consumer.message())
+                consumer.settle(frames[-1])
+        return [text(it) for it in frames]
+
+    for site in sites:
+        site.await_consumers(EVENTS, 1)
+    main.send("news", *numbers(0, 30), LARGE, routing="MULTICAST")
+    assert read(main, 5) == numbers(0, 5)
+    assert compare(hind, main, spare) == (0, [])
+    main.broker.kill9()
+    assert read(spare, 5) == numbers(5, 10)
+    spare.send("news", *numbers(30, 50), routing="MULTICAST")
+    shutil.rmtree(main.broker.instance / "data")
+    main.broker.start()
+    assert compare(hind, spare, main) == compare(hind, main, spare) == (0, [])
+    assert read(main, 41) == [*numbers(10, 30), LARGE, *numbers(30, 50)]
+
+
+def test_a_shorter_history_fails_the_check(start_broker, hind):
+    source, target = (Site(start_broker(configure=QUEUES)) for _ in range(2))
+    for site in (source, target):
+        site.send("news", "both", routing="MULTICAST")
+    assert compare(hind, source, target) == (0, [])
+    source.send("news", "only here", routing="MULTICAST")
+    assert compare(hind, source, target, wait=0) == (1, [])
+
+
 def test_equal_counts_of_other_messages_fail_the_check_and_show_in_the_metrics(start_broker, hind):
     target = Site(start_broker(configure=QUEUES))
     source = Site(start_broker(configure=connected(target.broker.port("amqp"), MIRROR, QUEUES)))
-    source.send("orders", "taken", "kept")
+    source.send("orders", "removed", lost="yes")
+    source.send("orders", "kept")
     assert compare(hind, source, target) == (0, [])
-    assert take(target, "orders", 1) == ["taken"]
+    assert target.manage("queue.orders", "removeMessages", "lost = 'yes'") == 1
     target.send("orders", "own")
     urls = [f"tcp://127.0.0.1:{it.broker.port('core')}" for it in (source, target)]
     words = ["check", "mirror", "--url", urls[0], "--target-url", urls[1], "--user", USER, "--password", PASSWORD, "--address-filter", "orders", "--json"]
@@ -85,7 +121,7 @@ def test_equal_counts_of_other_messages_fail_the_check_and_show_in_the_metrics(s
     target.await_consumers("orders", 0)
     source.manage("broker", "compareMirror", "far")
     target.await_count("orders", 3)
-    assert take(target, "orders", 3) == ["own", "taken", "kept"]
+    assert take(target, "orders", 3) == ["own", "removed", "kept"]
 
 
 def test_a_device_goes_on_at_the_other_site_and_back(sites):

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check mirror`: compares the queues of a mirror's source with those of its target. Either may be Artemis.
+//! `check mirror`: compares the queues and histories of a mirror's source with those of its target. Either may be Artemis.
 
+mod histories;
 mod identities;
 
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ use crate::{json, print_line};
 
 use identities::Identities;
 
-/// The queues in one request.
+/// The rows in one request.
 const PAGE: usize = 200;
 /// The pause between two comparisons.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -71,8 +72,8 @@ struct Row {
 }
 
 #[derive(Deserialize)]
-struct Page {
-    data: Vec<Row>,
+struct Page<T> {
+    data: Vec<T>,
 }
 
 /// What is compared of a queue.
@@ -85,10 +86,11 @@ struct Queue {
     messages: u64,
 }
 
-/// The mirrored queues of one broker, and the events that wait on its mirrors' queues.
+/// The mirrored queues and histories of one broker, and the events that wait on its mirrors' queues.
 #[derive(Default)]
 struct Side {
     queues: BTreeMap<String, Queue>,
+    histories: histories::Histories,
     events: u64,
 }
 
@@ -114,8 +116,9 @@ pub fn mirror(arguments: &Arguments) -> Outcome {
             true => identities::compare(&mut source, &mut target)?,
             false => None,
         };
-        let is_equal =
-            here.queues == there.queues && identities.as_ref().is_none_or(Identities::are_equal);
+        let is_equal = here.queues == there.queues
+            && identities.as_ref().is_none_or(Identities::are_equal)
+            && histories::differences(&here.histories, &there.histories).is_empty();
         if is_equal || start.elapsed() >= Duration::from_millis(arguments.wait) {
             return report(&here, &there, identities.as_ref(), arguments.json);
         }
@@ -132,7 +135,7 @@ impl Side {
             let text: String = management.call("broker", "listQueues", &parameters)?;
             let unreadable =
                 |error| Failure::new(format!("Cannot read the broker's list of queues: {error}"));
-            let rows = serde_json::from_str::<Page>(&text)
+            let rows = serde_json::from_str::<Page<Row>>(&text)
                 .map_err(unreadable)?
                 .data;
             let is_last = rows.len() < PAGE;
@@ -143,6 +146,7 @@ impl Side {
                 break;
             }
         }
+        side.histories = histories::list(&mut management, filter)?;
         Ok(side)
     }
 
@@ -181,12 +185,13 @@ fn report(source: &Side, target: &Side, identities: Option<&Identities>, as_json
         .iter()
         .map(|it| (it, source.queues.get(*it), target.queues.get(*it)));
     let different = Vec::from_iter(pairs.filter(|(_, here, there)| here != there));
+    let histories = histories::differences(&source.histories, &target.histories);
     if as_json {
         let listed = different
             .iter()
             .map(|(name, here, there)| json!({"queue": name, "source": here, "target": there}));
         json::print(
-            &json!({"queues": names.len(), "waitingEvents": source.events, "differences": Vec::from_iter(listed), "identities": identities}),
+            &json!({"queues": names.len(), "waitingEvents": source.events, "differences": Vec::from_iter(listed), "identities": identities, "differentHistories": histories}),
         );
     } else {
         for (name, here, there) in &different {
@@ -194,6 +199,9 @@ fn report(source: &Side, target: &Side, identities: Option<&Identities>, as_json
                 "{}",
                 escape::line(&format!("{name}: {}", difference(*here, *there)))
             );
+        }
+        for history in &histories {
+            print_line!("{}", escape::line(&history.to_string()));
         }
         print_line!(
             "Queues compared: {}, different: {}, events waiting at the source: {}",
@@ -206,6 +214,10 @@ fn report(source: &Side, target: &Side, identities: Option<&Identities>, as_json
         }
     }
     match different.len() {
+        0 if !histories.is_empty() => Err(Failure::new(format!(
+            "MirrorCheck failed. Reason: {} of the histories differ",
+            histories.len()
+        ))),
         0 if identities.is_some_and(|it| !it.are_equal()) => Err(Failure::new(
             "MirrorCheck failed. Reason: the queues have other messages",
         )),
