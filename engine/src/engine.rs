@@ -265,6 +265,7 @@ impl Engine {
         self.transactions
             .large_commits
             .resume(&mut self.store, &mut self.clients, true);
+        self.store.close_long_transactions(turn);
         self.bridges.start(&mut router!(self), turn);
         self.deploy_bridges(turn);
         self.publish_facts(turn);

@@ -205,6 +205,7 @@ impl Engine {
         self.store.skip_ids_of_peer(turn);
         target.merge_item(&mut router!(self), item, body, turn);
         self.publish_facts(turn);
+        self.mirrors.held.restore(&mut self.store, turn);
         if is_branch {
             let commits = &mut self.transactions.large_commits;
             commits.resume(&mut self.store, &mut self.clients, false);

@@ -141,6 +141,12 @@ pub(super) const TASKS: &[Task] = &[
         turns: Turns::UntilDone,
         step: |engine, turn| continue_settlements(&mut router!(engine), turn),
     },
+    // The transactions of a mirror whose link is gone.
+    Task {
+        has_work: |engine| !engine.mirrors.held.is_empty(),
+        turns: Turns::At(|engine, now| engine.mirrors.background_deadline(now.monotonic)),
+        step: Engine::continue_held_events,
+    },
     // Large commits and XA branches.
     Task {
         has_work: can_commit,

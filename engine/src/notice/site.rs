@@ -64,6 +64,10 @@ pub enum MirrorNotice {
     UnknownQueue(Arc<str>),
     /// An operator has removed events from its queue.
     EventsLost,
+    /// The target holds too many events, and applies a transaction before its end.
+    TransactionSplit,
+    /// The target discards this many events of a transaction whose source has not returned.
+    TransactionAbandoned(usize),
     /// A comparison has sent and removed this many messages.
     Repaired { sent: u64, removed: u64 },
     /// The target lacks and keeps this many messages, which a comparison must not change; the first are on this queue.

@@ -10,7 +10,7 @@ use hind_model::site::mirror::Traits;
 
 use super::Router;
 use super::cluster::forward::route_forwards;
-use super::origin::{Recorded, WhenFull};
+use super::origin::{Origin, Recorded, WhenFull};
 use super::plan::{Advances, Arrival, Hop, InHistory, NotCopied, Outcome, Plan, is_read_as_stream};
 use crate::address::full_policy::Admission;
 use crate::flow_control::address_full::note_dropped;
@@ -195,6 +195,8 @@ fn mirrored(store: &Store, hop: &Hop, is_recorded: bool) -> MirroredSend {
     MirroredSend {
         address: target.address,
         is_exact: hop.is_exact,
+        is_original: origin == Origin::Client,
+        is_diverted: origin == Origin::Diverted,
         is_for_history: hop.history == InHistory::Stream
             || is_recorded && is_read_as_stream(store, split_fqqn(&hop.message.address).0),
         traits: Traits::default()

@@ -128,7 +128,7 @@ impl Router<'_> {
     fn note_admitted(&mut self, from: ConnectionId, first: &Hop, turn: &mut Turn<'_>) {
         self.hold_back(from, first, turn);
         if first.outcome == Outcome::Duplicate {
-            self.store.wait_for_everything(from, turn);
+            self.store.wait_for_original(from, turn);
         }
         if self.store.settings().audit.message && !first.is_ignored() {
             audit_sent(self.store, self.clients, from, &first.message, turn);

@@ -44,3 +44,16 @@ pub(crate) fn of_mirror(settings: AddressSettings) -> AddressSettings {
         ..make_lossless(settings)
     }
 }
+
+/// The queue on which a mirror's target holds the events of unfinished transactions, and its address.
+pub(crate) const HELD_EVENTS: &str = "$ACTIVEMQ_ARTEMIS_MIRROR.held";
+
+/// The settings of that address. It never pages, also not in a merge, because the events are applied from memory.
+pub(crate) fn of_held_events(settings: AddressSettings) -> AddressSettings {
+    AddressSettings {
+        address_full_policy: AddressFullPolicy::Fail,
+        max_size_bytes: None,
+        max_size_messages: None,
+        ..make_lossless(settings)
+    }
+}

@@ -129,6 +129,37 @@ impl Store {
         }
     }
 
+    /// Holds the client's next events until the message that has made its own a duplicate is as safe as a confirmed one.
+    pub(crate) fn wait_for_original(&mut self, client: ConnectionId, turn: &Turn<'_>) {
+        self.wait_for_everything(client, turn);
+        for source in 0..self.mirrors.sources.len() {
+            self.await_event(
+                &Some(client).into(),
+                source,
+                self.last_id(),
+                turn.now.monotonic,
+            );
+        }
+    }
+
+    /// Whether the client waits for an event with a higher id.
+    pub(super) fn awaits_event_after(&self, client: ConnectionId, id: MessageId) -> bool {
+        let wait = self.causes.get(&client).and_then(|it| it.event);
+        wait.is_some_and(|it| it.event > id)
+    }
+
+    /// Extends the client's wait to all events so far.
+    pub(super) fn await_last_id(&mut self, client: ConnectionId) {
+        let last = self.last_id();
+        if let Some(wait) = self
+            .causes
+            .get_mut(&client)
+            .and_then(|it| it.event.as_mut())
+        {
+            wait.event = last;
+        }
+    }
+
     /// The client's latest event, if a synchronous mirror has yet to confirm it.
     #[inline]
     pub(crate) fn mirror_wait(&mut self, client: ConnectionId) -> Option<MirrorWait> {

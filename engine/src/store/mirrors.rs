@@ -5,6 +5,7 @@
 //! written unpaged, so that it is atomic with its cause where the pages are out of reach.
 
 pub(crate) mod acting;
+pub(crate) mod claims;
 mod consumed;
 pub(crate) mod copy;
 pub(crate) mod figures;
@@ -17,6 +18,7 @@ pub(crate) mod record;
 pub(crate) mod spans;
 pub(crate) mod status;
 pub(crate) mod tombstones;
+pub(crate) mod transactions;
 pub(crate) mod transit;
 
 use std::collections::VecDeque;
@@ -44,6 +46,7 @@ use moves::Moves;
 use mqtt::{MqttChange, MqttItem};
 use peers::Contact;
 use spans::Spans;
+use transactions::OpenTransactions;
 use transit::InTransit;
 
 /// The mirrors, and the events that are on their way to the mirrors' queues.
@@ -87,6 +90,7 @@ pub(crate) struct MirrorWatch {
     /// The mirrored queues whose pages are being purged, each with the last message that is to be removed, and why.
     pub purges: OrderedMap<QueueId, (MessageId, Fate)>,
     pub spans: Spans,
+    pub transactions: OpenTransactions,
 }
 
 /// An address or a queue that the mirrors are to be told of.
@@ -187,6 +191,8 @@ pub(crate) struct Source {
     pub has_coordinator: bool,
     /// The latest event that the target has confirmed.
     pub confirmed: MessageId,
+    /// The number of the transaction that this event belongs to, unless it is the end.
+    pub held_from: Option<u64>,
     /// No unconfirmed event is older than this, ms since 1970, as far as this run knows.
     pub confirmed_time: u64,
     /// The position of the latest command. No message may overtake it.
@@ -251,7 +257,9 @@ impl Source {
             return false;
         };
         let has_older = queue.entries().next().is_some_and(|(id, _)| id <= event);
-        has_older || self.confirmed < event && state.message_count(self.queue) > queue.len() as u64
+        has_older
+            || self.is_in_transaction(state, event)
+            || self.confirmed < event && state.message_count(self.queue) > queue.len() as u64
     }
 
     /// The events that the target has not confirmed, and the age of the oldest in milliseconds.

@@ -53,7 +53,9 @@ use crate::mqtt_state::ClientSessions;
 use crate::mqtt_state::retained::Retained;
 use crate::queue::Queue;
 use crate::settings::runtime::RuntimeSettings;
-use crate::settings::store_and_forward::{is_store_and_forward, make_lossless, of_mirror};
+use crate::settings::store_and_forward::{
+    HELD_EVENTS, is_store_and_forward, make_lossless, of_held_events, of_mirror,
+};
 use crate::settings::{ClusteredSettings, Settings};
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
@@ -219,6 +221,7 @@ impl State {
         let merged = AddressSettings::merged(settings.address_settings.all(&name));
         Arc::new(match is_store_and_forward(settings, address) {
             true => make_lossless(merged),
+            false if address == HELD_EVENTS => of_held_events(merged),
             false if is_mirror_queue(address) => of_mirror(merged),
             false => merged,
         })

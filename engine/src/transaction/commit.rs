@@ -204,6 +204,9 @@ impl Transactions {
                 Ok(())
             }
             Err(refusal) => {
+                if let Refusal::DuplicateId(_) = refusal {
+                    router.store.wait_for_original(from, turn);
+                }
                 undo_operations(router, Some(from), transaction.operations, turn);
                 Err(refusal)
             }

@@ -104,7 +104,7 @@ pub(super) fn apply_operations(
     turn: &mut Turn<'_>,
 ) {
     let mut targets = targets.into_iter();
-    let mut change = Change::new(from, router.store.settings().sync_transactional);
+    let mut change = Change::transaction(from, router.store.settings().sync_transactional);
     change.write_first(unit);
     let origin = match from.map(|it| router.clients.role(it)) {
         Some(Role::Node) => Origin::Node,

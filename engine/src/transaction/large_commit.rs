@@ -68,6 +68,8 @@ struct LargeCommit {
     awaited: Position,
     /// The queues to which discarded parts return messages.
     suspended: Vec<QueueId>,
+    /// It keeps a [long transaction](Store::begin_long_transaction) open.
+    is_mirroring: bool,
 }
 
 /// An XA branch that is being prepared.
@@ -203,6 +205,9 @@ impl LargeCommits {
         let mut commit = LargeCommit::new(id, requester, parts, Phase::Applying);
         if !applies {
             commit.begin_discarding(store, None);
+        } else if requester.is_none() {
+            // It may have been applied in part before a restart.
+            commit.begin_mirroring(store);
         }
         self.commits.push_back(commit);
     }
@@ -221,7 +226,17 @@ impl LargeCommits {
 
     /// Whether a commit can take its next step.
     pub(crate) fn is_ready(&self, store: &Store) -> bool {
-        self.must_join || self.commits.iter().any(|it| it.is_due(store))
+        self.must_join || self.next_due(store).is_some()
+    }
+
+    /// With a mirror, one commit is applied at a time. Overlapping ones could keep its transaction open without end.
+    fn next_due(&self, store: &Store) -> Option<usize> {
+        let is_taken = store.mirrors().is_on() && self.commits.iter().any(|it| it.is_mirroring);
+        let waits =
+            |it: &LargeCommit| is_taken && !it.is_mirroring && matches!(it.phase, Phase::Applying);
+        self.commits
+            .iter()
+            .position(|it| it.is_due(store) && !waits(it))
     }
 
     /// Takes one step of one commit.
@@ -229,15 +244,17 @@ impl LargeCommits {
         if std::mem::take(&mut self.must_join) {
             join_all(router.store, turn);
         }
-        let mut commits = self.commits.iter();
-        let ready = commits.position(|it| it.is_due(router.store));
+        let ready = self.next_due(router.store);
         let Some(mut commit) = ready.and_then(|at| self.commits.remove(at)) else {
             return;
         };
         match commit.phase {
             Phase::Storing { .. } => commit.store_part(router, turn),
             Phase::Prepared => unreachable!("a prepared branch has left the list"),
-            Phase::Applying => commit.end_part(router, true, turn),
+            Phase::Applying => {
+                commit.begin_mirroring(router.store);
+                commit.end_part(router, true, turn);
+            }
             Phase::Discarding(_) => commit.end_part(router, false, turn),
         }
         router.store.spend_each(router.store.portion());
@@ -333,6 +350,13 @@ impl LargeCommit {
             phase,
             awaited: Position(0),
             suspended: Vec::new(),
+            is_mirroring: false,
+        }
+    }
+
+    fn begin_mirroring(&mut self, store: &mut Store) {
+        if !std::mem::replace(&mut self.is_mirroring, true) {
+            store.begin_long_transaction();
         }
     }
 
@@ -356,6 +380,9 @@ impl LargeCommit {
         }
         let refusal = duplicate_refusal(router.store.state(), &part, duplicate_ids)
             .or_else(|| requester.target_refusal(router, &part, turn));
+        if let Some(Refusal::DuplicateId(_)) = refusal {
+            router.store.wait_for_original(requester.from, turn);
+        }
         if refusal.is_some() {
             part.extend(std::mem::take(operations));
             release_bodies(router.store, &part);
@@ -399,6 +426,9 @@ impl LargeCommit {
     /// Resumes the queues, and answers the requester.
     fn finish(self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
         store.resume_queues(self.suspended);
+        if self.is_mirroring {
+            store.end_long_transaction(turn);
+        }
         let Some(requester) = self.requester else {
             return;
         };

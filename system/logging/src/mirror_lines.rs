@@ -61,6 +61,14 @@ pub(super) fn line(name: &str, notice: MirrorNotice) -> Line {
             "Events were removed from the queue of mirror {name}, so its target differs. The next comparison repairs a Hind target; \
              for any other, run `hind check mirror`."
         )),
+        MirrorNotice::TransactionSplit => mirrors::TRANSACTION_SPLIT.line(format!(
+            "A transaction from the mirror of node {name} exceeds what this broker can hold, and is applied in parts. A takeover \
+             before its end can repeat work; use smaller transactions."
+        )),
+        MirrorNotice::TransactionAbandoned(events) => mirrors::TRANSACTION_ABANDONED.line(format!(
+            "The mirror from node {name} has not returned to finish a transaction, so its {events} events are discarded. If the \
+             node still returns, run `hind check mirror`."
+        )),
         MirrorNotice::Repaired { sent, removed } => mirrors::REPAIRED.line(format!(
             "Mirror {name} has repaired its target: it has sent {sent} messages, and removed {removed}"
         )),

@@ -20,6 +20,19 @@ use crate::simulator::disk::bulk::Name;
 use crate::simulator::feature::Feature;
 use crate::simulator::hosts::is_forwarding;
 
+/// The queue on which a mirror's target holds the events of unfinished transactions.
+pub const HELD: &str = "$ACTIVEMQ_ARTEMIS_MIRROR.held";
+
+/// Whether a target may wait in vain for the end of a transaction, which it does for longer than a run takes. Only half of a dual
+/// mirror learns that its source was replaced.
+fn may_await_lost_source(hosts: &Hosts) -> bool {
+    use Feature::{ChainedMirror, DualMirror, LoseSource, WipeTarget};
+    let scenario = &hosts.layout.scenario;
+    hosts.machines.iter().any(|it| it.is_switched_off)
+        || scenario.has(LoseSource) && !scenario.has(DualMirror)
+        || scenario.has(WipeTarget) && scenario.has(ChainedMirror)
+}
+
 /// The nodes that are not switched off.
 pub fn nodes(hosts: &Hosts) -> impl Iterator<Item = usize> {
     hosts
@@ -75,6 +88,7 @@ pub fn backlog(hosts: &Hosts, selects: impl Fn(usize, &str) -> bool) -> Option<V
         let queue = state.queues.iter().find(|it| {
             selects(node, it.name())
                 && !has_only_notifications(it)
+                && !(**it.name() == *HELD && may_await_lost_source(hosts))
                 && state.message_count(it.id()) > 0
         })?;
         let (name, delivering) = (queue.name(), queue.delivering.all.messages);
@@ -185,8 +199,14 @@ pub fn leftover(hosts: &Hosts) -> Option<Violation> {
             .iter()
             .find(|it| !is_lasting(hosts, node, it.name()))
             .or(notifications.get(others));
-        let in_histories =
+        let held = state
+            .queues
+            .named(HELD)
+            .into_iter()
+            .flat_map(Queue::entries);
+        let mut kept =
             BTreeSet::from_iter(state.pages.of_histories().flat_map(|(_, it)| it.large()));
+        kept.extend(held.filter_map(|it| Some(it.1.message.body.large()?.id)));
         let what = queue
             .map(|it| format!("the queue {}", it.name()))
             .or_else(|| state.prepared.lines().pop())
@@ -201,7 +221,7 @@ pub fn leftover(hosts: &Hosts) -> Option<Violation> {
             .or_else(|| {
                 state
                     .large_bodies()
-                    .difference(&in_histories)
+                    .difference(&kept)
                     .next()
                     .map(|it| format!("{it:?}"))
             })?;

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Checks after every event that a mirror's target has each job of a worker, as its input or as its result.
+//! Checks after every event that a mirror's target has each job of a worker either as its input or as its result.
 
 use std::collections::BTreeSet;
 
+use hind_engine::state::State;
+use hind_model::site::mirror::{Action, MirrorEvent};
+
 use super::Hosts;
 use super::consumer::{Consumer, Duty};
-use super::inspection::{self, Content};
+use super::inspection::{self, Content, HELD};
+use super::oracle::Failure::{Restore, SiteLoss, SiteOutage, SplitBrain};
 use super::oracle::{Event, Finding, Kind, Oracle, Place};
 use super::scenario::Site;
 use crate::simulator::feature::Feature::*;
@@ -42,31 +46,51 @@ impl Jobs {
         let committed = of_workers.flat_map(|it| it.unconfirmed().map(|uid| (uid, it.place)));
         self.0
             .extend(committed.filter(|(uid, place)| content(*place).uids.contains(uid)));
-        for (uid, place) in self
-            .0
-            .extract_if(.., |(uid, place)| !content(*place).may_have(*uid))
-        {
-            let has_diverged = oracle.incidents.has(hosts.now, Event::Divergence);
-            if !content(Place {
-                kind: Kind::Done,
-                ..place
-            })
-            .may_have(uid)
-                && !has_diverged
-                && !oracle.has_failed_delivery(uid, place)
+        let (is_applying, has_diverged) = (
+            is_applying(state),
+            oracle.incidents.has(hosts.now, Event::Divergence),
+        );
+        self.0.retain(|&(uid, place)| {
+            let (inputs, results) = (
+                content(place),
+                content(Place {
+                    kind: Kind::Done,
+                    ..place
+                }),
+            );
+            let what = if !inputs.may_have(uid) {
+                (!results.may_have(uid))
+                    .then_some("is at the mirror's target neither as input nor as result")
+            } else if !is_applying && inputs.uids.contains(&uid) && results.uids.contains(&uid) {
+                // These failures can repeat a job.
+                (!oracle
+                    .incidents
+                    .has_failed(0, &[SplitBrain, SiteOutage, SiteLoss, Restore]))
+                .then_some("is at the mirror's target both as input and as result")
+            } else {
+                return true;
+            };
+            if let Some(what) =
+                what.filter(|_| !has_diverged && !oracle.has_failed_delivery(uid, place))
             {
-                let violation = oracle.violation(
-                    "jobs",
-                    uid,
-                    place,
-                    "is at the mirror's target neither as input nor as result",
-                );
+                let violation = oracle.violation("jobs", uid, place, what);
                 oracle.findings.push(Finding {
                     violation,
                     at: hosts.now,
                     copy: Some((uid, place)),
                 });
             }
-        }
+            false
+        });
     }
+}
+
+/// Whether the target has stored the end of a transaction, and has not applied all of it yet.
+fn is_applying(state: &State) -> bool {
+    let mut held = state
+        .queues
+        .named(HELD)
+        .into_iter()
+        .flat_map(|it| it.entries());
+    held.any(|it| MirrorEvent::of(&it.1.message).is_some_and(|it| it.action == Action::Transaction))
 }

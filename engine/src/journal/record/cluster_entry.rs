@@ -30,15 +30,17 @@ pub enum Table {
     StandIns = 12,
     PeerSites = 13,
     Tombstones = 14,
-    /// These three share a record kind, which does not store these numbers.
+
     MirrorConsumed = 15,
     MirrorAlignments = 16,
     OffsetRevisions = 17,
+    MirrorTransactions = 18,
+    DuplicateClaims = 19,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 18] = [
+    pub(crate) const ALL: [Self; 20] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -57,6 +59,8 @@ impl Table {
         Self::MirrorConsumed,
         Self::MirrorAlignments,
         Self::OffsetRevisions,
+        Self::MirrorTransactions,
+        Self::DuplicateClaims,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -95,9 +99,11 @@ impl ClusterEntry {
             Table::StandIns => kind::STAND_IN,
             Table::PeerSites => kind::PEER_SITE,
             Table::Tombstones => kind::TOMBSTONE,
-            Table::MirrorConsumed | Table::MirrorAlignments | Table::OffsetRevisions => {
-                kind::MIRROR_COPY
-            }
+            Table::MirrorConsumed
+            | Table::MirrorAlignments
+            | Table::OffsetRevisions
+            | Table::DuplicateClaims => kind::MIRROR_COPY,
+            Table::MirrorTransactions => kind::MIRROR_TRANSACTION,
             _ => kind::CLUSTER_ENTRY,
         }
     }
@@ -110,7 +116,7 @@ impl ClusterEntry {
                 out.text(pattern);
             }
             Row::MirrorCopy(row) => row.encode(out),
-            Row::StandIn(queue) => out.u64(queue.0),
+            Row::StandIn(queue) | Row::MirrorTransaction(queue) => out.u64(queue.0),
             Row::PeerSite(peer) => peer.encode(out),
             Row::Tombstone(tombstone) => {
                 out.u64(self.time);
@@ -158,9 +164,9 @@ impl ClusterEntry {
         Some(Self::new(id, time, Row::Tombstone(tombstone)))
     }
 
-    pub(super) fn decode_stand_in(mut from: Reader<'_>) -> Option<Self> {
+    pub(super) fn decode_queue(mut from: Reader<'_>, row: fn(QueueId) -> Row) -> Option<Self> {
         let (id, queue) = (SettingId(from.u64()?), QueueId(from.u64()?));
         from.end()?;
-        Some(Self::new(id, 0, Row::StandIn(queue)))
+        Some(Self::new(id, 0, row(queue)))
     }
 }

@@ -59,8 +59,9 @@ pub const STAND_IN: u8 = 52;
 pub const PEER_SITE: u8 = 53;
 pub const TOMBSTONE: u8 = 54;
 pub const MIRROR_COPY: u8 = 55;
+pub const MIRROR_TRANSACTION: u8 = 56;
 /// The highest kind of this build.
-pub const LAST: u8 = MIRROR_COPY;
+pub const LAST: u8 = MIRROR_TRANSACTION;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

@@ -17,6 +17,8 @@ pub(crate) enum CopyRow {
     Alignment(HistoryId, u64, Alignment),
     /// Of the stored offset with this name.
     Revision(HistoryId, Arc<str>, Revision),
+    /// Of the message with this id, against the node with this hash.
+    Claim(u64, u64, DuplicateClaim),
 }
 
 /// What tells a [`CopyRow`] from all others.
@@ -25,6 +27,7 @@ pub(crate) enum CopyKey<'a> {
     Consumed(IdBlock),
     Alignment(HistoryId, u64),
     Revision(HistoryId, &'a str),
+    Claim(u64, u64),
 }
 
 /// 512 consecutive ids of one origin on one queue. The queue's name and the origin are hashed.
@@ -71,12 +74,26 @@ pub(crate) struct Revision {
     pub is_removed: bool,
 }
 
+/// A message with a duplicate id that this half of a dual mirror has accepted from a producer.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct DuplicateClaim {
+    /// As in its events' [`Claim`](crate::store::mirrors::claims::Claim).
+    pub time: u64,
+    pub seen: u64,
+    pub address: Arc<str>,
+    /// The CRC-32C of the duplicate id.
+    pub checksum: u32,
+    /// Its queues, each with whether the message has left it without having been consumed.
+    pub queues: Vec<(QueueId, bool)>,
+}
+
 impl CopyKey<'_> {
     pub const fn table(self) -> Table {
         match self {
             Self::Consumed(_) => Table::MirrorConsumed,
             Self::Alignment(..) => Table::MirrorAlignments,
             Self::Revision(..) => Table::OffsetRevisions,
+            Self::Claim(..) => Table::DuplicateClaims,
         }
     }
 
@@ -85,6 +102,7 @@ impl CopyKey<'_> {
         match self {
             Self::Consumed(it) => format!("{:x} {:x} {:x}", it.queue, it.origin, it.number),
             Self::Alignment(history, source) => format!("{} {source:x}", history.0),
+            Self::Claim(message, node) => format!("{message:x} {node:x}"),
             Self::Revision(history, name) => format!("{} {name}", history.0),
         }
     }
@@ -96,6 +114,7 @@ impl CopyRow {
             Self::Consumed(block, _) => CopyKey::Consumed(*block),
             Self::Alignment(history, source, _) => CopyKey::Alignment(*history, *source),
             Self::Revision(history, name, _) => CopyKey::Revision(*history, name),
+            Self::Claim(message, node, _) => CopyKey::Claim(*message, *node),
         }
     }
 
@@ -126,6 +145,17 @@ impl CopyRow {
                 out.text(name);
                 revision.encode(out);
             }
+            Self::Claim(message, node, claim) => {
+                out.u8(3);
+                out.u64s([*message, *node, claim.time, claim.seen]);
+                out.text(&claim.address);
+                out.u32(claim.checksum);
+                out.count(claim.queues.len());
+                for (queue, is_conceded) in &claim.queues {
+                    out.u64(queue.0);
+                    out.u8((*is_conceded).into());
+                }
+            }
         }
     }
 
@@ -152,6 +182,17 @@ impl CopyRow {
                 HistoryId(from.u64()?),
                 from.shared_text()?,
                 Revision::decode(&mut from)?,
+            ),
+            3 => Self::Claim(
+                from.u64()?,
+                from.u64()?,
+                DuplicateClaim {
+                    time: from.u64()?,
+                    seen: from.u64()?,
+                    address: from.shared_text()?,
+                    checksum: from.u32()?,
+                    queues: from.list(9, |it| Some((QueueId(it.u64()?), it.bits(1)? == 1)))?,
+                },
             ),
             _ => return None,
         };

@@ -57,7 +57,9 @@ pub use key::Key;
 pub use merged::MergedRecord;
 pub(crate) use message::Neighbours;
 pub use message::{LastAddress, MessageRecord, Route};
-pub(crate) use mirror_copy::{Alignment, CopyKey, CopyRow, IdBits, IdBlock, Revision, Stretch};
+pub(crate) use mirror_copy::{
+    Alignment, CopyKey, CopyRow, DuplicateClaim, IdBits, IdBlock, Revision, Stretch,
+};
 #[doc(hidden)]
 pub use mirrors::MirrorsRecord;
 pub(crate) use mirrors::{Runs, Standing, decode_runs, encode_runs};
@@ -393,7 +395,11 @@ impl Record {
             kind::PEER_SITE => Self::ClusterEntry(ClusterEntry::decode_peer_site(from)?),
             kind::TOMBSTONE => Self::ClusterEntry(ClusterEntry::decode_tombstone(from)?),
             kind::MIRROR_COPY => Self::ClusterEntry(CopyRow::decode_entry(from)?),
-            kind::STAND_IN => Self::ClusterEntry(ClusterEntry::decode_stand_in(from)?),
+
+            kind::STAND_IN => Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::StandIn)?),
+            kind::MIRROR_TRANSACTION => {
+                Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::MirrorTransaction)?)
+            }
             kind::PRESERVED_COUNT => {
                 Self::ClusterEntry(ClusterEntry::decode_preserved_count(from)?)
             }

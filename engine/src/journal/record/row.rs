@@ -85,6 +85,8 @@ pub(crate) enum Row {
     StandIn(QueueId),
     PeerSite(Box<PeerSite>),
     Tombstone(Tombstone),
+    /// A long transaction is open on this queue of a mirror. The entry's id is its number.
+    MirrorTransaction(QueueId),
 }
 
 /// What tells a [`Row`] from all others.
@@ -107,6 +109,7 @@ pub(crate) enum RowKey<'a> {
     StandIn(QueueId),
     PeerSite(&'a str),
     Tombstone(Deleted, &'a str),
+    MirrorTransaction(QueueId),
 }
 
 /// The target that takes the messages of a node.
@@ -244,6 +247,7 @@ impl<'a> RowKey<'a> {
             Self::StandIn(_) => Table::StandIns,
             Self::PeerSite(_) => Table::PeerSites,
             Self::Tombstone(..) => Table::Tombstones,
+            Self::MirrorTransaction(_) => Table::MirrorTransactions,
         }
     }
 
@@ -258,7 +262,7 @@ impl<'a> RowKey<'a> {
             | Self::Stamps(text)
             | Self::PeerSite(text)
             | Self::PreservedCount(text) => text.into(),
-            Self::StandIn(queue) => queue.to_string().into(),
+            Self::MirrorTransaction(queue) | Self::StandIn(queue) => queue.to_string().into(),
             Self::Tombstone(of, name) => format!("{of:?} {name}").into(),
             Self::SessionMove(it, client_id) => {
                 format!("{} {} {client_id}", it.time, it.node).into()
@@ -306,6 +310,7 @@ impl Row {
             Self::StandIn(queue) => RowKey::StandIn(*queue),
             Self::PeerSite(it) => RowKey::PeerSite(&it.node),
             Self::Tombstone(it) => RowKey::Tombstone(it.of, &it.name),
+            Self::MirrorTransaction(queue) => RowKey::MirrorTransaction(*queue),
         }
     }
 
@@ -344,7 +349,7 @@ impl Row {
             Self::MirrorSpan(_, span) => format!("{} {}", span.first, span.last).into(),
             Self::Stamps { additions, .. } => additions.stored().into(),
             Self::PreservedCount { is_on, .. } => is_on.to_string().into(),
-            Self::StandIn(_) | Self::Tombstone(_) => "".into(),
+            Self::StandIn(_) | Self::Tombstone(_) | Self::MirrorTransaction(_) => "".into(),
             Self::PeerSite(it) => format!("{} {}", it.checkpoint, it.their_checkpoint).into(),
         }
     }
@@ -404,7 +409,9 @@ impl Row {
             | Table::Tombstones
             | Table::MirrorConsumed
             | Table::MirrorAlignments
-            | Table::OffsetRevisions => return None,
+            | Table::OffsetRevisions
+            | Table::MirrorTransactions
+            | Table::DuplicateClaims => return None,
         })
     }
 

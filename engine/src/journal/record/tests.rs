@@ -403,11 +403,12 @@ fn all() -> Vec<Record> {
         let row = Row::PreservedCount { pattern, is_on };
         Record::ClusterEntry(ClusterEntry::new(SettingId(70), 0, row))
     }));
-    records.push(Record::ClusterEntry(ClusterEntry::new(
-        SettingId(71),
-        0,
-        Row::StandIn(QueueId(72)),
-    )));
+    records.extend(of_sites());
+    records.extend(of_mirror_copies());
+    records
+}
+
+fn of_sites() -> [Record; 5] {
     let former = |node: &str, is_complete| {
         vec![sites::FormerNode {
             node: node.into(),
@@ -439,15 +440,21 @@ fn all() -> Vec<Record> {
             existing: 81,
         }]),
     };
-    records.extend(
-        [
-            (0, Row::PeerSite(peer.into())),
-            (82, Row::Tombstone(tombstone)),
-        ]
-        .map(|(time, row)| Record::ClusterEntry(ClusterEntry::new(SettingId(83), time, row))),
-    );
-    records.extend(of_mirror_copies());
-    records
+    let claim = DuplicateClaim {
+        time: 85,
+        seen: 86,
+        address: "orders".into(),
+        checksum: 87,
+        queues: vec![(QueueId(88), true)],
+    };
+    [
+        (0, Row::StandIn(QueueId(72))),
+        (0, Row::PeerSite(peer.into())),
+        (82, Row::Tombstone(tombstone)),
+        (0, Row::MirrorTransaction(QueueId(84))),
+        (0, Row::MirrorCopy(CopyRow::Claim(89, 90, claim))),
+    ]
+    .map(|(time, row)| Record::ClusterEntry(ClusterEntry::new(SettingId(71), time, row)))
 }
 
 fn of_mirror_copies() -> [Record; 3] {

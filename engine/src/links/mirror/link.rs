@@ -3,20 +3,21 @@
 
 use std::sync::Arc;
 
-use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::{Body, Message};
 use hind_model::site::mirror::{Action, MirrorEvent, Traits};
+use hind_model::time::Instant;
 
 use super::compare::history::{Intake, Receiver};
 use super::compare::{Parts, Responder, ask_for_comparison};
 use super::deletion::Deletion;
 use super::duplicates::remember_event;
+use super::held::BACKGROUND;
 use super::permissions::Grant;
 use super::reader::Read;
 use super::site::standby;
-use super::target::Holders;
+use super::target::Copies;
 use super::{Applied, Mirrors, log};
 use crate::clients::Clients;
 use crate::journal::Level;
@@ -29,7 +30,7 @@ use crate::store::Store;
 use crate::turn::{Turn, Unit};
 
 /// One such link.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Link {
     session: SessionId,
     grant: Grant,
@@ -127,6 +128,34 @@ impl Mirrors {
         Ok(())
     }
 
+    /// When held events need a turn without their link.
+    pub(crate) fn background_deadline(&self, now: Instant) -> Option<Instant> {
+        self.held
+            .deadline(now)
+            .filter(|_| !self.reading.contains(&BACKGROUND))
+    }
+
+    /// Gives a link the [held events](super::held::HeldEvents::assign) that must precede an event.
+    pub(crate) fn assign_held(
+        &mut self,
+        store: &mut Store,
+        from: ConnectionId,
+        event: &MirrorEvent<'_>,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.held.assign(store, from, event, turn) {
+            // It may be in the middle of a deletion.
+            self.links.remove(&BACKGROUND);
+        }
+    }
+
+    /// Provides the link of [`BACKGROUND`].
+    pub(crate) fn attach_background(&mut self, turn: &mut Turn<'_>) {
+        self.held.expire(turn);
+        // Its events do not show that their source has returned.
+        self.links.entry(BACKGROUND).or_default().is_noted = true;
+    }
+
     /// Checks that a connection may send an event.
     ///
     /// # Errors
@@ -136,7 +165,7 @@ impl Mirrors {
         store: &mut Store,
         clients: &mut Clients,
         caller: SessionKey,
-        send: &Send,
+        message: &Message,
     ) -> Result<(), Refusal> {
         match self.links.get_mut(&caller.connection) {
             None => Err(Refusal::Unknown("mirror link")),
@@ -144,7 +173,7 @@ impl Mirrors {
                 refusal: Some(refusal),
                 ..
             }) => Err(refusal.clone()),
-            Some(link) => link.grant.authorize(store, clients, caller, &send.message),
+            Some(link) => link.grant.authorize(store, clients, caller, message),
         }
     }
 
@@ -161,23 +190,27 @@ impl Mirrors {
         mut to: Applied<'_>,
         from: ConnectionId,
         mut event: MirrorEvent<'e>,
+        message: &Message,
         turn: &mut Turn<'_>,
     ) -> Option<Prepared<'e>> {
-        let holders = match event.action {
-            Action::Send => to.find_holders(&mut self.removals.locator, &event, turn),
-            _ => Some(Holders::new()),
+        let found = match event.action {
+            Action::Send => to.find_copies(&mut self.removals.locator, &event, message, turn),
+            _ => Some(Copies::default()),
         };
-        if holders.is_none() {
+        if found.is_none() {
             self.await_page(to.router.clients, from);
         }
-        let (holders, histories) = (holders?, &mut self.links.get_mut(&from)?.histories);
-        let intake = histories.prepare(&mut to, &mut event, turn);
+        let (copies, histories) = (found?, &mut self.links.get_mut(&from)?.histories);
+        let intake = match from {
+            BACKGROUND => Some(Intake::without_link(&event)),
+            _ => histories.prepare(&mut to, &mut event, turn),
+        };
         if intake.is_none() && histories.is_waiting() {
             self.await_page(to.router.clients, from);
         }
         intake.map(|intake| Prepared {
             event,
-            holders,
+            copies,
             intake,
         })
     }
@@ -190,11 +223,11 @@ impl Mirrors {
         &mut self,
         mut to: Applied<'_>,
         from: ConnectionId,
-        send: &Send,
+        message: &Message,
         upload: Option<Body>,
         Prepared {
             event,
-            holders,
+            mut copies,
             intake,
         }: Prepared<'_>,
         turn: &mut Turn<'_>,
@@ -218,17 +251,20 @@ impl Mirrors {
             );
         }
 
-        let body = send.message.body.inline().map_or(&[][..], |it| it);
+        let body = message.body.inline().map_or(&[][..], |it| it);
         match event.action {
             Action::Send => {
-                let mut message = MirrorEvent::unwrap(&send.message);
+                let mut message = MirrorEvent::unwrap(message);
                 message.body = upload.unwrap_or(message.body);
                 if intake != Intake::Usual {
                     link.histories.take(&mut to, intake, &event, message, turn);
                     return Ok(true);
                 }
-                let has_created = to.store(from, &event, message, holders, turn);
-                if has_created == Ok(true) {
+                let has_created = to.store(from, &event, message, &mut copies, turn);
+                for (at, id) in copies.conceded {
+                    self.removals.concede(&mut to.router, at, id, turn);
+                }
+                if has_created == Ok(true) && from != BACKGROUND {
                     ask_for_comparison(to.router.store, to.router.clients, from, turn);
                 }
                 has_created.map(|_| true)
@@ -236,6 +272,8 @@ impl Mirrors {
             Action::Acknowledge | Action::Kill | Action::Expire => {
                 Ok(self.acknowledge(&mut to.router, to.depager, from, &event, turn))
             }
+            // A comparison ends with its link, and the next one brings the offsets.
+            Action::Compare | Action::Stream if from == BACKGROUND => Ok(true),
             Action::Stream => {
                 let caller = SessionKey::new(from, link.session);
                 let allows = |router: &mut Router<'_>, permission, address: &Arc<str>| {
@@ -245,6 +283,11 @@ impl Mirrors {
                     .receive(&mut to.router, event.via, body, allows, turn)
                     .map(|()| true)
             }
+            Action::Transaction => {
+                to.router.store.wait_for_everything(from, turn);
+                Ok(true)
+            }
+
             Action::Compare => Responder::receive(
                 &mut link.comparison,
                 to.router.store,
@@ -254,7 +297,7 @@ impl Mirrors {
                 &mut self.verified,
             )
             .map(|()| true),
-            _ => self.command(&mut to, from, &event, &send.message, turn),
+            _ => self.command(&mut to, from, &event, message, turn),
         }
     }
 
@@ -334,6 +377,6 @@ impl Mirrors {
 /// The result of [`Mirrors::prepare`].
 pub(crate) struct Prepared<'e> {
     event: MirrorEvent<'e>,
-    holders: Holders,
+    copies: Copies,
     intake: Intake,
 }

@@ -7,8 +7,10 @@
 mod backlog;
 mod binding;
 mod compare;
+mod conflict;
 mod deletion;
 mod duplicates;
+pub(crate) mod held;
 mod link;
 mod locator;
 mod mqtt;
@@ -47,6 +49,7 @@ use crate::store::mirrors::acting::Following;
 use crate::store::mirrors::spans::restore_spans;
 use crate::turn::Turn;
 use compare::{Parts, Verified};
+use held::HeldEvents;
 use link::Link;
 use purge::Purge;
 use removal::Removals;
@@ -69,6 +72,7 @@ pub(crate) struct Mirrors {
     postponed: Vec<(Arc<str>, Mirror)>,
     purge: Purge,
     removals: Removals,
+    pub held: HeldEvents,
     links: OrderedMap<ConnectionId, Link>,
     verified: Verified,
     meetings: Meetings,
@@ -123,6 +127,7 @@ impl Mirrors {
         restore_spans(store, turn);
 
         self.removals.restore(store);
+        self.held.restore(store, turn);
     }
 
     /// Makes these the mirrors. One whose settings are unchanged keeps its state.
@@ -209,6 +214,13 @@ impl Mirrors {
             .position(|it| *it.name == *name)
         {
             let former = store.mirrors().sources[index].target.clone();
+            if let Some(former) = store.mirrors().sources[index]
+                .target
+                .as_ref()
+                .filter(|it| **it != target)
+            {
+                self.held.abandon(former, turn.now.monotonic);
+            }
             self.jobs[index].attached(store, index, connection, target, dialect, turn);
             self.meetings.attached(store, index, former.as_ref(), turn);
         }
@@ -415,6 +427,7 @@ impl Mirrors {
         self.links.remove(&connection);
         store.mirrors_mut().incoming.remove(&connection);
         self.meetings.closed(store, connection);
+        self.held.closed(connection);
         for source in &mut store.mirrors_mut().sources {
             source.connection.take_if(|it| *it == connection);
         }

@@ -26,7 +26,7 @@ use crate::store::Store;
 use crate::store::own_address::is_announced;
 
 /// The result of checking a link's address.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Grant {
     /// It holds while [`Clients::permission_changes`] has this value.
     checked_at: u64,

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Applies the acknowledgements of a mirror. One whose message has not arrived, or is with a consumer, is stored until it can be.
 
+use std::sync::Arc;
+
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId, Traits};
@@ -109,6 +111,10 @@ impl Removals {
                     }
                 },
             };
+        if located.is_some() && action == Action::Kill && **router.store.node_id() == *wanted.origin
+        {
+            router.store.concede(wanted.id, queue, turn);
+        }
         let (message, place) = located.unwrap_or_default();
         // A Hind's acknowledgement never overtakes its own message.
         let is_in_order = event.extension.is_some() && event.origin == event.via;
@@ -149,6 +155,31 @@ impl Removals {
         }
         router.store.wait_for_everything(from, turn);
         true
+    }
+
+    /// Removes a message of this broker that has lost a [conflict](super::conflict), now or when its consumer returns it.
+    pub fn concede(&mut self, router: &mut Router<'_>, at: Location, id: u64, turn: &mut Turn<'_>) {
+        router.store.concede(id, at.queue, turn);
+        let node = Arc::clone(router.store.node_id());
+        let pending = PendingAcknowledgement {
+            queue: at.queue,
+            identity: (Arc::clone(&node), id),
+            action: Action::Kill,
+            message: at.message,
+            place: at.place,
+            via: node,
+        };
+        match is_held(router.store, at.queue, at.message) {
+            true => self.keep(router.store, pending, turn),
+            false => Self::remove(
+                router,
+                at,
+                pending.identity(),
+                fate_of(Action::Kill),
+                Change::new(None, true),
+                turn,
+            ),
+        }
     }
 
     fn keep(&mut self, store: &mut Store, pending: PendingAcknowledgement, turn: &mut Turn<'_>) {

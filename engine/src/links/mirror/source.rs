@@ -107,6 +107,7 @@ impl Jobs {
             backlog,
             is_sync: settings.sync && suspended_at.is_none(),
             confirmed: MessageId(0),
+            held_from: None,
             confirmed_time: turn.now.wall,
             barrier: Position(0),
             sent_ahead: OrderedSet::new(),

@@ -12,6 +12,7 @@ use hind_model::site::mirror::{MirrorEvent, MirrorId, Traits};
 use smallvec::SmallVec;
 
 use super::Applied;
+use super::conflict::Conflict;
 use super::locator::{Located, Locator, Purpose};
 use super::mqtt::apply_retained;
 use super::removal::{Location, is_held, remove_at, take_early};
@@ -31,18 +32,43 @@ use crate::store::own_address::is_announced;
 use crate::turn::{Turn, Unit};
 
 /// The queues that have a message, each with its id and its place there.
-pub(super) type Holders = SmallVec<[Location; 1]>;
+type Holders = SmallVec<[Location; 1]>;
+
+/// What this broker has of an arriving message.
+#[derive(Default)]
+pub(super) struct Copies {
+    holders: Holders,
+    conflict: Conflict,
+    /// Set by [`Applied::store`] if it has placed the message: the losers of its conflict.
+    pub conceded: Vec<(Location, u64)>,
+}
 
 /// A mirrored message with its address here, and its queues if the source has named them.
 struct AddressedCopy {
     message: Message,
     address: AddressId,
     named: Option<Named>,
+    conflict: Conflict,
 }
 
 impl Applied<'_> {
+    /// `None` if a page must be read first.
+    pub(super) fn find_copies(
+        &mut self,
+        locator: &mut Locator,
+        event: &MirrorEvent<'_>,
+        message: &Message,
+        turn: &mut Turn<'_>,
+    ) -> Option<Copies> {
+        Some(Copies {
+            holders: self.find_holders(locator, event, turn)?,
+            conflict: self.find_conflict(locator, event, message, turn)?,
+            conceded: Vec::new(),
+        })
+    }
+
     /// The queues that an event names and that have its message already; `None` if a page must be read first.
-    pub(super) fn find_holders(
+    fn find_holders(
         &mut self,
         locator: &mut Locator,
         event: &MirrorEvent<'_>,
@@ -94,7 +120,7 @@ impl Applied<'_> {
         from: ConnectionId,
         event: &MirrorEvent<'_>,
         mut message: Message,
-        mut holders: Holders,
+        copies: &mut Copies,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let name = split_fqqn(event.address).0;
@@ -126,6 +152,11 @@ impl Applied<'_> {
         if event.is_only_for_history() && event.extension.is_some() {
             self.check_history(name, address)?;
         }
+        let Copies {
+            mut holders,
+            mut conflict,
+            ..
+        } = std::mem::take(copies);
         holders.retain(|it| !(is_moved && is_held(self.router.store, it.queue, it.message)));
         let mut named = self.named_queues(event);
         named.iter_mut().for_each(|all| {
@@ -155,10 +186,12 @@ impl Applied<'_> {
                 &mut change,
             );
         }
+        copies.conceded = std::mem::take(&mut conflict.conceded);
         let copy = AddressedCopy {
             message,
             address,
             named,
+            conflict,
         };
         self.place(from, event, copy, change, turn);
         Ok(has_created)
@@ -194,6 +227,7 @@ impl Applied<'_> {
             mut message,
             address,
             named,
+            mut conflict,
         } = copy;
         let identity = MirrorId {
             origin: event.origin,
@@ -239,7 +273,13 @@ impl Applied<'_> {
         }
         change.write_first(unit);
         self.router.wait_for_pages(from, &plan.first.queues, turn);
+        let discarded = conflict
+            .settle(&mut plan.first.queues)
+            .then(|| Arc::clone(&plan.first.message));
         self.router.commit(plan, change, turn);
+        if let Some(message) = discarded {
+            conflict.report(self.router.store, address, &message, turn);
+        }
     }
 
     /// The address of a message. A missing one is created for the queues of wildcard addresses, or for its stream.
@@ -268,7 +308,7 @@ impl Applied<'_> {
     }
 
     /// The mirrored queues that an event names; `None` if it leaves the choice to the address.
-    fn named_queues(&mut self, event: &MirrorEvent<'_>) -> Option<Named> {
+    pub(super) fn named_queues(&mut self, event: &MirrorEvent<'_>) -> Option<Named> {
         let (name, qualified) = split_fqqn(event.address);
         let names = match event.queues.is_empty() {
             true => qualified.as_slice(),

@@ -9,6 +9,7 @@ use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::site::mirror::{Action, Addendum, Extension, MirrorEvent, Traits};
 
+use super::mirror_transaction::numbered;
 use super::placement::Placement;
 use crate::journal::record::sites::Deleted;
 use crate::journal::record::{AddressRecord, MessageRecord, Record, Route};
@@ -247,10 +248,11 @@ pub(crate) fn send_command(
 pub(super) fn stage_event(
     store: &mut Store,
     source: usize,
-    mut command: Message,
+    command: Message,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) -> Option<MessageId> {
+    let mut command = numbered(store, source, &command, turn).unwrap_or(command);
     let (queue, id) = (
         store.mirrors.sources[source].queue,
         MessageId(store.new_id(turn)),
@@ -280,6 +282,11 @@ pub(crate) fn release_events(store: &mut Store, turn: &mut Turn<'_>) {
             announce_binding(store, source, &announcement, turn);
         }
     }
+    release_staged(store, turn);
+}
+
+/// Passes on the staged events in order.
+pub(super) fn release_staged(store: &mut Store, turn: &mut Turn<'_>) {
     while let Some((queue, id)) = store.mirrors.staged.pop_front() {
         release_event(store, queue, id, turn);
     }

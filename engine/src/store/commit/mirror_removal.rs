@@ -18,6 +18,7 @@ use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::mirrors::identity_of;
 use crate::store::mirrors::moves::DeferredRemoval;
+use crate::store::mirrors::transactions::transaction_of;
 use crate::turn::Turn;
 
 /// The copy on a store-and-forward queue whose departure a synchronous mirror awaits before it is told of a move; see
@@ -56,8 +57,12 @@ impl Remover<'_> {
             .iter_mut()
             .find(|it| it.queue == queue)
         {
-            source.confirmed = source.confirmed.max(message.id);
-            let time = MirrorEvent::of(message).map(|it| it.time);
+            let event = MirrorEvent::of(message);
+            if message.id > source.confirmed {
+                let inner = event.as_ref().filter(|it| it.action != Action::Transaction);
+                (source.confirmed, source.held_from) = (message.id, inner.and_then(transaction_of));
+            }
+            let time = event.map(|it| it.time);
             source.confirmed_time = time.unwrap_or(turn.now.wall);
             match fate {
                 Fate::Acknowledged => {

@@ -16,7 +16,7 @@ use super::placement::Placement;
 use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::chosen::Named;
-use crate::store::duplicate_id::is_duplicate;
+use crate::store::duplicate_id::{SeenId, is_duplicate};
 use crate::store::mirrors::Source;
 use crate::store::mirrors::history::Recording;
 use crate::turn::Turn;
@@ -32,6 +32,10 @@ pub(crate) struct MirroredSend {
     pub address: AddressId,
     /// The queues were named, so they do not follow from the address.
     pub is_exact: bool,
+    /// A producer has sent it to this node, which has checked its duplicate id.
+    pub is_original: bool,
+    /// It is a divert's copy of the last message of its change that is none.
+    pub is_diverted: bool,
     /// A history that is read as a stream gets the message.
     pub is_for_history: bool,
     pub traits: Traits,
@@ -42,6 +46,8 @@ impl MirroredSend {
         Self {
             address,
             is_exact: true,
+            is_original: false,
+            is_diverted: false,
             is_for_history: false,
             traits: Traits::UNRECORDED.with(Traits::DUPLICATE_ID, true),
         }
@@ -147,23 +153,27 @@ pub(super) fn add_events(
     turn: &mut Turn<'_>,
 ) {
     let mut events = SmallVec::new();
+    let mut accepted = None;
     for placement in placements.iter() {
+        if let Some(send) = placement.mirrored.filter(|it| !it.is_diverted) {
+            accepted = placement.duplicate.as_ref().filter(|_| send.is_original);
+        }
         if let Some(send) = placement.mirrored
             && (send.is_for_history || !placement.queues.is_empty())
             && store.is_mirrored_address(send.address)
         {
             release_events(store, turn);
-            mirror_message(store, placement, send, cause, &mut events, turn);
+            mirror_message(store, placement, (send, accepted), cause, &mut events, turn);
         }
     }
     placements.append(&mut events);
 }
 
-/// Appends the events of a message for its queues on this node and for its history.
+/// Appends the events of a message for its queues on this node and for its history. `accepted` is its producer's duplicate id.
 fn mirror_message(
     store: &mut Store,
     placement: &Placement,
-    send: MirroredSend,
+    (send, accepted): (MirroredSend, Option<&SeenId>),
     cause: &Cause<'_>,
     events: &mut SmallVec<[Placement; 1]>,
     turn: &mut Turn<'_>,
@@ -205,6 +215,9 @@ fn mirror_message(
             continue;
         }
         let (queues, has_queues) = queues_to_mirror(store, index, placement);
+        if let Some(seen) = accepted {
+            store.add_claim(index, &seen.record, message.id.0, &queues, turn);
+        }
         let number = if is_repeated || traits.has(Traits::MOVED) {
             store.new_id(turn)
         } else {

@@ -7,6 +7,7 @@ pub(crate) mod fan_out;
 pub(crate) mod mirror_command;
 mod mirror_removal;
 pub(crate) mod mirror_send;
+pub(crate) mod mirror_transaction;
 pub(crate) mod placement;
 pub(crate) mod removal;
 mod unpage;
@@ -37,6 +38,7 @@ pub(crate) struct Change<'a> {
     removals: SmallVec<[Removal<'a>; 1]>,
     /// The records that follow those of the messages.
     trailer: SmallVec<[Record; 1]>,
+    is_transaction: bool,
     is_committed: bool,
 }
 
@@ -51,7 +53,16 @@ impl<'a> Change<'a> {
             placements: SmallVec::new(),
             removals: SmallVec::new(),
             trailer: SmallVec::new(),
+            is_transaction: false,
             is_committed: false,
+        }
+    }
+
+    /// An empty change that a mirror's target must apply as a whole.
+    pub fn transaction(from: Option<ConnectionId>, is_synced: bool) -> Self {
+        Self {
+            is_transaction: true,
+            ..Self::new(from, is_synced)
         }
     }
 
@@ -106,15 +117,20 @@ impl Store {
             placements,
             removals,
             trailer,
+            is_transaction,
             is_committed,
         } = change;
         assert!(
             !std::mem::replace(is_committed, true),
             "a change is committed once"
         );
-        let mut awaited_copy = None;
+        let (mut awaited_copy, before) = (None, self.last_id());
         if self.mirrors.is_on() {
+            let is_indivisible =
+                mirror_transaction::is_indivisible(*is_transaction, placements, removals);
             mirror_send::add_events(self, placements, cause, turn);
+            self.mirrors.transactions.is_short = is_indivisible;
+            mirror_transaction::number_sends(self, placements, cause, turn);
             awaited_copy = mirror_removal::awaited_copy(self, placements, cause);
         }
         for placement in placements.iter_mut() {
@@ -136,9 +152,20 @@ impl Store {
         if !trailer.is_empty() {
             unit.append(trailer);
         }
+        if self.mirrors.transactions.is_short {
+            mirror_transaction::end_short(self, cause, unit, turn);
+        }
         self.append(cause, unit, *is_synced, turn);
         for placement in placements.iter_mut() {
             placement.enqueue(self, cause.client, turn);
+        }
+        if self.mirrors.is_on()
+            && let Some(client) = cause.client
+            && self.awaits_event_after(client, before)
+        {
+            // An event gets a later id when it moves into a page, and the number of its transaction may be later too.
+            mirror_command::release_staged(self, turn);
+            self.await_last_id(client);
         }
     }
 

@@ -7,6 +7,8 @@ use crate::turn::{Turn, Unit};
 
 /// The most rows of a table. A further one replaces the row that has not changed for the longest time.
 const ROWS_MAX: usize = 100_000;
+/// The same for claims: the default `id-cache-size`.
+const CLAIMS_MAX: usize = 20_000;
 
 impl Store {
     pub(crate) fn copy_row(&self, key: CopyKey<'_>) -> Option<&CopyRow> {
@@ -26,7 +28,12 @@ impl Store {
     /// The removals that leave space in a table for one more row.
     pub(super) fn surplus_rows(&self, table: Table) -> impl Iterator<Item = Record> {
         let all = self.cluster_entries().of(table);
-        let oldest = all.after(0).take((all.len() + 1).saturating_sub(ROWS_MAX));
+        let most = if table == Table::DuplicateClaims {
+            CLAIMS_MAX
+        } else {
+            ROWS_MAX
+        };
+        let oldest = all.after(0).take((all.len() + 1).saturating_sub(most));
         oldest.map(|it| Record::SettingRemoved(it.id))
     }
 }

@@ -131,6 +131,7 @@ impl super::State {
             Table::ScaleDowns,
             Table::SessionMoves,
             Table::MirrorAcknowledgements,
+            Table::MirrorTransactions,
         ];
         let rows = tables
             .into_iter()

@@ -16,6 +16,8 @@ pub enum Part {
     History = 3,
     /// The message's rank among the values of its key.
     LastValue = 4,
+    /// When and where the source accepted the duplicate id of the message.
+    Claim = 5,
 }
 
 impl Part {

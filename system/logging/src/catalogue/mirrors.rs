@@ -48,4 +48,10 @@ subject! {
     NOT_MET = HIND5767, Warn,
         meaning: "A mirror's user is no administrator, and has `send` only through a wildcard. The mirror works, but without the protection against a restored source and without planned switches.",
         action: "Add a security setting for the mirror's address.";
+    TRANSACTION_SPLIT = HIND5768, Warn,
+        meaning: "The target of a mirror holds the most events of unfinished transactions, and applies one before its end has arrived.",
+        action: "Use smaller transactions.";
+    TRANSACTION_ABANDONED = HIND5769, Warn,
+        meaning: "The target of a mirror has discarded an unfinished transaction, because its source was replaced or has been away for seven days.",
+        action: "None if the source has lost its data. If it returns, a comparison repairs the target.";
 }

@@ -56,17 +56,6 @@ pub(super) fn recognise(
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
-        name: "mirror_repeats_duplicate_id",
-        issue: 88,
-        features: "DualMirror,TakeOver,DuplicateIds",
-        seed: 12,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
-                && it.has_met(Event::SiteReturn, at)
-        }),
-    },
-    KnownFault {
         name: "mirror_older_last_value_wins",
         issue: 88,
         features: "DualMirror,TakeOver,LastValue",

@@ -32,6 +32,14 @@ impl Case<'_> {
                         })
                         .then_some(COLUMNS[failure as usize].1)
                 }
+                Event::SiteReturn
+                    if self.sent.repeated_on.is_some_and(|it| {
+                        self.scenario.nodes[it].site != self.scenario.nodes[self.sent.node].site
+                    }) && (self.place.kind == Kind::Stream
+                        || !self.scenario.has(DualMirror)) =>
+                {
+                    Some("excuse.repeated.sent_to_both_sites")
+                }
                 // As in Artemis, a retry to a queue that is named like its address passes the diverts again.
                 Event::Operation(Retry, place) if self.is_behind_divert_of(place.address) => {
                     Some("excuse.repeated.retry_through_divert")

@@ -275,6 +275,13 @@ impl Responder {
                 } => self.judge(to, clients, items, verdicts, scan, turn),
                 Work::Reconciling(mut scan, mut reconciliation) => {
                     match reconciliation.advance(to, &mut scan, &self.scope, &self.source, turn) {
+                        true if self.hides_moves(to.store, scan.queue) => reconciled(
+                            Reconciliation {
+                                keys: Ticks::default(),
+                                ..reconciliation
+                            },
+                            MessageId(0),
+                        ),
                         true => exclude_consumed(to.store, scan.queue, 0, reconciliation),
                         false => Work::Reconciling(scan, reconciliation),
                     }

@@ -2,6 +2,7 @@
 //! Mirrors between nodes. The test takes the place of the two ends of each link.
 
 pub(crate) mod causes;
+mod conflicts;
 mod consumed;
 mod disasters;
 mod dual;
@@ -10,6 +11,7 @@ mod histories;
 mod repair;
 mod standby;
 mod storage;
+mod transactions;
 
 use std::fs;
 use std::path::PathBuf;
@@ -298,6 +300,13 @@ impl Broker {
             LINK,
             Command::Site(SiteCommand::MirrorTarget(target.into(), dialect)),
         );
+    }
+
+    /// Lets the sites agree on format level 5, and carries the events so far.
+    fn meet(&mut self, target: &mut Self) {
+        self.greet(target);
+        self.exchange_with(target);
+        target.lose(IN);
     }
 
     /// Attaches the link, and carries events and replies until there are none.

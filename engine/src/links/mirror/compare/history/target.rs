@@ -46,6 +46,16 @@ pub(in crate::links::mirror) enum Intake {
     Missing(u64, Listed),
 }
 
+impl Intake {
+    /// For an event that is applied after its link has ended, and so outside any pass.
+    pub fn without_link(event: &MirrorEvent<'_>) -> Self {
+        match Recording::of(event) {
+            Some(Recording::Refill(..)) => Self::Needless,
+            _ => Self::Usual,
+        }
+    }
+}
+
 /// A history that the source has named on this link.
 #[derive(Debug, Default)]
 struct HistoryCopy {
@@ -55,7 +65,7 @@ struct HistoryCopy {
     deferred: u64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(in crate::links::mirror) struct Receiver {
     connection: ConnectionId,
     /// The hash of the source's node id, once it has named a history.
