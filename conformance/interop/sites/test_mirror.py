@@ -12,7 +12,7 @@ from proton import Message
 from sites.linked import PLAIN_INSTANCE, SECONDS, Site, addresses, connected
 from sites.mirror_link import ADDRESS, LinkClosed, MirrorLink, command, long, message
 from support import qpid_proton, raw_amqp
-from support.broker import PASSWORD, USER, Broker, address_setting, changes, free_offsets, wait_until
+from support.broker import PASSWORD, USER, Broker, address_setting, changes, core_settings, free_offsets, wait_until
 from support.browser import Browser
 from support.stomp_py import text
 
@@ -116,6 +116,41 @@ def test_dead_and_expired_messages_are_moved_at_both_sites(way, hind):
     target.await_count("DLQ", before[0] + 1)
     target.await_count("ExpiryQueue", before[1] + 1)
     assert compare(hind, source, target) == (0, [])
+
+
+@pytest.mark.parametrize(("operation", "holder"), [("sendMessagesToDeadLetterAddress", "DLQ"), ("expireMessages", "ExpiryQueue"), ("moveMessages", "DLQ")])
+def test_copies_of_amqp_messages_are_retried_at_the_target(way, operation, holder):
+    source, target, queue = way
+    queue += operation
+    # Artemis gives its copy of an expired message an id that the other site does not know, so only it can remove that.
+    for site in (source, target):
+        site.manage(f"queue.{holder}", "removeAllMessages")
+    with qpid_proton.Client(source.broker) as client:
+        client.send(queue, *(Message(body=it, durable=True) for it in ("small", LARGE)), options=[qpid_proton.Capability("queue")])
+    target.await_count(queue, 2)
+    assert source.manage(f"queue.{queue}", operation, "", *[holder] * (operation == "moveMessages")) == 2
+    target.await_count(holder, 2)
+    target.await_count(queue, 0)
+    assert target.manage(f"queue.{holder}", "retryMessages") == 2
+    with target.consumer(queue) as consumer:
+        assert sorted(consumer.bodies(2)) == [LARGE, "small"]
+    source.manage(f"queue.{holder}", "removeAllMessages")
+
+
+def test_an_amqp_dead_letter_has_the_same_headers_at_both_sites(start_broker):
+    target = Site(start_broker())
+    stamps = changes(core_settings(populate_validated_user="true"), address_setting("orders", enable_ingress_timestamp="true"))
+    source = Site(start_broker(configure=connected(target.broker.port("amqp"), '<mirror message-acknowledgements="false"/>', stamps, addresses("orders"))))
+    with qpid_proton.Client(source.broker) as client:
+        client.send("orders", *(Message(body=it, durable=True, properties={"_AMQ_DUPL_ID": it[:5], "colour": "red"}) for it in ("small", LARGE)))
+    assert source.manage("queue.orders", "sendMessagesToDeadLetterAddress", "") == 2
+    headers = []
+    for site in (target, source):
+        site.await_count("DLQ", 2)
+        with site.consumer("DLQ") as consumer:
+            headers.append([consumer.message().headers | {"message-id": "", "subscription": "", "ack": ""} for _ in range(2)])
+    assert headers[0] == headers[1]
+    assert [(it["JMSXUserID"], it["_AMQ_ORIG_QUEUE"], it["colour"]) for it in headers[0]] == [(USER, "orders", "red")] * 2
 
 
 def test_a_backlog_reaches_the_other_broker_queue_by_queue(dual, start_broker, hind):

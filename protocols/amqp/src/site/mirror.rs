@@ -6,6 +6,7 @@
 #[cfg(test)]
 mod tests;
 
+mod envelope;
 pub(crate) mod reply;
 
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use hind_model::value::amqp::descriptor::{AMQP_VALUE, DELIVERY_ANNOTATIONS, MESS
 
 use crate::codec::{Attach, Body, BodyHead, Descriptor, Encoder, Malformed, Map, Sections, Value};
 use crate::convert::{integer, pairs};
+use envelope::{Envelope, adopt_annotations};
 
 /// The capability that the source desires and the target offers.
 pub(crate) const CAPABILITY: &str = "amq.mirror";
@@ -38,6 +40,8 @@ const QUEUES: &str = "x-opt-amq-mr-trg-q";
 const EXTENSION: &str = "x-opt-hind-mr-ext";
 /// The bytes of its [`Addendum`].
 const ADDENDUM: &str = "x-opt-hind-mr-add";
+/// The bytes of an AMQP message's [`Envelope`].
+const ENVELOPE: &str = "x-opt-hind-mr-env";
 
 /// The type of each command, with the number of its reason.
 const COMMANDS: [(Action, &str, i8); 11] = [
@@ -140,6 +144,12 @@ pub(crate) fn write(
         // Any other broker would not know that a message without a queue is for a history.
         let is_named = !event.queues.is_empty() && (is_hind || !event.is_only_for_history());
         let queues = is_named.then(|| (QUEUES, Value::List(queues.items())));
+        let mut message = MirrorEvent::unwrap(entry);
+        // An Artemis target would take the producer's message for a command.
+        super::stamp::remove_annotations(&mut message, &[EVENT, ADDRESS, QUEUE, REASON]);
+        let envelope = (target.dialect == Dialect::Level5)
+            .then(|| Envelope::write(&message))
+            .flatten();
         let entries = [
             Some((ID, id)),
             origin,
@@ -147,11 +157,9 @@ pub(crate) fn write(
             queues,
             extension,
             addendum,
+            envelope.as_deref().map(|it| (ENVELOPE, Value::Binary(it))),
         ];
         write_map(DELIVERY_ANNOTATIONS, &entries, annotations);
-        let mut message = MirrorEvent::unwrap(entry);
-        // An Artemis target would take the producer's message for a command.
-        super::stamp::remove_annotations(&mut message, &[EVENT, ADDRESS, QUEUE, REASON]);
         return Some(Arc::new(message));
     };
     let [owner, former_owner] =
@@ -223,6 +231,7 @@ struct Annotations<'a> {
     queues: Option<Value<'a>>,
     extension: Option<Value<'a>>,
     addendum: Option<Value<'a>>,
+    envelope: Option<Value<'a>>,
 }
 
 impl<'a> Annotations<'a> {
@@ -239,6 +248,7 @@ impl<'a> Annotations<'a> {
                 QUEUES => &mut all.queues,
                 EXTENSION => &mut all.extension,
                 ADDENDUM => &mut all.addendum,
+                ENVELOPE => &mut all.envelope,
                 _ => continue,
             };
             *slot = Some(value).filter(|it| *it != Value::Null);
@@ -275,9 +285,13 @@ impl Incoming {
         if let Some(command) = self.command(&sections)? {
             return Ok(Arc::new(command));
         }
-        let (event, mut message) = (self.send_event(&sections)?, convert()?);
+        let ((event, envelope), mut message) = (self.send_event(&sections)?, convert()?);
         let is_mirrors = |name: &[u8]| name == ID.as_bytes() || name == NODE.as_bytes();
         let own = Arc::make_mut(&mut message);
+        match envelope {
+            Some(envelope) => envelope.apply(own),
+            None => adopt_annotations(own),
+        }
         // Artemis keeps the identity of a Core message among its properties.
         if own.properties.has_name(is_mirrors) {
             own.properties = own.properties.without(&[ID, NODE]).finish();
@@ -338,7 +352,10 @@ impl Incoming {
         })
     }
 
-    fn send_event<'a>(&'a self, sections: &Sections<'a>) -> Result<MirrorEvent<'a>, Malformed> {
+    fn send_event<'a>(
+        &'a self,
+        sections: &Sections<'a>,
+    ) -> Result<(MirrorEvent<'a>, Option<Envelope>), Malformed> {
         const QUEUE_LIST: Malformed = malformed("x-opt-amq-mr-trg-q is not a list of queue names");
         let of = Annotations::of(sections.delivery_annotations.as_ref());
         let mut event = self.event(Action::Send, &of)?;
@@ -370,7 +387,14 @@ impl Incoming {
             }
             Some(_) => return Err(QUEUE_LIST),
         }
-        Ok(event)
+        let envelope = of.envelope.map(|it| {
+            match it {
+                Value::Binary(bytes) => Envelope::read(bytes),
+                _ => None,
+            }
+            .ok_or(malformed("x-opt-hind-mr-env is malformed"))
+        });
+        Ok((event, envelope.transpose()?))
     }
 
     /// `None` for a message.

@@ -69,16 +69,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "mirror_amqp_dead_letter_not_retried",
-        issue: 88,
-        features: "TakeOver,Retry,Amqp",
-        seed: 2,
-        checks: &["retry"],
-        signature: Signature::Run(|oracle, scenario, _| {
-            scenario.has(Amqp) && oracle.incidents.has_failed(0, &[SiteOutage, SiteLoss])
-        }),
-    },
-    KnownFault {
         name: "shared_subscription_loses_at_crash",
         issue: 89,
         features: "Cluster,SharedSubscription,Kill,PowerLoss",

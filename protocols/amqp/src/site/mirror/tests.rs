@@ -137,3 +137,30 @@ fn a_message_with_the_annotations_of_a_command_stays_a_message() {
         Some(Action::Send)
     );
 }
+
+#[test]
+fn an_envelope_with_any_byte_changed_or_cut_off_is_refused_or_read_as_it_is() {
+    let mut properties = hind_model::message::PropertiesBuilder::default();
+    properties.push(
+        "_AMQ_ORIG_QUEUE",
+        hind_model::message::Value::Text("orders"),
+    );
+    let mut message = Message::new("DLQ".into(), Kind::Text, Bytes::new());
+    message.original = Some(Original::whole(&[], &[]));
+    assert_eq!(Envelope::write(&message), None);
+    (message.properties, message.expiration) = (properties.finish(), 777);
+    let bytes = Envelope::write(&message).expect("it has properties");
+    let mut accepted = 0;
+    for (at, byte) in (0..bytes.len()).flat_map(|at| (0..=u8::MAX).map(move |it| (at, it))) {
+        let mut changed = bytes.to_vec();
+        changed[at] = byte;
+        for input in [&changed[..], &changed[..at]] {
+            if let Some(envelope) = Envelope::read(input) {
+                envelope.apply(&mut message);
+                assert_eq!(Envelope::write(&message).as_deref(), Some(input));
+                accepted += 1;
+            }
+        }
+    }
+    assert!((bytes.len()..256 * bytes.len()).contains(&accepted));
+}
