@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Chooses the next consumer and its next message: higher consumer priority first, round robin among equals.
 
+use std::sync::Arc;
+
 use hind_model::event::{Delivery, Event};
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
 
@@ -77,7 +79,7 @@ impl Queue {
         &mut self,
         wall: u64,
         limits: RoundLimits,
-        standby: Option<&Standby>,
+        standby: Option<&Arc<Standby>>,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
     ) -> Dispatched {
@@ -87,7 +89,7 @@ impl Queue {
         }
         if self.replaces_messages() && !dispatched.unfinished {
             self.take_replaced(standby, &mut dispatched.replaced);
-            self.take_surplus(standby, &mut dispatched.replaced);
+            self.take_surplus(standby.map(Arc::as_ref), &mut dispatched.replaced);
         }
         dispatched
     }
@@ -100,7 +102,8 @@ impl Queue {
             || self.is_handed_over
     }
 
-    fn replaces_messages(&self) -> bool {
+    /// Whether it is a last-value or ring queue.
+    pub(crate) fn replaces_messages(&self) -> bool {
         self.values.is_some() || self.options.ring_size.is_some()
     }
 

@@ -4,6 +4,8 @@
 //!
 //! A consumer that keeps up receives every message. A replaced message is removed when dispatch ends without delivering
 //! it. One that is being delivered cannot be removed, but is not redelivered either, except after a crash.
+//!
+//! Of two messages with a [`Rank`], the higher one is the newer, in whichever order they arrive.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -12,7 +14,9 @@ use hind_model::id::MessageId;
 use hind_model::message::Message;
 use hind_model::message::properties::{self, Value};
 use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::site::mirror::Rank;
 
+use super::departed_values::DepartedValues;
 use super::standby::Standby;
 use super::{Place, Queue};
 
@@ -26,6 +30,11 @@ pub(super) struct LastValues {
     replaced: OrderedSet<MessageId>,
     /// Messages that were replaced while being delivered.
     delivering: OrderedSet<MessageId>,
+    /// Replaced messages that another site is to remove.
+    kept: OrderedSet<MessageId>,
+    /// The standby under which they were kept, and whether the queue served clients. They are examined again when that changes.
+    kept_under: Option<(Arc<Standby>, bool)>,
+    departed: DepartedValues,
 }
 
 impl Queue {
@@ -67,8 +76,21 @@ impl Queue {
             return;
         };
         let before = values.newest.get(&*value).copied();
-        let is_newer = |before: MessageId| before > id && !is_late;
-        if values.delivering.remove(&id) || before.is_some_and(is_newer) {
+        let rank = Rank::of(&message.properties);
+        let is_newer = |before: MessageId| {
+            let order = rank.and_then(|own| {
+                Some(Rank::of(&self.entries.get(before)?.message.properties)?.compare(own))
+            });
+            match order {
+                Some(order) if order.is_ne() => order.is_gt(),
+                _ => before > id && !is_late,
+            }
+        };
+        if values.delivering.remove(&id)
+            || values.kept.remove(&id)
+            || before.is_some_and(is_newer)
+            || rank.is_some_and(|it| values.departed.replaces(&value, it))
+        {
             values.replaced.insert(id);
             self.hold(id);
             return;
@@ -87,33 +109,86 @@ impl Queue {
         };
         values.replaced.remove(&message.id);
         values.delivering.remove(&message.id);
-        if let Some(value) = value
-            && values.newest.get(&*value) == Some(&message.id)
-        {
+        values.kept.remove(&message.id);
+        let Some(value) = value else {
+            return;
+        };
+        let newest = values.newest.get(&*value).copied();
+        let was_newest = newest == Some(message.id);
+        if was_newest {
             values.newest.remove(&*value);
+        }
+        // A scheduled message that never became due replaces nothing.
+        let Some(rank) = Rank::of(&message.properties).filter(|it| was_newest || !it.is_scheduled)
+        else {
+            return;
+        };
+        values.departed.note(&value, rank);
+        // The acknowledgement of a mirrored value can arrive before the value has become ready.
+        if let Some(present) = newest.and_then(|it| self.entries.get(it))
+            && Rank::of(&present.message.properties)
+                .is_some_and(|it| values.departed.replaces(&value, it))
+        {
+            let id = present.message.id;
+            values.newest.remove(&*value);
+            values.replaced.insert(id);
+            if present.place == Place::Ready {
+                self.hold(id);
+            }
         }
     }
 
-    /// Holds the replaced messages that are not being delivered, for the engine to remove. A standby keeps those that a mirrored
-    /// message has replaced.
-    pub(super) fn take_replaced(&mut self, standby: Option<&Standby>, gone: &mut Vec<MessageId>) {
-        let replaced = self
+    /// Holds the replaced messages that are not being delivered, for the engine to remove.
+    ///
+    /// A standby leaves the removal to the site that acts on both values, where a consumer may still have the older one. It does
+    /// not deliver a ranked one, though, and removes it in place of the client that would have consumed it.
+    pub(super) fn take_replaced(
+        &mut self,
+        standby: Option<&Arc<Standby>>,
+        gone: &mut Vec<MessageId>,
+    ) {
+        let is_suspended = self.is_suspended();
+        let Some(values) = self
             .values
             .as_mut()
-            .map(|it| std::mem::take(&mut it.replaced));
-        for id in replaced.into_iter().flatten() {
+            .filter(|it| !it.replaced.is_empty() || !it.kept.is_empty())
+        else {
+            return;
+        };
+        let serves_clients = standby.is_some()
+            && !is_suspended
+            && self
+                .consumers
+                .values()
+                .any(|it| it.standby.is_none() && !it.browses);
+        let mut replaced = std::mem::take(&mut values.replaced);
+        let is_unchanged = standby
+            .zip(values.kept_under.as_ref())
+            .is_some_and(|(now, then)| Arc::ptr_eq(now, &then.0) && serves_clients == then.1);
+        if !is_unchanged {
+            values.kept_under = standby.map(|it| (Arc::clone(it), serves_clients));
+            replaced.extend(std::mem::take(&mut values.kept));
+        }
+        for id in replaced {
             let Some(entry) = self.entries.get(id) else {
                 continue;
             };
-            let is_kept = standby.is_some_and(|it| {
-                it.covers(&entry.message)
-                    && self
-                        .last_value_of(&entry.message)
-                        .is_none_or(|newest| it.covers(newest))
-            });
+            let is_ranked = Rank::of(&entry.message.properties).is_some();
+            let is_kept = !(is_ranked && serves_clients)
+                && standby.is_some_and(|it| {
+                    it.covers(&entry.message)
+                        && self
+                            .last_value_of(&entry.message)
+                            .is_none_or(|newest| it.covers(newest))
+                });
             match (entry.place, &mut self.values) {
                 (Place::Delivering, Some(values)) => _ = values.delivering.insert(id),
-                (_, Some(values)) if is_kept => _ = values.replaced.insert(id),
+                (_, Some(values)) if is_kept => {
+                    values.kept.insert(id);
+                    if is_ranked {
+                        self.hold(id);
+                    }
+                }
                 _ => gone.push(id),
             }
         }

@@ -9,6 +9,7 @@ mod consumers;
 pub(crate) mod cursor;
 mod deliver;
 pub(crate) mod depage_limit;
+mod departed_values;
 mod direct_delivery;
 pub mod dispatch;
 mod dispatch_delay;
@@ -180,6 +181,7 @@ created_via: u64,
         stream: Option<Box<stream::StreamProgress>>,
         /// The length that a ring queue may keep: its length when it was last trimmed.
         ring_len: usize,
+        ring_ranks: Option<Box<ring::RingRanks>>,
         last_slow_check: Option<Box<LastCheck>>,
         /// Boxed, because most queues have one and a node of the map has space for eleven.
         // A B-tree finds one of a few keys in fewer instructions, and every delivery searches here.
@@ -243,6 +245,7 @@ impl Queue {
             created_via: 0,
             stream: None,
             ring_len: 0,
+            ring_ranks: None,
             last_slow_check: None,
             consumers: BTreeMap::new(),
             redistributor: None,
@@ -337,6 +340,9 @@ impl Queue {
         if self.scanners.is_some() {
             self.offer_to_scanners(id, !(self.options.non_destructive && is_from_page));
         }
+        if self.options.ring_size.is_some() {
+            self.track_ring_rank(id);
+        }
         if self.values.is_some() {
             self.track_value(id);
         }
@@ -382,6 +388,9 @@ impl Queue {
         let entry = self.entries.remove(id)?;
         if self.values.is_some() {
             self.forget_value(&entry.message);
+        }
+        if let Some(ranks) = &mut self.ring_ranks {
+            ranks.remove(&entry.message);
         }
         if let Some(mirrored) = &mut self.mirrored
             && let Some(identity) = MirrorId::of(&entry.message)

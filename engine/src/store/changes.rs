@@ -160,7 +160,7 @@ impl Store {
         Some(queue.dispatch(
             turn.now.wall,
             limits,
-            standby.as_deref(),
+            standby.as_ref(),
             &mut self.state.client_sessions,
             turn.events,
         ))

@@ -14,6 +14,7 @@ pub(crate) mod moves;
 pub(crate) mod mqtt;
 pub(crate) mod offsets;
 pub(crate) mod peers;
+pub(crate) mod ranks;
 pub(crate) mod record;
 pub(crate) mod spans;
 pub(crate) mod status;
@@ -91,6 +92,8 @@ pub(crate) struct MirrorWatch {
     pub purges: OrderedMap<QueueId, (MessageId, Fate)>,
     pub spans: Spans,
     pub transactions: OpenTransactions,
+    /// `None` until this run needs it.
+    rank_clock: Option<ranks::RankClock>,
 }
 
 /// An address or a queue that the mirrors are to be told of.
@@ -400,7 +403,7 @@ impl Store {
             origin: &self.node_id,
             id: original.id.0,
         };
-        let is_own = self.mirrors.is_on() && original.properties.mark().is_none();
+        let is_own = self.mirrors.is_on() && MirrorEvent::of(original).is_none();
         if let Some(identity) = MirrorId::of(original).or(is_own.then_some(own)) {
             copy.properties = identity.on(&copy.properties);
         }

@@ -6,6 +6,7 @@
 
 mod addendum;
 mod extension;
+mod rank;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use crate::value::core::{Cursor, put_block};
 
 pub use addendum::{Addendum, Part};
 pub use extension::{Extension, QueueHint, Traits};
+pub use rank::Rank;
 
 /// The start of the name of a mirror's queue, which is also the address of its link.
 pub const QUEUE_PREFIX: &str = "$ACTIVEMQ_ARTEMIS_MIRROR";
@@ -146,9 +148,8 @@ impl<'a> MirrorId<'a> {
     /// The identity that a message is marked with. Any other message is known by its own node and id.
     #[inline]
     pub fn of(message: &'a Message) -> Option<Self> {
-        let (id, origin) = message
-            .properties
-            .mark()?
+        let (id, origin) = rank::split(message.properties.mark()?)
+            .1
             .strip_prefix(&[IDENTITY])?
             .split_first_chunk()?;
         Some(Self {
@@ -157,9 +158,11 @@ impl<'a> MirrorId<'a> {
         })
     }
 
-    /// The properties with this identity.
+    /// The properties with this identity. They keep their [`Rank`].
     pub fn on(self, properties: &Properties) -> Properties {
-        properties.with_mark(9 + self.origin.len(), |out| {
+        let (rank, _) = rank::split(properties.mark().unwrap_or_default());
+        properties.with_mark(rank.len() + 9 + self.origin.len(), |out| {
+            out.put_slice(rank);
             out.put_u8(IDENTITY);
             out.put_u64(self.id);
             out.put_slice(self.origin.as_bytes());
@@ -322,6 +325,11 @@ impl<'a> MirrorEvent<'a> {
 
     /// The event as a copy of its message, which neither expires nor has a priority of its own.
     pub fn wrap(&self, message: &Message) -> Message {
+        self.wrap_with(self.addendum, message)
+    }
+
+    /// [`MirrorEvent::wrap`] with another addendum.
+    pub fn wrap_with(&self, addendum: Addendum<'_>, message: &Message) -> Message {
         let texts = [self.origin, self.via, self.address];
         let length = 26
             + texts
@@ -330,7 +338,7 @@ impl<'a> MirrorEvent<'a> {
                 .map(|it| 4 + it.len())
                 .sum::<usize>();
         let length = length + self.extension.as_ref().map_or(0, |it| 4 + it.length());
-        let addendum = Some(self.addendum.0).filter(|it| !it.is_empty());
+        let addendum = Some(addendum.0).filter(|it| !it.is_empty());
         let length = length + addendum.map_or(0, |it| 4 + it.len());
         let write = |out: &mut BytesMut| {
             let extended = if self.extension.is_some() {

@@ -36,11 +36,12 @@ pub enum Table {
     OffsetRevisions = 17,
     MirrorTransactions = 18,
     DuplicateClaims = 19,
+    RankClock = 20,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 20] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -61,6 +62,7 @@ impl Table {
         Self::OffsetRevisions,
         Self::MirrorTransactions,
         Self::DuplicateClaims,
+        Self::RankClock,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -104,6 +106,7 @@ impl ClusterEntry {
             | Table::OffsetRevisions
             | Table::DuplicateClaims => kind::MIRROR_COPY,
             Table::MirrorTransactions => kind::MIRROR_TRANSACTION,
+            Table::RankClock => kind::RANK_CLOCK,
             _ => kind::CLUSTER_ENTRY,
         }
     }
@@ -115,6 +118,7 @@ impl ClusterEntry {
                 out.u8(u8::from(*is_on));
                 out.text(pattern);
             }
+            Row::RankClock { millis, lead } => out.u64s([*millis, *lead]),
             Row::MirrorCopy(row) => row.encode(out),
             Row::StandIn(queue) | Row::MirrorTransaction(queue) => out.u64(queue.0),
             Row::PeerSite(peer) => peer.encode(out),
@@ -168,5 +172,11 @@ impl ClusterEntry {
         let (id, queue) = (SettingId(from.u64()?), QueueId(from.u64()?));
         from.end()?;
         Some(Self::new(id, 0, row(queue)))
+    }
+
+    pub(super) fn decode_rank_clock(mut from: Reader<'_>) -> Option<Self> {
+        let (id, millis, lead) = (SettingId(from.u64()?), from.u64()?, from.u64()?);
+        from.end()?;
+        Some(Self::new(id, 0, Row::RankClock { millis, lead }))
     }
 }

@@ -60,8 +60,9 @@ pub const PEER_SITE: u8 = 53;
 pub const TOMBSTONE: u8 = 54;
 pub const MIRROR_COPY: u8 = 55;
 pub const MIRROR_TRANSACTION: u8 = 56;
+pub const RANK_CLOCK: u8 = 57;
 /// The highest kind of this build.
-pub const LAST: u8 = MIRROR_TRANSACTION;
+pub const LAST: u8 = RANK_CLOCK;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

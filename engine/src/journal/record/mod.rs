@@ -400,6 +400,8 @@ impl Record {
             kind::MIRROR_TRANSACTION => {
                 Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::MirrorTransaction)?)
             }
+            kind::RANK_CLOCK => Self::ClusterEntry(ClusterEntry::decode_rank_clock(from)?),
+
             kind::PRESERVED_COUNT => {
                 Self::ClusterEntry(ClusterEntry::decode_preserved_count(from)?)
             }

@@ -81,6 +81,11 @@ pub(crate) enum Row {
         pattern: Arc<str>,
         is_on: bool,
     },
+    /// The last reading of the clock of [ranks](hind_model::site::mirror::Rank), and its lead over the wall clock, in milliseconds.
+    RankClock {
+        millis: u64,
+        lead: u64,
+    },
     /// A queue that holds the messages for a subscription of a forgotten node.
     StandIn(QueueId),
     PeerSite(Box<PeerSite>),
@@ -106,6 +111,7 @@ pub(crate) enum RowKey<'a> {
     RouterTarget { router: &'a str, key: &'a str },
     Stamps(&'a str),
     PreservedCount(&'a str),
+    RankClock,
     StandIn(QueueId),
     PeerSite(&'a str),
     Tombstone(Deleted, &'a str),
@@ -244,6 +250,7 @@ impl<'a> RowKey<'a> {
             Self::RouterTarget { .. } => Table::RouterTargets,
             Self::Stamps(_) => Table::Stamps,
             Self::PreservedCount(_) => Table::PreservedCounts,
+            Self::RankClock => Table::RankClock,
             Self::StandIn(_) => Table::StandIns,
             Self::PeerSite(_) => Table::PeerSites,
             Self::Tombstone(..) => Table::Tombstones,
@@ -262,6 +269,7 @@ impl<'a> RowKey<'a> {
             | Self::Stamps(text)
             | Self::PeerSite(text)
             | Self::PreservedCount(text) => text.into(),
+            Self::RankClock => "".into(),
             Self::MirrorTransaction(queue) | Self::StandIn(queue) => queue.to_string().into(),
             Self::Tombstone(of, name) => format!("{of:?} {name}").into(),
             Self::SessionMove(it, client_id) => {
@@ -307,6 +315,7 @@ impl Row {
             Self::RouterTarget { router, key, .. } => RowKey::RouterTarget { router, key },
             Self::Stamps { pattern, .. } => RowKey::Stamps(pattern),
             Self::PreservedCount { pattern, .. } => RowKey::PreservedCount(pattern),
+            Self::RankClock { .. } => RowKey::RankClock,
             Self::StandIn(queue) => RowKey::StandIn(*queue),
             Self::PeerSite(it) => RowKey::PeerSite(&it.node),
             Self::Tombstone(it) => RowKey::Tombstone(it.of, &it.name),
@@ -351,6 +360,7 @@ impl Row {
             Self::PreservedCount { is_on, .. } => is_on.to_string().into(),
             Self::StandIn(_) | Self::Tombstone(_) | Self::MirrorTransaction(_) => "".into(),
             Self::PeerSite(it) => format!("{} {}", it.checkpoint, it.their_checkpoint).into(),
+            Self::RankClock { millis, lead } => format!("{millis} {lead}").into(),
         }
     }
 
@@ -411,7 +421,8 @@ impl Row {
             | Table::MirrorAlignments
             | Table::OffsetRevisions
             | Table::MirrorTransactions
-            | Table::DuplicateClaims => return None,
+            | Table::DuplicateClaims
+            | Table::RankClock => return None,
         })
     }
 

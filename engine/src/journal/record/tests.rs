@@ -408,7 +408,7 @@ fn all() -> Vec<Record> {
     records
 }
 
-fn of_sites() -> [Record; 5] {
+fn of_sites() -> [Record; 6] {
     let former = |node: &str, is_complete| {
         vec![sites::FormerNode {
             node: node.into(),
@@ -453,6 +453,13 @@ fn of_sites() -> [Record; 5] {
         (82, Row::Tombstone(tombstone)),
         (0, Row::MirrorTransaction(QueueId(84))),
         (0, Row::MirrorCopy(CopyRow::Claim(89, 90, claim))),
+        (
+            0,
+            Row::RankClock {
+                millis: 91,
+                lead: 92,
+            },
+        ),
     ]
     .map(|(time, row)| Record::ClusterEntry(ClusterEntry::new(SettingId(71), time, row)))
 }

@@ -253,11 +253,10 @@ fn event_of(
         return None;
     }
     let extension = repetition(store, index, message, Traits::REPEATED, turn);
-    let (source, mut addendum) = (&store.mirrors().sources[index], BytesMut::new());
-    if source.has_addenda && has_history(store, split_fqqn(&message.address).0) {
-        Recording::Backlog.write(&mut addendum);
-    }
-    let mut event = describe_send(
+    let source = &store.mirrors().sources[index];
+    let recording = (source.has_addenda && has_history(store, split_fqqn(&message.address).0))
+        .then_some(Recording::Backlog);
+    let event = describe_send(
         store,
         source,
         message,
@@ -266,8 +265,7 @@ fn event_of(
         None,
         turn.now.wall,
     );
-    event.addendum = Addendum(&addendum);
-    Some(event.wrap(message))
+    Some(wrap_send(store, source, message, &event, recording))
 }
 
 /// Whether an address has a history with messages that a comparison would send.

@@ -234,6 +234,7 @@ impl Applied<'_> {
             id: event.id,
         };
         message.properties = identity.on(&message.properties.without_forwarding_headers());
+        self.router.store.adopt_rank(event, &mut message, turn);
         let routing = self.routing_of(&message, address);
         let origin = if event.has(Traits::UNRECORDED) {
             Origin::MirrorCopy

@@ -7,7 +7,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
 use hind_model::site::mirror::{
-    Action, Addendum, Extension, MirrorEvent, MirrorId, QueueHint, Traits,
+    Action, Addendum, Extension, MirrorEvent, MirrorId, Part, QueueHint, Rank, Traits,
 };
 use smallvec::SmallVec;
 
@@ -64,6 +64,26 @@ pub(crate) enum To<'a> {
     History,
 }
 
+/// The event of [`describe_send`] as a copy of its message, with its addendum.
+pub(crate) fn wrap_send(
+    store: &Store,
+    source: &Source,
+    message: &Message,
+    event: &MirrorEvent<'_>,
+    recording: Option<Recording>,
+) -> Message {
+    let mut addendum = BytesMut::new();
+    // A store with a rank has format level 5, and the link leaves the addendum out for an older target.
+    if let Some(rank) = Rank::of(&message.properties) {
+        Part::LastValue.write(&rank.bytes(), &mut addendum);
+    }
+    if let Some(recording) = recording {
+        recording.write(&mut addendum);
+    }
+    store.write_claim(source, message, &mut addendum);
+    event.wrap_with(Addendum(&addendum), message)
+}
+
 /// A mirror's event for a message that has its id. `extension` is without hints.
 pub(crate) fn send_event(
     store: &Store,
@@ -74,7 +94,13 @@ pub(crate) fn send_event(
     via: Option<&str>,
     wall: u64,
 ) -> Message {
-    describe_send(store, source, message, to, extension, via, wall).wrap(message)
+    wrap_send(
+        store,
+        source,
+        message,
+        &describe_send(store, source, message, to, extension, via, wall),
+        None,
+    )
 }
 
 /// [`send_event`] before it is wrapped, for a caller that adds an addendum.
@@ -89,6 +115,7 @@ pub(crate) fn describe_send<'a>(
 ) -> MirrorEvent<'a> {
     let identity = MirrorId::of(message);
     let mut event = MirrorEvent {
+        addendum: Addendum(&addendum),
         origin: identity.map_or("", |it| it.origin),
         id: identity.map_or(message.id.0, |it| it.id),
         via: via.unwrap_or_default(),
@@ -240,13 +267,11 @@ fn mirror_message(
         let extension = source
             .extension(traits)
             .map(|it| Extension { number, ..it });
-        let mut addendum = BytesMut::new();
-        recording(store, source, placement, send)
-            .into_iter()
-            .for_each(|it| it.write(&mut addendum));
-        let event = MirrorEvent {
-            addendum: Addendum(&addendum),
-            ..describe_send(
+        let event = wrap_send(
+            store,
+            source,
+            message,
+            &describe_send(
                 store,
                 source,
                 message,
@@ -254,9 +279,9 @@ fn mirror_message(
                 extension,
                 cause.via,
                 turn.now.wall,
-            )
-        }
-        .wrap(message);
+            ),
+            recording(store, source, placement, send),
+        );
         let barrier = source.barrier;
         if let Some(event) = Placement::moved(store, event, source.queue, 0, turn) {
             if let Some(client) = cause.client {

@@ -124,6 +124,9 @@ impl Store {
             !std::mem::replace(is_committed, true),
             "a change is committed once"
         );
+        if self.mirrors.is_on() || self.mirrors_record().is_some() {
+            self.rank(placements, cause, turn);
+        }
         let (mut awaited_copy, before) = (None, self.last_id());
         if self.mirrors.is_on() {
             let is_indivisible =

@@ -4,7 +4,7 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::Failure::{LinkLoss, Restart, ScaleDown, SiteLoss, SiteOutage, SplitBrain};
+use super::Failure::{LinkLoss, Restart, ScaleDown, SiteLoss, SplitBrain};
 use super::case::Case;
 
 use super::{Event, Finding, Kind, Oracle};
@@ -55,19 +55,6 @@ pub(super) fn recognise(
 
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
-    KnownFault {
-        name: "mirror_older_last_value_wins",
-        issue: 88,
-        features: "DualMirror,TakeOver,LastValue",
-        seed: 27,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.is_first()
-                && it.address.has(LastValue)
-                && it.sent.message.key.is_some()
-                && it.has_met(Event::SiteReturn, at)
-        }),
-    },
     KnownFault {
         name: "shared_subscription_loses_at_crash",
         issue: 89,

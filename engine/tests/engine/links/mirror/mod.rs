@@ -8,6 +8,7 @@ mod disasters;
 mod dual;
 mod events;
 mod histories;
+mod ranks;
 mod repair;
 mod standby;
 mod storage;
