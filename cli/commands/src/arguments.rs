@@ -5,7 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal, schema,
 };
-use crate::commands::{cluster, manage, properties, replay, route, seek, upgrade, why};
+use crate::commands::{cluster, manage, properties, replay, route, seek, site, upgrade, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -52,6 +52,9 @@ pub enum Command {
     /// The cluster of a running broker: nodes, forget.
     #[command(subcommand)]
     Cluster(cluster::Command),
+    /// Mirrored sites: status, switch.
+    #[command(subcommand)]
+    Site(site::Command),
     /// Queues of a running broker: create, update, delete, purge, pause, resume, stat.
     #[command(subcommand)]
     Queue(queue::Command),

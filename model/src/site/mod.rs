@@ -10,6 +10,7 @@ mod link;
 pub mod mirror;
 mod policy;
 mod stamp;
+pub mod status;
 mod stream;
 mod tuning;
 

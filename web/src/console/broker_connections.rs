@@ -3,12 +3,13 @@
 
 use hind_model::json::Json;
 use hind_model::management::{Fault, Kind, Resource};
+use hind_model::site::status::{self, Description};
 
 use super::context::Context;
 use super::page::Page;
 use super::table::{Cell, Heading, Table};
 use super::text;
-use super::widget::{Button, Link, Notice, Tag};
+use super::widget::{Button, Facts, Link, Notice, Tag};
 use crate::broker_connections::{SiteState, count, text as member};
 
 /// The path of the page.
@@ -20,6 +21,15 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     sites.sort_by_key(|it| it.alarm().is_none());
     let mut page = Page::new(PATH, "Broker connections");
     page.is_live = true;
+    for site in mirrored_sites(cx).await.unwrap_or_default() {
+        let facts = site
+            .iter()
+            .map(|(label, value)| ((*label).to_owned(), text::line(value, 1_000)));
+        page.add(&Facts {
+            title: "Mirrored sites",
+            facts: facts.collect(),
+        });
+    }
     page.add(&Table {
         headings: headings(&["Name", "State", "Target", "Links", "Messages", ""]),
         rows: sites.iter().map(|it| row(cx, it)).collect(),
@@ -108,6 +118,17 @@ fn reason(of: &SiteState) -> String {
             text::counted(of.faulty_links(), "link")
         ),
     }
+}
+
+/// What `hind site status` shows of this node; `None` if the user may not ask for it.
+async fn mirrored_sites(cx: &Context<'_>) -> Option<Vec<Description>> {
+    let broker = Resource::broker();
+    let result = cx
+        .management
+        .invoke(&broker, "getSiteStatus", Vec::new())
+        .await
+        .ok()?;
+    Some(status::describe(&Json::parse(result.as_text()?).ok()?))
 }
 
 async fn links(cx: &Context<'_>) -> Result<Vec<Json>, Fault> {

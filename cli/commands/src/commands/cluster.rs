@@ -28,12 +28,12 @@ pub struct ForgetArguments {
 
 /// A node as the broker reports it.
 #[derive(Debug, Deserialize)]
-struct Node {
+pub(super) struct Node {
     #[serde(rename = "nodeID")]
-    id: String,
-    state: String,
-    primary: Option<String>,
-    backup: Option<String>,
+    pub id: String,
+    pub state: String,
+    pub primary: Option<String>,
+    pub backup: Option<String>,
     #[serde(rename = "messagesWaiting")]
     messages: u64,
 }
@@ -87,6 +87,6 @@ fn forget(arguments: &ForgetArguments) -> Outcome {
     )
 }
 
-fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
+pub(super) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
     serde_json::from_str(text).map_err(|error| Error::UnexpectedResponse(error.to_string()))
 }

@@ -27,6 +27,7 @@ pub(crate) mod run;
 pub(crate) mod schema;
 pub(crate) mod seek;
 pub(crate) mod shell;
+pub(crate) mod site;
 pub(crate) mod stop;
 pub(crate) mod transfer;
 pub(crate) mod upgrade;
