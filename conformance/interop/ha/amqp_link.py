@@ -22,9 +22,9 @@ LOST = "lost"  # instead of a message's number: it may have arrived or not
 class AmqpLink(Link):
     """One connection for as long as the program runs. If proton gives it up, the program ends with status 3."""
 
-    def __init__(self, hosts: str, _stream: str, on_message: OnMessage | None = None) -> None:
+    def __init__(self, hosts: str, _stream: str, on_message: OnMessage | None = None, port: int = PORT) -> None:
         super().__init__("?", on_message=on_message)
-        self.numbers = 0
+        self.numbers, self.port = 0, port
         self.injector = EventInjector()
         container = Container(Dialogue(self, hosts.split(",")))
         container.selectable(self.injector)
@@ -75,7 +75,7 @@ class Dialogue(MessagingHandler):
 
     def on_start(self, event: Any) -> None:
         self.container = event.container
-        urls = [f"amqp://{host}:{PORT}" for host in self.hosts]
+        urls = [f"amqp://{host}:{self.link.port}" for host in self.hosts]
         self.connection = self.container.connect(urls=urls, user="a", password="a", allowed_mechs="PLAIN",
                                                  heartbeat=HEART_BEAT_SECONDS, reconnect=Pauses())
 

@@ -26,11 +26,11 @@ BODY_BYTES = 256
 SILENCE_SECONDS = 15  # at the end: nothing more will come after this
 
 
-def produce(route: Route[Any], stream: str, records: Records, rate: float) -> None:
+def produce(route: Route[Any], stream: str, records: Records, rate: float, first: int = 0, step: int = 1) -> None:
     """One message at a time, each with a number of its own: what was not answered is not sent again."""
     link: Any = None
     due = time.monotonic()
-    for number in itertools.count():
+    for number in itertools.count(first, step):
         due = max(due + 1 / rate, time.monotonic())
         link = link or route.connect(stream)
         if link is None or route.stop.wait(due - time.monotonic()):

@@ -14,10 +14,11 @@ PORT = 1883
 class MqttLink(Link):
     """A subscriber's session is named by its stream and outlives the connection; a publisher's is new each time."""
 
-    def __init__(self, host: str, stream: str, session: bool = False, on_message: OnMessage | None = None) -> None:
-        super().__init__(host, PORT, on_message)
+    def __init__(self, host: str, stream: str, session: bool = False, on_message: OnMessage | None = None, port: int = PORT) -> None:
+        super().__init__(host, port, on_message)
+        self.port = port
         try:
-            Mqtt(PORT, stream if session else f"{stream}-{uuid.uuid4().hex[:8]}", "3.1.1", clean=not session, keepalive=HEART_BEAT_SECONDS,
+            Mqtt(port, stream if session else f"{stream}-{uuid.uuid4().hex[:8]}", "3.1.1", clean=not session, keepalive=HEART_BEAT_SECONDS,
                  host=host, on_message=lambda message: self.on_message(host, message.payload.decode()), listen=self.listen)
             self.answer(CONNECT_SECONDS)
         except (OSError, TimeoutError, Broken) as failure:
@@ -44,7 +45,7 @@ class MqttLink(Link):
 
     def reserve(self, stream: str) -> None:
         """Makes the session that keeps the stream until somebody takes it up."""
-        keeper = MqttLink(self.host, stream, session=True)
+        keeper = MqttLink(self.host, stream, session=True, port=self.port)
         keeper.subscribe(stream)
         keeper.close()
 
