@@ -2,6 +2,7 @@
 //! Finds the messages in a queue's memory by the identity that they have at other sites.
 
 use hind_model::id::MessageId;
+use hind_model::message::Message;
 use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::MirrorId;
 
@@ -11,6 +12,26 @@ use super::Queue;
 pub(super) type Mirrored = OrderedSet<(u64, MessageId)>;
 
 impl Queue {
+    /// Records a message that enters the queue.
+    #[inline]
+    pub(super) fn note_mirrored(&mut self, message: &Message) {
+        if let Some(identity) = MirrorId::of(message) {
+            self.mirrored
+                .get_or_insert_default()
+                .insert((identity.id, message.id));
+        }
+    }
+
+    /// Forgets a message that has left the queue.
+    #[inline]
+    pub(super) fn forget_mirrored(&mut self, message: &Message) {
+        if let Some(mirrored) = &mut self.mirrored
+            && let Some(identity) = MirrorId::of(message)
+        {
+            mirrored.remove(&(identity.id, message.id));
+        }
+    }
+
     /// Whether it has had a mirrored message in memory since the broker started.
     pub(crate) fn has_had_mirrored(&self) -> bool {
         self.mirrored.is_some()

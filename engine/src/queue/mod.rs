@@ -62,7 +62,6 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
-use hind_model::site::mirror::MirrorId;
 
 use crate::compat::with_released_fields;
 use crate::id_map::IdMap;
@@ -358,11 +357,7 @@ impl Queue {
             return false;
         }
         self.note_group(&message);
-        if let Some(identity) = MirrorId::of(&message) {
-            self.mirrored
-                .get_or_insert_default()
-                .insert((identity.id, id));
-        }
+        self.note_mirrored(&message);
         self.held.add(&message);
         if message.expiration != 0 {
             self.expiring.insert((message.expiration, id));
@@ -392,11 +387,7 @@ impl Queue {
         if let Some(ranks) = &mut self.ring_ranks {
             ranks.remove(&entry.message);
         }
-        if let Some(mirrored) = &mut self.mirrored
-            && let Some(identity) = MirrorId::of(&entry.message)
-        {
-            mirrored.remove(&(identity.id, id));
-        }
+        self.forget_mirrored(&entry.message);
         self.leave_place(entry.place, &entry.message, entry.scheduled);
         if entry.message.expiration != 0 {
             self.expiring.remove(&(entry.message.expiration, id));
