@@ -251,6 +251,12 @@ impl Engine {
         rename_duplicates(&mut self.store, turn);
         self.mirrors.restore(&mut self.store, turn);
         self.deploy_mirrors(turn);
+        self.mirrors.publications.start(
+            &mut self.store,
+            &mut self.clients,
+            &self.sites.settings,
+            turn,
+        );
         restart_client_sessions(&mut self.store, turn);
         // The clients may have gone on at another site meanwhile.
         self.store.mirrors_mut().mqtt.clear();

@@ -648,8 +648,7 @@ def write_stand_in(program: Path, folder: Path) -> None:
         node.save(folder / "stand-in")
 
 
-def mirroring_to(target: Instance, program: Path) -> Instance:
-    source = Instance(program, free_offset())
+def mirror_to(source: Instance, target: Instance) -> Instance:
     xml = (source.configure("") if source.configure else "").replace("<acceptors>", (GOLDEN / "mirror.xml").read_text() + "<acceptors>")
     source.configure = lambda _: xml.replace("@TARGET_PORT@", str(target.port()))
     return source
@@ -658,7 +657,7 @@ def mirroring_to(target: Instance, program: Path) -> Instance:
 def write_source_and_standby(program: Path, folder: Path) -> None:
     """Both ends of a mirror, killed one after the other. The source has an event of each extended kind left."""
     target = Instance(program, free_offset())
-    source = mirroring_to(target, program)
+    source = mirror_to(Instance(program, free_offset()), target)
     with target, source:
         here, there = Writer(source), Writer(target)
         for body in ("first", "second"):
@@ -693,7 +692,7 @@ def write_source_and_standby(program: Path, folder: Path) -> None:
 def write_owners(program: Path, folder: Path) -> None:
     """A killed broker with the owners of a session and a branch. Its mirror has yet to report that the session has a new owner."""
     target = Instance(program, free_offset())
-    source = mirroring_to(target, program)
+    source = mirror_to(Instance(program, free_offset()), target)
     with target, source:
         writer = Writer(source)
         writer.stomp.put("mirrored.orders", "first")
@@ -717,6 +716,49 @@ def write_owners(program: Path, folder: Path) -> None:
     writer.expect_bodies("xa.out", ["sent"])
     writer.steps.append({"manage": ["queue.$ACTIVEMQ_ARTEMIS_MIRROR_dr", "getMessageCount", []], "await": True, "expect": 0})
     writer.save(folder / "owners.json")
+
+
+def write_sites(program: Path, folder: Path) -> None:
+    """The killed halves of a dual mirror after a switch. The main site has events of level 5 left."""
+    main_site, spare = Instance(program, free_offset()), Instance(program, free_offset())
+    for site, other in ((main_site, spare), (spare, main_site)):
+        mirror_to(site, other)
+    with main_site, spare:
+        here, there = Writer(main_site), Writer(spare)
+        here.create_queue("mirrored.prices", **{"last-value-key": "item"})
+        here.create_queue("mirrored.deleted")
+        wait_until(lambda: here.manage("broker", "getSiteStatus").count('"compared":true') == 2, SECONDS, "the meeting")
+        here.manage("broker", "switchSite", False, False, 10000)
+        wait_until(lambda: '"done"' in here.manage("broker", "getSiteStatus"), SECONDS, "the switch")
+        for writer in (here, there):
+            writer.manage("broker", "stopBrokerConnection", "dr")
+        for writer, body in ((here, "older"), (there, "newer")):
+            wait_until(lambda: '"connected":true' not in here.manage("broker", "getSiteStatus"), SECONDS, "the end of the links")
+            writer.stomp.put("mirrored.prices", body, {"item": "tea"})
+            writer.stomp.put("mirrored.orders", body, {"_AMQ_DUPL_ID": "1"})
+        here.manage("broker", "destroyQueue", "mirrored.deleted")
+        for number in range(40):
+            here.create_queue(f"mirrored.copy{number}", address="mirrored.topic", **{"routing-type": "MULTICAST"})
+        # So many copies make it a large commit.
+        with raw_core.XaSession(here.port, USER, PASSWORD) as session:
+            branch = raw_core.xid(7, b"large", b"branch")
+            session.start(branch)
+            for _ in range(30):
+                session.send("mirrored.topic", "sent")
+            session.prepare(branch)
+        assert here.manage("broker", "commitPreparedTransaction", branch_name("large"))
+        for site, name in ((main_site, "site-main"), (spare, "site-spare")):
+            site.kill9()
+            site.save(folder / name)
+    for writer, role in ((here, "all"), (there, "none")):
+        status = {"$contains": [f'"actsOn":"{role}"', '"term":1', '"stateHere":"ready"', '"stateThere":"ready"']}
+        writer.steps.append({"manage": ["broker", "getSiteStatus", []], "await": True, "expect": status})
+        writer.steps.append({"manage": ["queue.mirrored.prices", "getMessageCount", []], "await": True, "expect": 1})
+    here.save(folder / "site-main.json")
+    there.expect_result("queue.mirrored.copy0", "getMessageCount", [], 30)
+    for queue in ("mirrored.prices", "mirrored.orders"):
+        there.expect_bodies(queue, ["newer"])
+    there.save(folder / "site-spare.json")
 
 
 def main() -> None:
@@ -744,7 +786,7 @@ def main() -> None:
         writers, names = writers | added, list(added)
     if options.level == 5:
         added = {"owners": lambda: write_owners(options.hind, folder), "counts": lambda: write_counts(options.hind, folder),
-                 "stand-in": lambda: write_stand_in(options.hind, folder)}
+                 "stand-in": lambda: write_stand_in(options.hind, folder), "site-main": lambda: write_sites(options.hind, folder)}
         writers, names = writers | added, list(added)
     if not set(options.only or []) <= set(writers):
         parser.error(f"--only takes some of: {' '.join(writers)}")

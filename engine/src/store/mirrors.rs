@@ -232,6 +232,14 @@ impl Source {
             && state.queues.get(self.queue).is_some()
     }
 
+    /// Whether its events wait for the first exchange of the sites' status on its link.
+    pub fn is_meeting(&self, state: &State) -> bool {
+        state
+            .queues
+            .get(self.queue)
+            .is_some_and(|it| it.pauses().returning > 0)
+    }
+
     /// Whether the backlog has passed this message of a queue.
     pub fn has_passed(&self, queue: &Queue, message: MessageId) -> bool {
         self.backlog.is_none_or(|sent| {

@@ -219,6 +219,22 @@ fn the_owner_of_a_session_of_level_5_is_known_and_reaches_a_mirror() {
 }
 
 #[test]
+fn the_sites_of_level_5_keep_their_term_and_exchange_the_events_that_were_waiting() {
+    let (level, [main_port, spare_port]) = (golden().join("level-5"), free_ports());
+    let site = |name, port, other: u16| {
+        let xml = read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &other.to_string());
+        instance(&level.join(name), &xml, port)
+    };
+    let (main, spare) = (
+        site("site-main", main_port, spare_port),
+        site("site-spare", spare_port, main_port),
+    );
+    let _running = [Running::start(&spare, &[]), Running::start(&main, &[])];
+    check(&level.join("site-main.json"), &main, main_port);
+    check(&level.join("site-spare.json"), &spare, spare_port);
+}
+
+#[test]
 fn the_primary_of_every_level_stopped_last_and_serves_without_its_backup() {
     for level in levels() {
         let [(place, port), _] = pair(&level);

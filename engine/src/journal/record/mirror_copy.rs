@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_model::id::SettingId;
+use hind_model::id::{QueueId, SettingId};
 
 use super::{ClusterEntry, HistoryId, Row, Table};
 use crate::journal::layout::{Reader, Sink};

@@ -7,11 +7,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::BytesMut;
 use hind_model::address::name::split_fqqn;
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
-use hind_model::site::mirror::{Addendum, MirrorId, Traits};
+use hind_model::site::mirror::{MirrorId, Traits};
 
 use super::is_compared;
 use super::reader::{Paged, Portion, Read, next_portion};
@@ -23,7 +22,7 @@ use crate::queue::page_cursor::Place;
 use crate::routing::Router;
 use crate::store::Store;
 use crate::store::commit::Change;
-use crate::store::commit::mirror_send::{To, describe_send, repetition};
+use crate::store::commit::mirror_send::{To, describe_send, repetition, wrap_send};
 use crate::store::commit::placement::Placement;
 use crate::store::mirrors::Source;
 use crate::store::mirrors::history::Recording;
@@ -277,10 +276,7 @@ fn has_history(store: &Store, address: &str) -> bool {
 /// Whether the backlog pauses at an address until the target is known. Its queued messages would otherwise enter the target's history
 /// ahead of the consumed ones.
 fn awaits_link(store: &Store, source: &Source, address: AddressId) -> bool {
-    let is_meeting = store
-        .queue(source.queue)
-        .is_some_and(|it| it.pauses().returning > 0);
-    (source.target.is_none() || is_meeting)
+    (source.target.is_none() || source.is_meeting(store.state()))
         && store.address(address).is_some_and(|it| {
             !it.queues.is_empty()
                 && source.settings.selects(&it.record.name)

@@ -54,6 +54,7 @@ use link::Link;
 use purge::Purge;
 use removal::Removals;
 use site::Meetings;
+use site::publications::Publications;
 use source::Jobs;
 
 pub(crate) use compare::history::is_compared;
@@ -76,6 +77,7 @@ pub(crate) struct Mirrors {
     links: OrderedMap<ConnectionId, Link>,
     verified: Verified,
     meetings: Meetings,
+    pub publications: Publications,
     /// The connections that wait for a page.
     reading: Vec<ConnectionId>,
     /// An acknowledgement has named an unknown queue, which is logged only once.
@@ -315,6 +317,11 @@ impl Mirrors {
                     .deadline(source::transit_timeout(store), now.monotonic),
             )
             .chain(source::sync_deadline(store, clients))
+            .chain(
+                self.publications
+                    .deadline()
+                    .filter(|it| *it < now.monotonic.after(Duration::MAX)),
+            )
             .chain(self.meetings.deadline(store, now.monotonic))
             .min()
     }
@@ -339,6 +346,7 @@ impl Mirrors {
         }
         self.add_postponed(router.store, router.clients, turn);
         self.meetings.advance(router, turn);
+        self.publications.review(router.store, router.clients, turn);
         if self.removals.has_held() {
             self.removals.retry_held(router, turn);
         }

@@ -238,7 +238,7 @@ fn check_standby(of: Subject<'_>, report: &mut Report) -> bool {
 fn check_catching_up(of: Scene<'_>, report: &mut Report) {
     let (store, watch) = (of.store, of.store.mirrors());
     let is_awaited = |peer: &&PeerSite| {
-        peer.is_dual
+        (peer.is_dual || peer.is_behind())
             && store.standing(&peer.node) != Some(Standing::TakenOver)
             && (peer.is_behind()
                 || watch.acting.own.is_some()
@@ -256,7 +256,9 @@ fn check_catching_up(of: Scene<'_>, report: &mut Report) {
         .is_some_and(|it| it.is_connected)
     {
         false => "is not connected, and may have taken over",
-        true if peer.is_behind() => "has data that this broker has lost",
+        true if peer.is_behind() => {
+            "has data that this broker has lost, so durable sends to topics may wait"
+        }
         true => "has not sent all that it did in this broker's absence",
     };
     let text = format!(

@@ -4,17 +4,17 @@
 //! The cache of the address cannot tell such a message from a mirrored or moved one, and does not know its queues. So the message
 //! also gets a *claim*. FORMAT.md, "Claims".
 
-use bytes::{BufMut, Bytes, BytesMut};
-use crc32c::{crc32c, crc32c_append};
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use crc32c::crc32c;
 use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_model::site::mirror::{MirrorEvent, Part};
-use hind_model::value::core::put_block;
 
-use super::transactions::with_part;
-use super::{Source, highest_received, identity_of};
-use crate::journal::layout::Sink;
-use crate::journal::record::{DuplicateClaim, DuplicateIdRecord, Record};
+use super::{Source, highest_received, identity_of, origin_hash};
+use crate::journal::layout::{Reader, Sink};
+use crate::journal::record::{CopyKey, CopyRow, DuplicateClaim, DuplicateIdRecord, Table};
 use crate::store::Store;
 use crate::store::duplicate_id::duplicate_id;
 use crate::turn::Turn;

@@ -7,11 +7,11 @@
 use super::Failure::{LinkLoss, Restart, ScaleDown, SiteLoss, SplitBrain};
 use super::case::Case;
 
-use super::{Event, Finding, Kind, Oracle};
+use super::{Finding, Kind, Oracle};
 use crate::simulator::clock;
 use crate::simulator::feature::Feature::*;
 use crate::simulator::settings::LARGE_FROM;
-use crate::simulator::swarm::scenario::{Scenario, Site};
+use crate::simulator::swarm::scenario::Scenario;
 
 /// A fault of the broker that an open issue describes.
 #[derive(Debug)]

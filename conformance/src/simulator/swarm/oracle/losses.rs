@@ -134,7 +134,9 @@ impl Case<'_> {
             Event::SiteReturn
                 if is_being_sent
                     && self.scenario.has(LoseSource)
-                    && (self.place.kind == Kind::Session || self.place.kind.is_far()) =>
+                    && (self.place.kind == Kind::Session || self.place.kind.is_far())
+// With `sync`, the send waits until its node has been filled.
+&& (!self.scenario.has(SyncMirror) || self.scenario.has(Cluster)) =>
             {
                 Some("excuse.lost.subscription_not_refilled")
             }

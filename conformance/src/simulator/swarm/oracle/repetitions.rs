@@ -40,6 +40,9 @@ impl Case<'_> {
                 {
                     Some("excuse.repeated.sent_to_both_sites")
                 }
+                Event::SiteReturn if self.may_have_moved_unconfirmed(incident) => {
+                    Some("excuse.repeated.unconfirmed_move")
+                }
                 // As in Artemis, a retry to a queue that is named like its address passes the diverts again.
                 Event::Operation(Retry, place) if self.is_behind_divert_of(place.address) => {
                     Some("excuse.repeated.retry_through_divert")
@@ -82,6 +85,26 @@ impl Case<'_> {
                 it.has(QueueFederation)
                     && (it.number != self.place.address || self.place.kind == Kind::Stream)
             })
+    }
+
+    /// Whether the lost site may have committed, moved or dead-lettered the message without telling anybody, and brings the result back.
+    fn may_have_moved_unconfirmed(self, back: &Incident) -> bool {
+        let Some(outage) = self
+            .incidents(back.from)
+            .find(|it| it.is(&[Failure::SiteOutage]))
+        else {
+            return false;
+        };
+        let copies = self
+            .oracle
+            .copies
+            .iter()
+            .filter(|(key, _)| key.0 == self.uid);
+        let was_held = copies
+            .flat_map(|(_, it)| &it.deliveries)
+            .any(|it| (outage.settled..=outage.until).contains(&it.at) && it.consumed_at.is_none());
+        let was_moving = self.oracle.incidents.during(outage.settled, outage.from).any(|it| it.count.is_none() && matches!(it.event, Event::Operation(Move | Retry, place) if place.address == self.place.address));
+        was_moving || was_held && self.address.features.any(&[DeadLetters, Workers])
     }
 
     pub fn is_behind_divert_of(self, address: usize) -> bool {

@@ -16,6 +16,7 @@ mod demand;
 mod flush;
 mod loss;
 mod meeting;
+pub(crate) mod publications;
 pub(crate) mod standby;
 pub(crate) mod switch;
 
