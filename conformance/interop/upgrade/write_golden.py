@@ -743,7 +743,7 @@ def write_sites(program: Path, folder: Path) -> None:
         with raw_core.XaSession(here.port, USER, PASSWORD) as session:
             branch = raw_core.xid(7, b"large", b"branch")
             session.start(branch)
-            for _ in range(30):
+            for _ in range(110):
                 session.send("mirrored.topic", "sent")
             session.prepare(branch)
         assert here.manage("broker", "commitPreparedTransaction", branch_name("large"))
@@ -755,7 +755,7 @@ def write_sites(program: Path, folder: Path) -> None:
         writer.steps.append({"manage": ["broker", "getSiteStatus", []], "await": True, "expect": status})
         writer.steps.append({"manage": ["queue.mirrored.prices", "getMessageCount", []], "await": True, "expect": 1})
     here.save(folder / "site-main.json")
-    there.expect_result("queue.mirrored.copy0", "getMessageCount", [], 30)
+    there.expect_result("queue.mirrored.copy0", "getMessageCount", [], 110)
     for queue in ("mirrored.prices", "mirrored.orders"):
         there.expect_bodies(queue, ["newer"])
     there.save(folder / "site-spare.json")
