@@ -287,6 +287,7 @@ impl Mirrors {
         let watch = store.mirrors();
         let mut jobs = self.jobs.iter().zip(&watch.sources);
         if watch.has_staged()
+            || watch.moves.has_due()
             || !watch.created.is_empty()
             || !watch.mqtt.is_empty()
             || !watch.offsets.is_empty()
@@ -345,6 +346,7 @@ impl Mirrors {
             }
         }
         self.add_postponed(router.store, router.clients, turn);
+        router.store.release_moves(turn);
         self.meetings.advance(router, turn);
         self.publications.review(router.store, router.clients, turn);
         if self.removals.has_held() {

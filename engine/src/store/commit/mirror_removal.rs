@@ -7,6 +7,7 @@ use bytes::Bytes;
 use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId, Traits};
+use smallvec::SmallVec;
 
 use super::mirror_command::stage_event;
 use super::placement::Placement;
@@ -17,27 +18,71 @@ use crate::settings::store_and_forward::is_store_and_forward;
 use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::mirrors::identity_of;
-use crate::store::mirrors::moves::DeferredRemoval;
+use crate::store::mirrors::moves::{DeferredRemoval, MoveId};
 use crate::store::mirrors::transactions::transaction_of;
-use crate::turn::Turn;
+use crate::turn::{Turn, Unit};
 
-/// The copy on a store-and-forward queue whose departure a synchronous mirror awaits before it is told of a move; see
+/// The move whose copies on store-and-forward queues a synchronous mirror awaits, before it is told of a change's removals; see
 /// [`moves`](crate::store::mirrors::moves).
-pub(super) fn awaited_copy(
-    store: &Store,
-    copies: &[Placement],
+pub(super) fn awaited_move(
+    store: &mut Store,
+    placements: &[Placement],
+    has_removals: bool,
+    is_transaction: bool,
     cause: &Cause<'_>,
-) -> Option<QueuedMessage> {
+) -> Option<MoveId> {
+    let (sources, is_part) = (
+        &store.mirrors.sources,
+        is_transaction && store.mirrors.transactions.long > 0,
+    );
     // Only a Hind target is compared, which makes up for a removal that a restart has lost.
-    let sources = &store.mirrors.sources;
-    let waits = cause.via.is_none()
+    let waits = (has_removals || is_part)
+        && cause.via.is_none()
         && sources.iter().any(|it| it.is_sync)
         && sources.iter().all(|it| it.is_extended);
-    copies.iter().filter(|_| waits).find_map(|copy| {
-        let queue = store.queue(*copy.queues.logged.first()?)?;
-        is_store_and_forward(store.settings(), queue.name())
-            .then(|| QueuedMessage::new(queue.id(), copy.message.id))
-    })
+    if !waits {
+        return None;
+    }
+    // A scheduled result can stay for days.
+    let copies = placements
+        .iter()
+        .filter(|it| !is_transaction || it.scheduled == 0)
+        .filter_map(|copy| {
+            let queue = store.queue(*copy.queues.logged.first()?)?;
+            is_store_and_forward(store.settings(), queue.name())
+                .then(|| QueuedMessage::new(queue.id(), copy.message.id))
+        });
+    let copies = SmallVec::<[_; 2]>::from_iter(copies);
+    store.mirrors.moves.begin(&copies, is_part)
+}
+
+impl Store {
+    /// Tells the mirrors of the removals whose copies have reached their nodes.
+    pub(crate) fn release_moves(&mut self, turn: &mut Turn<'_>) {
+        while !self.is_exhausted()
+            && let Some(it) = self.mirrors.moves.next_due()
+        {
+            let (cause, mut unit) = (Cause::default(), Unit::new());
+            let mut remover = Remover {
+                store: self,
+                cause: &cause,
+                awaited_move: None,
+                unit: &mut unit,
+            };
+            remover.mirror_departure(
+                it.of,
+                MirrorId {
+                    origin: &it.origin,
+                    id: it.id,
+                },
+                it.is_durable,
+                it.fate,
+                turn,
+            );
+            self.append(&cause, &unit, false, turn);
+            self.spend(2);
+        }
+    }
 }
 
 impl Remover<'_> {
@@ -74,13 +119,7 @@ impl Remover<'_> {
         }
         store.mirrors.in_transit.depart((queue, message.id));
         let queued = QueuedMessage::new(queue, message.id);
-        if let Some(it) = store.mirrors.moves.depart(queued) {
-            let identity = MirrorId {
-                origin: &it.origin,
-                id: it.id,
-            };
-            self.mirror_departure(it.of, identity, it.is_durable, it.fate, turn);
-        }
+        store.mirrors.moves.depart(queued);
         let identity = identity_of(message);
         self.mirror_departure(queued, identity, message.durable, fate, turn);
     }
@@ -106,8 +145,7 @@ impl Remover<'_> {
         };
         let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
         let is_durable = is_durable && of.is_durable();
-        // The sends of a transaction are no copies of the messages that it acknowledges.
-        if let Some(copy) = self.awaited_copy.filter(|_| fate != Fate::Acknowledged) {
+        if let Some(id) = self.awaited_move {
             let removal = DeferredRemoval {
                 of: queued,
                 origin: identity.origin.into(),
@@ -115,7 +153,7 @@ impl Remover<'_> {
                 is_durable,
                 fate,
             };
-            return store.mirrors.moves.defer(copy, removal);
+            return store.mirrors.moves.defer(id, removal);
         }
         let via = self.cause.via;
         for index in 0..store.mirrors.sources.len() {

@@ -115,7 +115,6 @@ pub(crate) fn describe_send<'a>(
 ) -> MirrorEvent<'a> {
     let identity = MirrorId::of(message);
     let mut event = MirrorEvent {
-        
         origin: identity.map_or("", |it| it.origin),
         id: identity.map_or(message.id.0, |it| it.id),
         via: via.unwrap_or_default(),

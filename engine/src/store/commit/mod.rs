@@ -127,14 +127,20 @@ impl Store {
         if self.mirrors.is_on() || self.mirrors_record().is_some() {
             self.rank(placements, cause, turn);
         }
-        let (mut awaited_copy, before) = (None, self.last_id());
+        let (mut awaited_move, before) = (None, self.last_id());
         if self.mirrors.is_on() {
             let is_indivisible =
                 mirror_transaction::is_indivisible(*is_transaction, placements, removals);
             mirror_send::add_events(self, placements, cause, turn);
             self.mirrors.transactions.is_short = is_indivisible;
             mirror_transaction::number_sends(self, placements, cause, turn);
-            awaited_copy = mirror_removal::awaited_copy(self, placements, cause);
+            awaited_move = mirror_removal::awaited_move(
+                self,
+                placements,
+                !removals.is_empty(),
+                *is_transaction,
+                cause,
+            );
         }
         for placement in placements.iter_mut() {
             placement.reserve(self, turn);
@@ -143,7 +149,7 @@ impl Store {
         let mut remover = Remover {
             store: self,
             cause,
-            awaited_copy,
+            awaited_move,
             unit,
         };
         for removal in removals.iter() {

@@ -18,6 +18,7 @@ use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::facts::Subject;
 use crate::store::message_log::log_acknowledged;
+use crate::store::mirrors::moves::MoveId;
 use crate::turn::{Turn, Unit};
 
 /// Messages that leave a queue for good.
@@ -63,8 +64,8 @@ pub(crate) enum Removal<'a> {
 pub(super) struct Remover<'a> {
     pub store: &'a mut Store,
     pub cause: &'a Cause<'a>,
-    /// See [`awaited_copy`](super::mirror_removal::awaited_copy).
-    pub awaited_copy: Option<QueuedMessage>,
+    /// See [`awaited_move`](super::mirror_removal::awaited_move).
+    pub awaited_move: Option<MoveId>,
     pub unit: &'a mut Unit,
 }
 

@@ -47,7 +47,7 @@ impl Store {
             let mut remover = Remover {
                 store: self,
                 cause: &change.cause,
-                awaited_copy: None,
+                awaited_move: None,
                 unit: &mut change.unit,
             };
             remover.erase_paged(queued, place, turn);

@@ -4,7 +4,7 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::Failure::{LinkLoss, Restart, ScaleDown, SiteLoss, SplitBrain};
+use super::Failure::{LinkLoss, Restart, ScaleDown, SplitBrain};
 use super::case::Case;
 
 use super::{Finding, Kind, Oracle};

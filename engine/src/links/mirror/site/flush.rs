@@ -46,7 +46,12 @@ impl Flush {
                 Self::Draining(after) => {
                     store.spend(1);
                     match (store.queues().next_after(after), index) {
-                        (Some(queue), _) if is_busy(queue) => return,
+                        (Some(queue), _)
+                            if is_busy(queue)
+                                || queue.pauses().site && store.has_moving_messages(queue.id()) =>
+                        {
+                            return;
+                        }
                         (Some(queue), _) => Self::Draining(queue.id()),
                         (None, Some(index)) if compares => Self::Comparing(
                             store.mirrors_mut().sources[index].comparisons.request(),

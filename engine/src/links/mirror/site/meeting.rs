@@ -344,7 +344,7 @@ impl Meeting {
             request,
             has_drained: flush.is_some() && draining.is_none(),
             draining: draining
-                .filter(|it| it.pauses().site && it.delivering.all.messages > 0)
+                .filter(|it| it.pauses().site && it.delivering().all.messages > 0)
                 .map(|it| Arc::clone(it.name()))
                 .unwrap_or_default(),
             report: SiteReport {

@@ -197,7 +197,7 @@ impl HandOver {
         running.flush.advance(
             store,
             &peer.node,
-            |it| it.pauses().site && it.delivering.all.messages > 0,
+            |it| it.pauses().site && it.delivering().all.messages > 0,
             true,
         );
         let differs = store

@@ -32,7 +32,7 @@ pub(crate) fn differs() -> (Broker, String) {
     source.send_many(1, "q", 0..2);
     source.link_to(&mut target);
     source.open_reader(3, "q");
-    target.take("q", is_even);
+    target.result("queue.q", "removeAllMessages", "");
     target.open_reader(3, "q");
     source.compare_with(&mut target);
     (source, "q".to_owned())

@@ -45,8 +45,8 @@ impl Broker {
 
     /// A value of `getSiteStatus`, by its path with dots. `site` is the first of the other sites.
     pub(super) fn site_status(&mut self, path: &str) -> String {
-        let text = Json::parse(&self.result("broker", "getSiteStatus", "")).unwrap();
-        let status = Json::parse(text.as_text().unwrap()).unwrap();
+        let text = Json::parse(&self.result("broker", "getSiteStatus", "")).expect("a status");
+        let status = Json::parse(text.as_text().expect("a status")).expect("a status");
         let value = path.split('.').try_fold(&status, |it, name| {
             if name == "site" {
                 it.get("sites")?.at(0)
