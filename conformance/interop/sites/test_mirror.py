@@ -197,10 +197,8 @@ def test_at_rest_a_mirror_equals_its_source_after_kill_9_of_either_under_load(st
             with site.consumer(queue) as consumer:
                 contents[site is source, queue] = [(text(it), it.headers["timestamp"]) for it in (consumer.message() for _ in range(count))]
         if site is target:
-            # The source refills the queues that were emptied at its target.
             source.broker.start()
-            for queue in ("orders", "paged.orders"):
-                target.await_count(queue, len(contents[False, queue]))
+            source.await_count("$ACTIVEMQ_ARTEMIS_MIRROR_far", 0)
     assert all(contents[True, it] == contents[False, it] != [] for it in ("orders", "paged.orders"))
 
 

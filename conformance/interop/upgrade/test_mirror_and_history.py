@@ -3,12 +3,13 @@
 
 import pytest
 
+from sites.dual import await_agreement, mirror_to, site, start_on, switch
 from sites.linked import addresses, connected
-from support.broker import Broker, changes, wait_until
+from support.broker import Broker, changes, free_offsets, wait_until
 from support.replicated_pair import ReplicatedPair
 from upgrade.clients import SECONDS, Stomp
 from upgrade.load import CONFIGURE, PADDING
-from upgrade.steps import replace, start_load
+from upgrade.steps import replace, start_load, use_program
 
 pytestmark = [pytest.mark.given("--previous-hind"), pytest.mark.previous_level(3, or_later=True)]
 
@@ -76,9 +77,9 @@ def assert_mirrored_and_kept(load, source, target):
     assert load.lost(source) == {}
 
 
-@pytest.mark.parametrize("upgraded", ["primary", "backup"])
-def test_a_mixed_pair_that_mirrors_fails_over_both_ways(stack, previous, hind, upgraded):
-    target = stack.enter_context(Broker(previous, ["--no-autotune"], configure=HISTORY))
+@pytest.mark.parametrize(("upgraded", "is_other_new"), [("primary", False), ("backup", False), ("primary", True)])
+def test_a_mixed_pair_that_mirrors_fails_over_both_ways(stack, previous, hind, upgraded, is_other_new):
+    target = stack.enter_context(Broker(hind if is_other_new else previous, ["--no-autotune"], configure=HISTORY))
     pair = ReplicatedPair(stack, previous, connected(target.port("amqp"), MIRROR, HISTORY))
     load = start_load(stack, pair.primary, pair.backup)
     programs = {"primary": previous, "backup": previous, upgraded: hind}
@@ -87,14 +88,32 @@ def test_a_mixed_pair_that_mirrors_fails_over_both_ways(stack, previous, hind, u
     assert_mirrored_and_kept(load, pair.backup, target)
 
 
-@pytest.mark.parametrize("upgraded", ["primary", "backup"])
-def test_a_mixed_pair_that_is_mirrored_to_fails_over_both_ways(stack, previous, hind, upgraded):
+@pytest.mark.parametrize(("upgraded", "is_other_new"), [("primary", False), ("backup", False), ("primary", True)])
+def test_a_mixed_pair_that_is_mirrored_to_fails_over_both_ways(stack, previous, hind, upgraded, is_other_new):
     pair = ReplicatedPair(stack, previous, HISTORY)
     first, second = (f"tcp://127.0.0.1:{it.port('amqp')}" for it in [pair.primary, pair.backup])
     configure = connected(pair.primary.port("amqp"), MIRROR, HISTORY, lambda xml: xml.replace(first, f"{first}#{second}"))
-    source = stack.enter_context(Broker(previous, ["--no-autotune"], configure=configure))
+    source = stack.enter_context(Broker(hind if is_other_new else previous, ["--no-autotune"], configure=configure))
     load = start_load(stack, source)
     programs = {"primary": previous, "backup": previous, upgraded: hind}
     replace(pair, load, getattr(pair, upgraded), hind)
     fail_over_both_ways(pair, load, programs)
     assert_mirrored_and_kept(load, source, pair.backup)
+
+
+@pytest.mark.previous_level(4)
+def test_a_dual_mirror_is_upgraded_one_site_at_a_time_and_can_then_switch(stack, previous, hind):
+    offsets = free_offsets(2)
+    new, old = (start_on(stack, program, "127.0.0.1", own, mirror_to(other, is_sync=True), addresses("orders dead"))
+                for program, own, other in zip([hind, previous], offsets, offsets[::-1], strict=True))
+    for broker, body in [(new, "from new"), (old, "from old")]:
+        with Stomp(broker.port("stomp")) as client:
+            client.put("orders", body)
+            assert client.manage("queue.orders", "moveMessages", "", "dead") == 1
+    assert "0.5.0" in site(new, "switch").stderr
+    old.stop()
+    use_program(old, hind)
+    old.start()
+    await_agreement(new, old)
+    switch(old)
+    assert [body for _, body in take(old, "dead", 2)] == ["from new", "from old"]

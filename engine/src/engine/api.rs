@@ -202,7 +202,12 @@ impl Engine {
             item,
             Item::Record(Record::Prepared(_) | Record::CommitPart(_))
         );
-        self.store.skip_ids_of_peer(turn);
+        let used = match &item {
+            Item::Record(Record::Message(it)) => it.message.id.0,
+            Item::Record(Record::Paged(it)) => it.message.message.id.0,
+            _ => 0,
+        };
+        self.store.skip_ids_of_peer(used, turn);
         target.merge_item(&mut router!(self), item, body, turn);
         self.publish_facts(turn);
         self.mirrors.held.restore(&mut self.store, turn);

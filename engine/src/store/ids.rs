@@ -46,11 +46,15 @@ impl Store {
         }
     }
 
-    /// After a split brain: skips the ids that the other broker has used, if they are [separated](Self::separate_ids).
-    pub(crate) fn skip_ids_of_peer(&mut self, turn: &mut Turn<'_>) {
+    /// After a split brain: skips the ids that the other broker has used, if they are [separated](Self::separate_ids). `used` is one of
+    /// them, which may be ahead of the clock.
+    pub(crate) fn skip_ids_of_peer(&mut self, used: u64, turn: &mut Turn<'_>) {
         let last = self.last_id();
         if self.id_gap.take().is_some() {
             self.separate_ids(turn.now.wall);
+            if used >= self.next_id && self.peer_sites().next().is_some() {
+                self.skip_randomly(used);
+            }
         }
         // A merge calls this for each item. Short skips get no run of their own, or they would displace all others.
         if self.last_id().0 - last.0 > 1_000 * IDS_PER_MS {

@@ -91,7 +91,7 @@ impl Store {
 
     /// After a merge: this broker has all that is left of its peer's ids above `common`, so those are no gap in its runs.
     pub(crate) fn join_runs(&mut self, common: u64, turn: &mut Turn<'_>) {
-        self.skip_ids_of_peer(turn);
+        self.skip_ids_of_peer(common, turn);
         self.mirrors.has_merged = true;
         if self.has_runs() {
             self.change_mirrors_record(turn, |record| {

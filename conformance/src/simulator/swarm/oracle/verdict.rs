@@ -200,8 +200,16 @@ impl<'a> Verdict<'a> {
         let mut queues = cases
             .iter()
             .filter(|it| !it.place.kind.is_side() && it.place.kind != Kind::Stream);
+        // A restored node has its side queue again, which a scale-down had given to another node.
+        let is_restored = [Failure::Restore, Failure::ScaleDown]
+            .iter()
+            .all(|it| cases[0].has_suffered(&[*it], end));
         if surplus > 0
-            && !self.accept(queues.find_map(|it| it.excuse_repetition(it.consumed_at(), end)))
+            && !self.accept(
+                queues
+                    .find_map(|it| it.excuse_repetition(it.consumed_at(), end))
+                    .or(is_restored.then_some("excuse.repeated.restore")),
+            )
         {
             let case = cases.iter().find(|it| it.is_linked()).unwrap_or(&cases[0]);
             self.report(

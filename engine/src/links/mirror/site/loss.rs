@@ -126,15 +126,32 @@ pub(super) fn last_known_id(store: &Store, peer: &PeerSite) -> u64 {
 /// The other half of a dual mirror has answered with another node id. The new node takes the place of the old one, and adopts its messages.
 pub(super) fn replace_peer(store: &mut Store, old: &Arc<str>, new: &Arc<str>, turn: &mut Turn<'_>) {
     let (before, mut peer) = (peer_or_new(store, old), peer_or_new(store, new));
-    let lost = FormerNode {
-        node: Arc::clone(old),
-        last_id: last_known_id(store, &before),
-        is_complete: false,
+    // The site may have started empty more than once before this mirror reached it.
+    let watch = store.mirrors();
+    let is_interim = |it: &&PeerSite| {
+        it.their_trusted_from == BEHIND
+            && watch.back_to(&it.node).is_none()
+            && it.node != *new
+            && !watch
+                .contacts
+                .get(&it.node)
+                .is_some_and(|it| it.is_connected)
     };
+    let lost = Vec::from_iter(
+        store
+            .peer_sites()
+            .filter(is_interim)
+            .chain([&before])
+            .map(|it| FormerNode {
+                node: Arc::clone(&it.node),
+                last_id: last_known_id(store, it),
+                is_complete: false,
+            }),
+    );
     for former in before
         .their_formers
         .iter()
-        .chain([&lost])
+        .chain(&lost)
         .filter(|it| it.node != *new)
     {
         add_former(&mut peer.their_formers, former);
@@ -147,7 +164,7 @@ pub(super) fn replace_peer(store: &mut Store, old: &Arc<str>, new: &Arc<str>, tu
     }
     store.contact_mut(new).own = store.contact_mut(old).own;
     store.put_peer_site(&peer, turn);
-    retire(store, old, turn);
+    lost.iter().for_each(|it| retire(store, &it.node, turn));
 }
 
 fn retire(store: &mut Store, node: &str, turn: &mut Turn<'_>) {

@@ -82,6 +82,7 @@ impl Meeting {
     ) -> bool {
         let store = &mut *router.store;
         let mut peer = peer_or_new(store, node);
+        let before = role(store, &peer);
         self.began.get_or_insert(turn.now.monotonic);
         let is_new = self.check_links(store, &mut peer, turn);
         let heard = self
@@ -106,11 +107,14 @@ impl Meeting {
         if is_new || latest.is_some() {
             store.put_peer_site(&peer, turn);
         }
-        store.refresh_standby();
+        if is_new || role(store, &peer) != before {
+            store.refresh_standby();
+        }
         if let Some(status) = &latest {
             self.confirm(store, &peer, status);
         }
         let status = self.status(store, &peer, review.linked_queues, turn.now);
+        store.spend(8);
         let has_unsent = self.send(router, &status, review.is_tick, turn);
         let has_events = status
             .report
@@ -390,6 +394,23 @@ impl Meeting {
         }
         has_unsent
     }
+}
+
+/// What a peer contributes to [`Acting`](crate::store::mirrors::acting::Acting), which takes a look at all peers.
+fn role(store: &mut Store, peer: &PeerSite) -> (SiteClaim, OwnMessages, usize, [bool; 5]) {
+    let it = store.contact_mut(&peer.node);
+    (
+        it.claim(peer),
+        it.own,
+        peer.formers.len() + peer.their_formers.len(),
+        [
+            peer.is_dual,
+            it.is_ready(peer),
+            it.status.is_some(),
+            it.is_excluded,
+            it.is_handing_over,
+        ],
+    )
 }
 
 fn compare_with(store: &mut Store, node: &str) {

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::id::{ConnectionId, MessageId};
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::mirror::Dialect;
 use hind_model::time::Instant;
 
@@ -49,6 +49,8 @@ const SLOW_TICK: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(super) struct Meetings {
     all: OrderedMap<Arc<str>, Meeting>,
+    /// The peers whose new status awaits a review.
+    heard: OrderedSet<Arc<str>>,
     last_tick: Option<Instant>,
     /// The last id after the latest review. A later one shows traffic.
     last_id: MessageId,
@@ -84,7 +86,9 @@ impl Meetings {
             store.suspend_queues(&[queue]);
             link.suspended = Some(queue);
             if let Some(former) = former.filter(|it| {
-                **it != node && store.standing(it).is_some_and(|it| it != Standing::Copy)
+                **it != node
+                    && (store.standing(it).is_some_and(|it| it != Standing::Copy)
+                        || store.peer_site(it).is_some_and(|it| it.is_dual))
             }) {
                 replace_peer(store, former, &node, turn);
                 for stale in Vec::from_iter(
@@ -162,7 +166,7 @@ impl Meetings {
         link.heard = status.map(Arc::new);
         // A checkpoint makes the other peers answer, which shows that the new one has not replaced them.
         self.has_traffic |= is_greeting;
-        router.store.mirrors_mut().has_news = true;
+        self.heard.insert(Arc::clone(node));
     }
 
     /// Forgets a connection.
@@ -177,7 +181,10 @@ impl Meetings {
 
     /// When [`Meetings::advance`] has work.
     pub fn deadline(&self, store: &Store, now: Instant) -> Option<Instant> {
-        match store.mirrors().has_news || store.mirrors().following.is_some() {
+        match store.mirrors().has_news
+            || !self.heard.is_empty()
+            || store.mirrors().following.is_some()
+        {
             true => Some(now),
             false => self.next_tick(store, now),
         }
@@ -206,21 +213,30 @@ impl Meetings {
             .next_tick(router.store, now)
             .is_some_and(|it| it <= now);
         let has_news = std::mem::take(&mut router.store.mirrors_mut().has_news);
-        if !self.awaits_level && (has_news || is_tick || has_waited) {
-            self.review(router, is_tick, turn);
+        let heard = std::mem::take(&mut self.heard);
+        let is_for_all = has_news || is_tick || has_waited;
+        if !self.awaits_level && (is_for_all || !heard.is_empty()) {
+            self.review(router, (!is_for_all).then_some(&heard), is_tick, turn);
         }
         if has_news {
             self.all.retain(|_, it| !it.links.is_empty());
         }
     }
 
-    fn review(&mut self, router: &mut Router<'_>, is_tick: bool, turn: &mut Turn<'_>) {
+    /// Reviews the meetings with these peers, or all.
+    fn review(
+        &mut self,
+        router: &mut Router<'_>,
+        only: Option<&OrderedSet<Arc<str>>>,
+        is_tick: bool,
+        turn: &mut Turn<'_>,
+    ) {
         self.has_traffic |= router.store.last_id() != self.last_id;
         if is_tick {
             self.last_tick = Some(turn.now.monotonic);
         }
         let has_traffic = is_tick && std::mem::take(&mut self.has_traffic);
-        if router.store.peer_sites().next().is_some() {
+        if only.is_none() && router.store.peer_sites().next().is_some() {
             self.linked_queues = review_demand(router, turn.now.monotonic);
         }
         let review = Review {
@@ -229,8 +245,13 @@ impl Meetings {
             linked_queues: &self.linked_queues,
         };
         // The next tick applies what the statuses say of linked queues.
-        self.is_waiting = !is_tick && !self.linked_queues.is_empty();
-        for (node, meeting) in &mut self.all {
+        self.is_waiting =
+            self.is_waiting && only.is_some() || !is_tick && !self.linked_queues.is_empty();
+        for (node, meeting) in self
+            .all
+            .iter_mut()
+            .filter(|it| only.is_none_or(|only| only.contains(it.0)))
+        {
             self.is_waiting |= meeting.review(router, node, review, turn);
         }
         self.last_id = router.store.last_id();

@@ -52,7 +52,16 @@ pub(crate) fn request_switch(
     timeout_ms: u32,
     turn: &mut Turn<'_>,
 ) -> Result<(), SwitchRefusal> {
-    let peers = rivals(store);
+    let mut peers = rivals(store);
+    // A one-way source that has started empty leaves its former node id behind.
+    if peers
+        .iter()
+        .any(|it| store.contact_mut(&it.node).is_connected)
+    {
+        peers.retain(|it| {
+            store.mirrors().back_to(&it.node).is_some() || store.contact_mut(&it.node).is_connected
+        });
+    }
     if peers.is_empty() {
         return Err(SwitchRefusal::NoPeer);
     }
