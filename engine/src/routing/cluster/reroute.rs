@@ -73,6 +73,13 @@ impl Rerouting {
         {
             return None;
         }
+        // Only its filter excludes the message. A second anycast queue would take a share of all later messages, and have no consumer.
+        let namesake = router.store.queues().named(&gone.queue);
+        if let Some(queue) = namesake.filter(|it| {
+            is_anycast && it.routing() == gone.routing && *it.address_name() == gone.address
+        }) {
+            return Some(queue.id());
+        }
         let name: Arc<str> = match is_taken {
             true => format!("{}.{}", gone.queue, gone.address).into(),
             false => gone.queue.clone(),
