@@ -219,15 +219,15 @@ fn force(world: &mut World) -> Result<(), Violation> {
     switch_on(&mut world.hosts, &others[..1]);
     world.run_for(500 * MILLISECOND)?;
     world.hosts.force(others[0]);
-    let forced_at = world.hosts.now;
+    world
+        .oracle
+        .incidents
+        .begin(world.hosts.now, 0, Event::Failure(Failure::SplitBrain));
     traffic::burst(world)?;
     if world.hosts.active(0).is_some() {
         world.oracle.effective |= Force;
     }
-    world
-        .oracle
-        .incidents
-        .begin(forced_at, 0, Event::Failure(Failure::SplitBrain));
+
     switch_on(&mut world.hosts, &all);
     Ok(())
 }

@@ -71,6 +71,8 @@ pub(crate) struct FormerNode {
 pub(crate) struct Tombstone {
     pub of: Deleted,
     pub name: Arc<str>,
+    /// The address of a queue, and otherwise the name again.
+    pub address: Arc<str>,
     pub seen: Seen,
 }
 
@@ -228,6 +230,7 @@ impl Tombstone {
     pub(super) fn encode(&self, out: &mut impl Sink) {
         out.u8(self.of as u8);
         out.text(&self.name);
+        out.text(&self.address);
         self.seen.encode(out);
     }
 
@@ -241,6 +244,7 @@ impl Tombstone {
         Some(Self {
             of: *ALL.get(usize::from(from.u8()?))?,
             name: from.shared_text()?,
+            address: from.shared_text()?,
             seen: Seen::decode(from)?,
         })
     }

@@ -432,8 +432,9 @@ fn of_sites() -> [Record; 6] {
         their_formers: former("lost there", false),
     };
     let tombstone = sites::Tombstone {
-        of: sites::Deleted::Session,
-        name: "device".into(),
+        of: sites::Deleted::Queue,
+        name: "device.news".into(),
+        address: "news".into(),
         seen: sites::Seen(vec![sites::SeenOf {
             origin: 79,
             received: 80,

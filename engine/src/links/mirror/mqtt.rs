@@ -192,7 +192,7 @@ pub(super) fn remember_end(
         absent(store, item).filter(|it| it.0 != Deleted::Session || change.was_kept)
     {
         let mut unit = Unit::new();
-        store.add_tombstone(of, Arc::clone(name), &mut unit, turn);
+        store.add_tombstone(of, Arc::clone(name), Arc::clone(name), &mut unit, turn);
         store.write(None, &unit, false, turn);
     }
 }

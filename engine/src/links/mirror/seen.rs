@@ -9,7 +9,8 @@ use hind_model::site::mirror::{Action, Addendum, MirrorEvent, MirrorId, Part, Tr
 
 use super::mqtt::{SessionState, retained_event};
 use crate::journal::layout::Reader;
-use crate::journal::record::sites::{Deleted, Seen, SeenOf};
+use crate::journal::record::sites::{Deleted, Seen, SeenOf, Tombstone};
+use crate::journal::record::{Row, Table};
 use crate::store::Store;
 use crate::store::commit::mirror_command::send_command;
 use crate::store::mirrors::origin_hash;
@@ -113,6 +114,9 @@ pub(super) fn repeat_deletion(
         return false;
     };
     let source = &store.mirrors().sources[index];
+    if of != Deleted::Session && !source.settings.selects(&tombstone.address) {
+        return false;
+    }
     let (addendum, link) = (
         seen_addendum(source, &tombstone.seen),
         queue_name(&source.name),
@@ -142,4 +146,47 @@ pub(super) fn repeat_deletion(
     };
     send_command(store, index, event.command(&link, body.into()), turn);
     true
+}
+
+/// Repeats all deletions for a one-way target that has lost data. Unlike half of a dual mirror, it never offers what it has.
+#[derive(Debug, Default)]
+pub(super) struct DeletionReplay {
+    /// The last tombstone that was examined.
+    after: u64,
+    /// The queues go first, because a session or an address stays while it has one.
+    has_sent_queues: bool,
+}
+
+impl DeletionReplay {
+    /// Repeats one portion. Returns whether that was the last.
+    pub fn advance(&mut self, store: &mut Store, peer: &str, turn: &mut Turn<'_>) -> bool {
+        for _ in 0..store.portion().div_ceil(4) {
+            let next = store
+                .cluster_entries()
+                .of(Table::Tombstones)
+                .after(self.after)
+                .next();
+            let Some((id, Row::Tombstone(Tombstone { of, name, .. }))) =
+                next.map(|it| (it.id, Row::clone(&it.row)))
+            else {
+                if self.has_sent_queues {
+                    return true;
+                }
+                (self.after, self.has_sent_queues) = (0, true);
+                continue;
+            };
+            self.after = id.0;
+            store.spend(4);
+            let is_absent = match of {
+                Deleted::Queue => store.queues().named(&name).is_none(),
+                Deleted::Session => store.client_sessions().of_client(&name).is_none(),
+                Deleted::Retained => store.retained().of(&name).is_none(),
+                Deleted::Address => store.addresses().id(&name).is_none(),
+            };
+            if is_absent && (of == Deleted::Queue) != self.has_sent_queues {
+                repeat_deletion(store, peer, of, &name, turn);
+            }
+        }
+        false
+    }
 }

@@ -256,13 +256,11 @@ fn check_catching_up(of: Scene<'_>, report: &mut Report) {
         .is_some_and(|it| it.is_connected)
     {
         false => "is not connected, and may have taken over",
-        true if peer.is_behind() => {
-            "has data that this broker has lost, so durable sends to topics may wait"
-        }
+        true if peer.is_behind() => "has data that this broker has lost",
         true => "has not sent all that it did in this broker's absence",
     };
     let text = format!(
-        "The other site of the mirror, node {}, {state}. This broker serves clients, but does not bridge or expire its old messages until it has caught up.",
+        "The other site of the mirror, node {}, {state}. This broker serves clients, but does not bridge or expire its old messages until it has caught up. Durable sends to topics may wait.",
         excerpt(&peer.node)
     );
     report.add("mirror-catching-up", text, "Start that site and the mirrors in both directions, and follow with `hind site status`. If that site is lost, run `hind site switch --force`.");

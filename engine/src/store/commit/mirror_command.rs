@@ -70,14 +70,14 @@ pub(super) fn mirror_deletion(
         Subject::Queue(id) => store
             .queue(id)
             .filter(|it| it.is_durable() && store.is_mirrored(it))
-            .map(|it| (Deleted::Queue, it.name())),
+            .map(|it| (Deleted::Queue, it.name(), it.address_name())),
         Subject::Address(id) => store
             .address(id)
             .filter(|it| !it.record.auto_created && store.mirrors_concern(it))
-            .map(|it| (Deleted::Address, &it.record.name)),
+            .map(|it| (Deleted::Address, &it.record.name, &it.record.name)),
     };
-    if let Some((of, name)) = deleted {
-        store.add_tombstone(of, Arc::clone(name), unit, turn);
+    if let Some((of, name, address)) = deleted {
+        store.add_tombstone(of, Arc::clone(name), Arc::clone(address), unit, turn);
     }
     for source in 0..store.mirrors().sources.len() {
         if store.mirrors().sources[source].settings.queue_removal {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Remembers deletions, so that a mirror's source cannot undo one that it has lost or missed.
+//! Remembers deletions, so that another site cannot undo one that it has lost or missed.
 
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::Part;
 
 use super::{Source, highest_received, origin_hash};
@@ -18,12 +19,18 @@ const LIFETIME: u64 = 30 * 24 * 3_600_000;
 const TOMBSTONES_MAX: usize = 100_000;
 
 impl Store {
-    /// What this site has received from its sources so far.
+    /// What this site has received from other sites so far.
     pub(crate) fn seen(&self) -> Seen {
         let sources = self.mirrors_record().into_iter().flat_map(|it| &it.sources);
-        Seen(
+        let nodes = OrderedSet::from_iter(
             sources
-                .map(|(node, _)| {
+                .map(|it| &it.0)
+                .chain(self.peer_sites().map(|it| &it.node)),
+        );
+        Seen(
+            nodes
+                .into_iter()
+                .map(|node| {
                     let received = highest_received(&self.state, node).unwrap_or(0);
                     SeenOf {
                         origin: origin_hash(node),
@@ -38,18 +45,16 @@ impl Store {
         )
     }
 
-    /// Adds the records that remember a deletion to `unit`, if a peer mirrors to this broker.
+    /// Adds the records that remember a deletion to `unit`, if this broker has a peer.
     pub(crate) fn add_tombstone(
         &mut self,
         of: Deleted,
         name: Arc<str>,
+        address: Arc<str>,
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) {
-        if !self
-            .peer_sites()
-            .any(|it| it.is_dual || self.standing(&it.node).is_some())
-        {
+        if self.peer_sites().next().is_none() {
             return;
         }
         let all = self.cluster_entries().of(Table::Tombstones);
@@ -59,10 +64,21 @@ impl Store {
                 .filter(|it| all.len() >= TOMBSTONES_MAX || is_outdated(it, turn.now.wall))
                 .map(|it| Record::SettingRemoved(it.id)),
         );
+        let mut seen = self.seen();
+        // The other site's queue of that name may have nothing to do with this one.
+        if self
+            .mirrors
+            .sources
+            .iter()
+            .any(|it| !it.settings.selects(&address))
+        {
+            seen.0.iter_mut().for_each(|it| it.received = 0);
+        }
         let tombstone = Tombstone {
             of,
             name,
-            seen: self.seen(),
+            address,
+            seen,
         };
         unit.push(self.row_record(Row::Tombstone(tombstone), turn.now.wall, turn));
     }

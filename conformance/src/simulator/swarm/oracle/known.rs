@@ -263,20 +263,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "mirror_keeps_surplus_of_skewed_split",
-        issue: 90,
-        features: "Mirror,SkewedClocks,Force,SplitBrain",
-        seed: 0,
-        checks: &["mirror", "stuck"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            scenario.has(Mirror)
-                && oracle.incidents.during(0, it.at).any(|split| {
-                    split.is(&[SplitBrain])
-                        && oracle.incidents.clock_offsets(0, split.until) != (0..=0)
-                })
-        }),
-    },
-    KnownFault {
         name: "restart_keeps_unused_queues",
         issue: 90,
         features: "AutoCreate,Kill",

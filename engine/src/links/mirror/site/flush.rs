@@ -37,14 +37,17 @@ impl Flush {
             .mirrors()
             .index_back_to(peer)
             .filter(|it| !store.mirrors().sources[*it].lacks_lock);
+        // A review may have used up the budget, and must make progress all the same.
+        let mut steps = store.portion();
         while store.mirrors().following.is_none() {
             let source = index.map(|it| &store.mirrors().sources[it]);
             *self = match *self {
-                Self::Draining(_) if store.is_exhausted() => {
+                Self::Draining(_) if steps == 0 => {
                     return store.mirrors_mut().has_news = true;
                 }
                 Self::Draining(after) => {
                     store.spend(1);
+                    steps -= 1;
                     match (store.queues().next_after(after), index) {
                         (Some(queue), _)
                             if is_busy(queue)

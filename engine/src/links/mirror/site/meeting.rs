@@ -17,6 +17,7 @@ use super::standby::enter_term;
 use super::switch::HandOver;
 use crate::journal::record::sites::{ActiveSite, BEHIND, PeerSite};
 use crate::links::mirror::log;
+use crate::links::mirror::seen::DeletionReplay;
 use crate::notice::site::MirrorNotice;
 use crate::queue::Queue;
 use crate::routing::Router;
@@ -64,6 +65,7 @@ pub(super) struct Meeting {
     /// The comparison in which the peer gives back what this site has lost.
     recovery: Flush,
     hand_over: Option<HandOver>,
+    replay: Option<DeletionReplay>,
 }
 
 impl Meeting {
@@ -201,7 +203,13 @@ impl Meeting {
             != status.claim.trusted_from
         {
             compare_with(store, &peer.node);
+            if status.claim.trusted_from != BEHIND && !peer.is_dual {
+                self.replay = Some(DeletionReplay::default());
+            }
         }
+        self.replay
+            .take_if(|it| it.advance(store, &peer.node, turn));
+        store.mirrors_mut().has_news |= self.replay.is_some();
         learn_formers(store, peer, status, turn);
         let term = peer
             .term

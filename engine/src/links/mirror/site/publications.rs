@@ -15,6 +15,7 @@ use hind_model::time::Instant;
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
 use crate::journal::record::Standing;
+use crate::journal::record::sites::PeerSite;
 use crate::keys::SessionKey;
 use crate::store::Store;
 use crate::store::mirrors::Source;
@@ -27,7 +28,7 @@ const FILLING_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
 pub(crate) struct Publications {
-    /// The connections of the mirrors that have not met their targets since the broker's start.
+    /// The connections of the mirrors that have not caught up with their targets since the broker's start.
     unmet: Vec<Arc<str>>,
     /// Since when this site may lack subscriptions.
     since: Option<Instant>,
@@ -125,29 +126,40 @@ impl Publications {
 
     pub fn review(&mut self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
         let (sources, now) = (&store.mirrors().sources, turn.now.monotonic);
+        let has_met = |it: &Source| it.connection.is_some() && !it.is_meeting(store.state());
+        let peer_of = |it: &Source| {
+            store
+                .peer_sites()
+                .find(|peer| Some(&peer.node) == it.target.as_ref())
+        };
+        // The other site's events bring the subscriptions that it has made in this site's absence.
+        let awaits_events = |peer: &PeerSite| {
+            peer.is_dual
+                && !store
+                    .mirrors()
+                    .contacts
+                    .get(&peer.node)
+                    .is_some_and(|it| it.is_ready(peer))
+        };
         self.unmet.retain(|name| {
             sources.iter().any(|it| {
-                it.name == *name && (it.connection.is_none() || it.is_meeting(store.state()))
+                it.name == *name && (!has_met(it) || peer_of(it).is_some_and(awaits_events))
             })
         });
         let limit = |source: &Source| {
-            let node = source.target.as_deref().unwrap_or_default();
-            let without_sync = match store
-                .peer_sites()
-                .any(|it| it.is_behind() && *it.node == *node)
-            {
-                true => FILLING_MAX,
-                false => self.unmet.contains(&source.name).then_some(MEETING_MAX)?,
+            let with_sync = source
+                .is_sync
+                .then(|| source.settings.sync_timeout().unwrap_or(Duration::MAX));
+            let limit = match peer_of(source).is_some_and(PeerSite::is_behind) {
+                true => with_sync.unwrap_or(FILLING_MAX),
+                false if !self.unmet.contains(&source.name) => return None,
+                false if has_met(source) => with_sync.unwrap_or(FILLING_MAX),
+                false => with_sync.unwrap_or(MEETING_MAX),
             };
-            let is_taken =
-                source.suspended_at.is_some() || store.standing(node) == Some(Standing::TakenOver);
-            (!is_taken).then(|| {
-                if source.is_sync {
-                    source.settings.sync_timeout().unwrap_or(Duration::MAX)
-                } else {
-                    without_sync
-                }
-            })
+            let is_taken = source.suspended_at.is_some()
+                || source.target.as_ref().and_then(|it| store.standing(it))
+                    == Some(Standing::TakenOver);
+            (!is_taken).then_some(limit)
         };
         let longest = sources.iter().filter_map(limit).max();
         self.since = longest.map(|_| self.since.unwrap_or(now));

@@ -219,3 +219,22 @@ fn a_federation_takes_the_messages_of_the_other_site_unless_that_has_one_too() {
         [0, 1]
     );
 }
+
+#[test]
+fn a_deletion_that_the_mirror_leaves_out_is_not_repeated_from_its_tombstone() {
+    let narrow = Mirror {
+        address_filter: "news".into(),
+        ..mirror()
+    };
+    let mut sites = Dual {
+        main: site(1, &Default::default(), Some(narrow)),
+        spare: site(2, &Default::default(), Some(mirror())),
+    };
+    sites.spare.create_queue_on("q", "q", "ANYCAST");
+    sites.spare.send_many(1, "q", 0..2);
+    sites.connect();
+    sites.main.result("broker", "destroyQueue", r#"["q"]"#);
+    sites.spare.result("broker", "compareMirror", r#"["dr"]"#);
+    sites.run();
+    assert_eq!(sites.lengths("q"), [Some(2); 2]);
+}
