@@ -249,14 +249,15 @@ impl Case<'_> {
 
     fn is_replaced_value(self) -> bool {
         let key = self.sent.message.key;
-        // A value that was sent before a site was lost must not replace one that was sent afterwards.
+        // A value that was sent before a site was lost must not replace one that was sent afterwards, unless an operator retries it.
         let is_stale = |other: Self| {
-            other.incidents(self.sent.at).any(|it| {
-                it.is(&Failure::OF_SITES)
-                    && other.sent.confirmed_at <= it.from
-                    && it.until <= self.sent.at
-                    && other.sent.message.due.is_none()
-            })
+            !self.has_undergone(Retry, OPEN)
+                && other.incidents(self.sent.at).any(|it| {
+                    it.is(&Failure::OF_SITES)
+                        && other.sent.confirmed_at <= it.from
+                        && it.until <= self.sent.at
+                        && other.sent.message.due.is_none()
+                })
         };
         self.is_first()
             && self.address.has(LastValue)
