@@ -113,6 +113,7 @@ def test_a_dual_mirror_is_upgraded_one_site_at_a_time_and_can_then_switch(stack,
     assert "0.5.0" in site(new, "switch").stderr
     old.stop()
     use_program(old, hind)
+    old.program = hind
     old.start()
     await_agreement(new, old)
     switch(old)
