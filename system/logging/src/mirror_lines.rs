@@ -24,13 +24,13 @@ pub(super) fn line(name: &str, notice: MirrorNotice) -> Line {
         )),
         MirrorNotice::Returning => mirrors::RETURNING.line(format!(
             "The other site, node {name}, may have taken over. This broker serves clients, but does not bridge or expire its old messages \
-             until the sites have met. If that site is lost, run `hind site switch --force`."
+             until it has caught up with that site. If that site is lost, run `hind site switch --force`."
         )),
         MirrorNotice::Behind => mirrors::BEHIND.line(format!(
             "Node {name} knows a later state of this broker, so this broker has lost data. Its deletions since its start do not count at \
              that site. Follow the recovery with `hind site status`."
         )),
-        MirrorNotice::CaughtUp => mirrors::CAUGHT_UP.line(format!("This broker has caught up with node {name}, and acts on its old messages")),
+        MirrorNotice::CaughtUp => mirrors::CAUGHT_UP.line(format!("This broker has caught up with node {name}, and bridges and expires its old messages again")),
         MirrorNotice::Adopted(former) => mirrors::ADOPTED.line(format!(
             "This broker has taken the place of node {former}, and adopts its messages from node {name}"
         )),
@@ -39,7 +39,7 @@ pub(super) fn line(name: &str, notice: MirrorNotice) -> Line {
             match is_active {
                 Some(true) => "this site is active",
                 Some(false) => "the other site is active",
-                None => "each site acts on its own messages",
+                None => "each site bridges and expires its own messages",
             },
             if is_exclusive { ", and only the active site delivers" } else { "" }
         )),

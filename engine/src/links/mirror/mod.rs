@@ -216,11 +216,7 @@ impl Mirrors {
             .position(|it| *it.name == *name)
         {
             let former = store.mirrors().sources[index].target.clone();
-            if let Some(former) = store.mirrors().sources[index]
-                .target
-                .as_ref()
-                .filter(|it| **it != target)
-            {
+            if let Some(former) = former.as_ref().filter(|it| **it != target) {
                 self.held.abandon(former, turn.now.monotonic);
             }
             self.jobs[index].attached(store, index, connection, target, dialect, turn);

@@ -172,8 +172,7 @@ pub(super) fn check_other_site(of: Subject<'_>, report: &mut Report) -> bool {
 
 /// Reports a queue that delivers nothing because of a switch.
 fn check_pause(of: Subject<'_>, report: &mut Report) -> bool {
-    let is_paused = of.queue.pauses().site;
-    if is_paused && !of.queue.has_no_consumers() {
+    if of.queue.pauses().site && !of.queue.has_no_consumers() {
         let text = match of
             .store
             .mirrors()

@@ -34,7 +34,7 @@ pub(crate) struct MirroredSend {
     pub is_exact: bool,
     /// A producer has sent it to this node, which has checked its duplicate id.
     pub is_original: bool,
-    /// It is a divert's copy of the last message of its change that is none.
+    /// The message is a divert's copy. Its original is the last undiverted message before it in the change.
     pub is_diverted: bool,
     /// A history that is read as a stream gets the message.
     pub is_for_history: bool,

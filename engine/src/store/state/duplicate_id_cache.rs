@@ -50,23 +50,12 @@ impl DuplicateIdCaches {
 
     /// Whether an id that begins like this was seen on the address.
     pub(crate) fn contains_prefix(&self, address: &str, prefix: &[u8]) -> bool {
-        self.ids_from(address, prefix)
-            .next()
-            .is_some_and(|id| id.starts_with(prefix))
-    }
-
-    /// The ids of the address from `first` on, in the order of their bytes.
-    pub(crate) fn ids_from<'a>(
-        &'a self,
-        address: &str,
-        first: &[u8],
-    ) -> impl Iterator<Item = &'a Bytes> + use<'a> {
-        let from = (Bound::Included(first), Bound::Unbounded);
-        let ids = self
+        let from = (Bound::Included(prefix), Bound::Unbounded);
+        let next = self
             .by_address
             .get(address)
-            .map(|it| it.by_id.range::<[u8], _>(from));
-        ids.into_iter().flatten().map(|(id, _)| id)
+            .and_then(|it| it.by_id.range::<[u8], _>(from).next());
+        next.is_some_and(|(id, _)| id.starts_with(prefix))
     }
 
     /// The last id of the address in the order of their bytes.

@@ -37,14 +37,14 @@ subject! {
     RETURNING = HIND5762, Info,
         meaning: "Half of a dual mirror has started. It does not bridge or expire its old messages until it knows what the other site has done with them.";
     BEHIND = HIND5763, Warn,
-        meaning: "This broker has started from a copy of its data, or with data that its mirror has outrun. A dual mirror brings back what it lacks.",
+        meaning: "This broker has started from a backup, or with other data that is older than what the other site knows of it. A dual mirror brings back what it lacks.",
         action: "None for a dual mirror. Otherwise run `hind why` to find the messages that only the target has.";
     CAUGHT_UP = HIND5764, Info,
         meaning: "Half of a dual mirror has all that the other site did in its absence.";
     ADOPTED = HIND5765, Info,
         meaning: "This broker has started empty in the place of another node, whose messages become its own.";
     SWITCHED = HIND5766, Info,
-        meaning: "An operator has changed which site acts on the mirrored messages.";
+        meaning: "An operator has changed which site bridges and expires the mirrored messages.";
     NOT_MET = HIND5767, Warn,
         meaning: "A mirror's user is no administrator, and has `send` only through a wildcard. The mirror works, but without the protection against a restored source and without planned switches.",
         action: "Add a security setting for the mirror's address.";

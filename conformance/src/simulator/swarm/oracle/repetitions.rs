@@ -87,7 +87,7 @@ impl Case<'_> {
             })
     }
 
-    /// Whether the lost site may have committed, moved or dead-lettered the message without telling anybody, and brings the result back.
+    /// Whether the lost site may have committed, moved or dead-lettered the message without a confirmation, and brings the result back.
     fn may_have_moved_unconfirmed(self, back: &Incident) -> bool {
         let Some(outage) = self
             .incidents(back.from)
