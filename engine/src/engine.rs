@@ -87,6 +87,7 @@ use crate::lifetime::scan::Scans;
 use crate::links::bridge::Bridges;
 use crate::links::federation::Sites;
 use crate::links::mirror::Mirrors;
+use crate::links::mirror::site::completeness::{note_empty_start, review_completeness};
 use crate::links::scale_down::ScaleDowns;
 use crate::management::Management;
 use crate::management::facts::NodeRequest;
@@ -232,6 +233,7 @@ impl Engine {
     fn start_serving(&mut self, durable: Position, turn: &mut Turn<'_>) {
         self.store.gate_mut().open_to(durable);
         self.management.record_start(turn.now.wall);
+        let is_empty = self.store.state().highest_id() == 0;
         self.replayed(turn.storage.live());
         self.store.resume_ids(turn);
         self.store.state_mut().refresh_address_settings();
@@ -250,13 +252,11 @@ impl Engine {
         }
         rename_duplicates(&mut self.store, turn);
         self.mirrors.restore(&mut self.store, turn);
+        if is_empty {
+            note_empty_start(&mut self.store, &self.sites.settings, turn);
+        }
         self.deploy_mirrors(turn);
-        self.mirrors.publications.start(
-            &mut self.store,
-            &mut self.clients,
-            &self.sites.settings,
-            turn,
-        );
+
         restart_client_sessions(&mut self.store, turn);
         // The clients may have gone on at another site meanwhile.
         self.store.mirrors_mut().mqtt.clear();
@@ -264,6 +264,7 @@ impl Engine {
         delete_temporary_addresses(&mut self.store, turn);
 
         restore_members(&mut router!(self), turn);
+        review_completeness(&mut self.store, &mut self.cluster, turn);
         self.roaming.restore(&mut router!(self), turn);
         self.cluster.start_grouping(&mut self.store, turn);
         self.deployment.deploy_all(&mut router!(self), turn);

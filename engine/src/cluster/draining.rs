@@ -175,7 +175,7 @@ impl Cluster {
         let queue = state
             .queues()
             .get(id)
-            .filter(|it| it.is_shared_subscription());
+            .filter(|it| it.is_shared_subscription() || precedence == STAND_IN);
         let namesakes = queue.and_then(|it| self.bindings.namesakes(it.address_name(), it.name()));
         let mut bindings = namesakes.into_iter().flat_map(|it| self.bindings.of(it));
         bindings.any(|binding| {

@@ -10,7 +10,8 @@ use hind_model::message::Properties;
 use hind_model::message::properties::ROUTE_TO;
 use hind_model::time::Instant;
 
-use super::notification::{Announcement, CHECKS_OWNERS, MOVES_SESSIONS};
+use super::notification::{Announcement, CHECKS_OWNERS, COMPLETENESS, MOVES_SESSIONS};
+use crate::store::mirrors::subscriptions::Completeness;
 
 /// How long MQTT sessions wait for a member whose link is down. A restart or a failover takes less.
 pub(crate) const GRACE: Duration = Duration::from_secs(10);
@@ -47,6 +48,8 @@ pub(crate) struct Member {
     pub moves_sessions: bool,
     /// Whether it answers questions about the owners of MQTT sessions, as of its last list.
     pub checks_owners: bool,
+    /// Whether it has the subscriptions of its mirror's target.
+    pub completeness: Completeness,
     /// Whether it runs Hind, as of its last connection.
     pub is_hind: bool,
     /// Whether its list has begun on the current link. Earlier notifications are covered by the list.
@@ -87,6 +90,7 @@ impl Member {
             is_forgotten: false,
             moves_sessions: true,
             checks_owners: false,
+            completeness: Completeness::Complete,
             is_hind: false,
             is_listening: false,
             generation: 0,
@@ -106,6 +110,17 @@ impl Member {
         self.confirmed = 0;
         self.is_listening = true;
         self.has_ignored = false;
+    }
+
+    /// Handles the last message of a list. A Hind repeats that when its [`Completeness`] changes.
+    pub fn end_list(&mut self, last: &Properties) {
+        self.complete = self.generation;
+        let stated = last.get(COMPLETENESS).and_then(|it| it.as_integer());
+        self.completeness = match Completeness::from_number(stated.unwrap_or(0)) {
+            // A restored node does not know of its loss before it has reached its target.
+            Completeness::Outdated if self.confirmed < self.bindings => Completeness::Lost,
+            stated => stated,
+        };
     }
 
     /// Whether the queue that it announced in this generation no longer exists.

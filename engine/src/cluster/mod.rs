@@ -34,6 +34,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 use crate::journal::Level;
+use crate::store::mirrors::subscriptions::Completeness;
 use binding::RemoteBinding;
 use feed::Feeds;
 use grouping::Grouping;
@@ -62,6 +63,8 @@ pub(crate) struct Cluster {
     pub to_forget: Vec<Arc<str>>,
     /// The pass over all remote bindings that is in progress.
     pub review: Option<Review>,
+    /// What the members were last told of this node.
+    completeness: Completeness,
     /// The other broker of the pair discards stored remote bindings.
     is_peer_at_level_1: bool,
 }
@@ -90,6 +93,7 @@ impl Cluster {
             outage_due: None,
             to_forget: Vec::new(),
             review: None,
+            completeness: Completeness::Complete,
             is_peer_at_level_1: false,
         }
     }

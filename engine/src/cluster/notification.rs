@@ -27,7 +27,10 @@ const PRECEDENCE: &str = "_HIND_Precedence";
 pub(crate) const MOVES_SESSIONS: &str = "_HIND_MovesSessions";
 /// Beside [`MOVES_SESSIONS`]: the node answers whether a user may have the session of a client id.
 pub(crate) const CHECKS_OWNERS: &str = "_HIND_ChecksOwners";
+/// On the message that ends a list: the node's [`Completeness`](crate::store::mirrors::subscriptions::Completeness), unless it is complete.
+pub(crate) const COMPLETENESS: &str = "_HIND_Completeness";
 const DROPPING: &str = "_HIND_Dropping";
+const FROM_MIRROR: &str = "_HIND_FromMirror";
 
 pub(crate) const BINDING_ADDED: &str = "BINDING_ADDED";
 pub(crate) const BINDING_UPDATED: &str = "BINDING_UPDATED";
@@ -72,6 +75,8 @@ pub(crate) struct Announcement {
     pub lifetime: Option<Lifetime>,
     /// Its address is full, and has the policy `DROP`.
     pub is_dropping: bool,
+    /// A mirror has created it since its node's start.
+    pub is_from_mirror: bool,
     /// Its [precedence](super::precedence) over other queues of the same routing name.
     pub precedence: i64,
 }
@@ -97,6 +102,7 @@ impl Announcement {
             routing: None,
             lifetime: lifetime.copied(),
             is_dropping: properties.get(DROPPING).is_some(),
+            is_from_mirror: properties.get(FROM_MIRROR).is_some(),
             precedence: number(PRECEDENCE).unwrap_or(0),
         };
         announcement.routing = match properties.get(ANYCAST) {
@@ -157,6 +163,9 @@ impl Announcement {
         }
         if self.precedence != 0 {
             properties.push(PRECEDENCE, Value::Long(self.precedence));
+        }
+        if self.is_from_mirror {
+            properties.push(FROM_MIRROR, Value::Boolean(true));
         }
         if self.is_dropping {
             properties.push(DROPPING, Value::Boolean(true));

@@ -18,8 +18,8 @@ use smallvec::SmallVec;
 use super::Cluster;
 use super::feed::{Feed, ListPosition};
 use super::notification::{
-    Announcement, BINDING_ADDED, BINDING_REMOVED, CHECKS_OWNERS, CONSUMER_CREATED, Lifetime,
-    MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
+    Announcement, BINDING_ADDED, BINDING_REMOVED, CHECKS_OWNERS, COMPLETENESS, CONSUMER_CREATED,
+    Lifetime, MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::allows_moves;
 use crate::clients::Clients;
@@ -30,6 +30,7 @@ use crate::state::State;
 use crate::store::Store;
 use crate::store::commit::placement::Placement;
 use crate::store::facts::{Binding, Subscriber};
+use crate::store::mirrors::subscriptions::Completeness;
 use crate::turn::Turn;
 
 pub(crate) use crate::store::own_address::is_announced;
@@ -84,6 +85,7 @@ impl Cluster {
             routing: Some(record.routing),
             lifetime: Some(lifetime),
             precedence: self.precedence_of(record),
+            is_from_mirror: store.queue(record.id).is_some_and(Queue::is_from_mirror),
             is_dropping: (self.dropping.get(&record.address))
                 .is_some_and(|it| it.contains(&record.id)),
         })
@@ -168,7 +170,25 @@ impl Cluster {
         let feed = Feed::new(id, &queue.record().filter, queue.is_unroutable());
         self.feeds.retain(|feed| feed.queue != id);
         self.feeds.push(feed);
-        send_mark(store, id, RESET, turn);
+        send_mark(store, id, RESET, Completeness::Complete, turn);
+    }
+
+    /// Tells the members of a change, behind the queues that have caused it. Other brokers ignore a repeated end of the list.
+    pub(crate) fn announce_completeness(
+        &mut self,
+        store: &mut Store,
+        completeness: Completeness,
+        turn: &mut Turn<'_>,
+    ) {
+        if std::mem::replace(&mut self.completeness, completeness) != completeness {
+            for feed in self
+                .feeds
+                .iter()
+                .filter(|it| it.position == ListPosition::End)
+            {
+                send_mark(store, feed.queue, RESET_COMPLETE, completeness, turn);
+            }
+        }
     }
 
     /// The index of a feed whose list can continue.
@@ -214,7 +234,7 @@ impl Cluster {
                     self.send_to_feeds(store, &to, CONSUMER_CREATED, properties, turn);
                 }
             } else if position == ListPosition::End {
-                send_mark(store, queue, RESET_COMPLETE, turn);
+                send_mark(store, queue, RESET_COMPLETE, self.completeness, turn);
                 if !follows_changes {
                     self.feeds.retain(|feed| feed.queue != queue);
                 }
@@ -323,9 +343,18 @@ pub(crate) fn selector_of(consumer: &Consumer) -> Arc<str> {
 }
 
 /// Puts the message that begins or ends a list on a queue, whatever its filter.
-fn send_mark(store: &mut Store, queue: QueueId, mark: &str, turn: &mut Turn<'_>) {
+fn send_mark(
+    store: &mut Store,
+    queue: QueueId,
+    mark: &str,
+    completeness: Completeness,
+    turn: &mut Turn<'_>,
+) {
     let mut properties = PropertiesBuilder::default();
     properties.push(mark, Value::Boolean(true));
+    if completeness > Completeness::Complete {
+        properties.push(COMPLETENESS, Value::Byte(completeness as i8));
+    }
     if allows_moves(store.settings()) {
         properties.push(MOVES_SESSIONS, Value::Boolean(true));
         properties.push(CHECKS_OWNERS, Value::Boolean(true));

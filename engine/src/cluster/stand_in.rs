@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The queue that holds the messages for a subscription of a forgotten node.
+//! The queue that holds the messages for a subscription of a forgotten node, or for an MQTT session that a mirror has not brought.
 //!
 //! A stand-in has no subscriber, so it [drains](super::draining) as soon as another node has the subscription, as when the forgotten
 //! one returns. A stand-in is deleted only when it is empty. If the subscriber comes to this node first, it becomes an ordinary queue.
 
 use std::time::Duration;
 
+use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
 
 use super::Cluster;
@@ -80,12 +81,44 @@ impl Cluster {
     pub(crate) fn note_namesake(&mut self, store: &Store, binding: QueueId) {
         let binding = self.bindings.get(binding);
         let local = binding.and_then(|it| store.queues().named(&it.announced.routing_name));
-        let stand_in = local.map(Queue::id).filter(|id| self.is_stand_in(*id));
+        let stand_in = local
+            .filter(|it| self.is_stand_in(it.id()) || self.lacks_session(store, it))
+            .map(Queue::id);
         self.redistribution.changed.extend(stand_in);
+    }
+
+    /// Whether a mirror's target has the queue of an MQTT session without the session. That happens if the session was moving when its site
+    /// was lost, or if it has moved at this site and the source still sends its messages.
+    fn lacks_session(&self, store: &Store, queue: &Queue) -> bool {
+        store
+            .mirrors_record()
+            .is_some_and(|it| !it.sources.is_empty())
+            && queue.is_durable()
+            && !queue.is_shared()
+            && !queue.is_configured()
+            && queue.has_no_consumers()
+            && queue.routing() == RoutingType::Multicast
+            && queue
+                .name()
+                .strip_suffix(&**queue.address_name())
+                .is_some_and(|it| it.ends_with('.'))
+            && self.precedence_of(queue.record()) == 0
+            && store
+                .client_sessions()
+                .subscribers_of(queue.name())
+                .next()
+                .is_none()
     }
 
     /// If the queue is a stand-in, looks for its subscription on this node and on the others.
     pub(crate) fn review_stand_in(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
+        // Only a consumer shows that the client uses this site. Otherwise the source is still moving the session.
+        let orphan = store.queue(id).filter(|it| self.lacks_session(store, it));
+        let namesakes = orphan.and_then(|it| self.bindings.namesakes(it.address_name(), it.name()));
+        if namesakes.is_some_and(|it| self.bindings.of(it).any(|it| !it.consumers.is_empty())) {
+            self.begin_stand_in(store, id, turn);
+            store.note(Fact::QueueChanged(id));
+        }
         let Some(queue) = store.queue(id).filter(|_| self.is_stand_in(id)) else {
             return;
         };

@@ -41,6 +41,7 @@ impl Announcement {
             routing: record.routing,
             lifetime: record.is_durable.then_some(Lifetime::Durable),
             is_dropping: false,
+            is_from_mirror: false,
             precedence: record.precedence,
         }
     }

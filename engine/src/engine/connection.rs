@@ -53,9 +53,7 @@ impl Engine {
     pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         self.clients
             .forget_mirror_waits(&mut self.store, client, turn);
-        self.mirrors
-            .publications
-            .release(&mut self.store, &mut self.clients, client, turn);
+
         let is_known = self.clients.contains(client);
         let must_wait = is_known && self.deferred.must_wait(&self.store, &self.clients, client);
         if must_wait || !self.close_connection(client, turn) && is_known {

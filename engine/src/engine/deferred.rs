@@ -115,12 +115,6 @@ impl Deferred {
         self.backlog(client).commands.rotate_right(1);
     }
 
-    pub fn has_disconnected(&self, client: ConnectionId) -> bool {
-        self.by_client
-            .get(&client)
-            .is_some_and(|it| it.has_disconnected)
-    }
-
     pub fn push_disconnection(&mut self, client: ConnectionId) {
         self.backlog(client).has_disconnected = true;
     }

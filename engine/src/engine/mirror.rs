@@ -36,7 +36,7 @@ impl Engine {
     }
 
     /// Returns a command, unless it has to wait behind the replies that a synchronous mirror delays. Deliveries do not wait
-    /// there, so they would overtake the reply to a command that starts them. A send may also wait for the other site's subscriptions.
+    /// there, so they would overtake the reply to a command that starts them.
     #[inline]
     pub(super) fn await_mirror(
         &mut self,
@@ -50,14 +50,11 @@ impl Engine {
                 | Command::Terminus(_, TerminusCommand::Attach(_))
                 | Command::ClientSession(_, ClientSessionCommand::Attach(_))
         );
-        let is_held = self.mirrors.publications.deadline().is_some()
-            && !self.deferred.has_disconnected(from)
-            && matches!(&command, Command::Send(session, send) if self.mirrors.publications.hold(&self.store, &mut self.clients, SessionKey::new(from, *session), send));
-        if is_held
-            || starts_deliveries
-                && self
-                    .clients
-                    .block_behind_mirror(&mut self.store, from, turn)
+
+        if starts_deliveries
+            && self
+                .clients
+                .block_behind_mirror(&mut self.store, from, turn)
         {
             self.deferred.repeat(from, command);
             return None;

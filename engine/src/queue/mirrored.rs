@@ -51,6 +51,11 @@ impl Queue {
         self.created_via == node
     }
 
+    /// Whether any mirror has.
+    pub(crate) const fn is_from_mirror(&self) -> bool {
+        self.created_via != 0
+    }
+
     /// The oldest message in memory with this identity. `node` is this broker's id.
     pub(crate) fn find_mirrored(&self, wanted: MirrorId<'_>, node: &str) -> Option<MessageId> {
         let mark_of = |id| Some(MirrorId::of(&self.entries.get(id)?.message));

@@ -28,6 +28,8 @@ pub(crate) enum Origin {
     Mirror,
     /// The same, for a message that no history is to get: the source's has not, or the target's has had it.
     MirrorCopy,
+    /// This site's own copy of a mirrored publication, for subscriptions that the source did not know.
+    Supplement,
     /// The other broker of the pair, after a split brain.
     Merge,
 }
@@ -100,7 +102,7 @@ impl Origin {
             Self::Client | Self::Bridge | Self::Federation | Self::Diverted | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
             Self::Broker => !is_fqqn,
-            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
+            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => false,
         }
     }
 
@@ -119,6 +121,7 @@ impl Origin {
             | Self::Moved
             | Self::Mirror
             | Self::MirrorCopy
+            | Self::Supplement
             | Self::Merge => self,
         }
     }
@@ -128,7 +131,7 @@ impl Origin {
             Self::Client | Self::Bridge | Self::Federation | Self::Diverted | Self::Replay => {
                 WhenFull::Policy
             }
-            Self::Node | Self::Mirror | Self::MirrorCopy => WhenFull::Page,
+            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Supplement => WhenFull::Page,
             Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Merge => {
                 WhenFull::Take
             }
@@ -145,7 +148,9 @@ impl Origin {
             | Self::Diverted
             | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
-            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
+            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => {
+                false
+            }
         }
     }
 
@@ -158,9 +163,12 @@ impl Origin {
             | Self::Mirror
             | Self::Merge => Recorded::Always,
             Self::DeadLetter | Self::Moved => Recorded::IfPlaced,
-            Self::Node | Self::Replay | Self::Retry | Self::Broker | Self::MirrorCopy => {
-                Recorded::Never
-            }
+            Self::Node
+            | Self::Replay
+            | Self::Retry
+            | Self::Broker
+            | Self::MirrorCopy
+            | Self::Supplement => Recorded::Never,
         }
     }
 
@@ -170,14 +178,16 @@ impl Origin {
         match self {
             Self::Client | Self::Bridge | Self::Federation | Self::Node | Self::Diverted => true,
             Self::Replay | Self::DeadLetter | Self::Moved | Self::Retry => false,
-            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
+            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => {
+                false
+            }
         }
     }
 
     /// Whether another broker has routed it already, so that it keeps its expiry and its headers.
     pub const fn is_replica(self) -> bool {
         match self {
-            Self::Mirror | Self::MirrorCopy | Self::Merge => true,
+            Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => true,
             Self::Client
             | Self::Bridge
             | Self::Federation
@@ -191,7 +201,9 @@ impl Origin {
     /// Whether its duplicate id enters the cache of its address.
     pub const fn leaves_duplicate_id(self) -> bool {
         match self {
-            Self::Diverted | Self::Mirror | Self::MirrorCopy | Self::Merge => false,
+            Self::Diverted | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => {
+                false
+            }
             Self::Client
             | Self::Bridge
             | Self::Federation
@@ -217,7 +229,8 @@ impl Origin {
             | Self::Retry
             | Self::Broker
             | Self::Mirror
-            | Self::MirrorCopy => true,
+            | Self::MirrorCopy
+            | Self::Supplement => true,
         }
     }
 }

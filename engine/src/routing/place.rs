@@ -23,6 +23,7 @@ use crate::store::commit::Change;
 use crate::store::commit::mirror_send::MirroredSend;
 use crate::store::commit::placement::{Placement, Release, WhenPaged};
 use crate::store::duplicate_id::SeenId;
+use crate::store::mirrors::origin_hash;
 use crate::turn::Turn;
 
 impl Router<'_> {
@@ -126,6 +127,44 @@ impl Router<'_> {
         }
     }
 
+    /// See [`Placement::known_subscriptions`]. `None` unless the hop is a durable message for all subscriptions of its address.
+    #[cold]
+    fn known_subscriptions(&mut self, hop: &Hop) -> Option<Box<[u64]>> {
+        let Arrival {
+            target,
+            origin,
+            routing,
+            ..
+        } = hop.arrival;
+        let address = &self.store.address(target.address)?.record;
+        let is_topic = routing.map_or(address.multicast || !address.anycast, |it| {
+            it == RoutingType::Multicast
+        });
+        if !is_topic
+            || !hop.message.durable
+            || !origin.is_balanced()
+            || hop.is_exact
+            || hop.is_taken
+        {
+            return None;
+        }
+        let mut names = Vec::from_iter(
+            self.cluster
+                .bindings
+                .reach(&address.name)
+                .map(|(key, _)| origin_hash(&key.1)),
+        );
+        let local = self.store.addresses_mut().reach(target.address);
+        names.extend(
+            local
+                .iter()
+                .filter_map(|id| Some(origin_hash(self.store.queue(*id)?.name()))),
+        );
+        names.sort_unstable();
+        self.store.spend_each(names.len());
+        Some(names.into())
+    }
+
     fn place_hop(
         &mut self,
         hop: &mut Hop,
@@ -151,6 +190,9 @@ impl Router<'_> {
                 Placement::new(Arc::clone(&hop.message), std::mem::take(&mut hop.queues));
             if self.store.mirrors().is_on() && origin.is_mirrored() {
                 placement.mirrored = Some(mirrored(self.store, hop, history.is_some()));
+                if self.store.mirrors().may_lack_subscriptions() {
+                    placement.known_subscriptions = self.known_subscriptions(hop);
+                }
             }
             if origin.when_full() == WhenFull::Page {
                 placement.paging = WhenPaged::WhenFull;
@@ -197,6 +239,7 @@ fn mirrored(store: &Store, hop: &Hop, is_recorded: bool) -> MirroredSend {
         is_exact: hop.is_exact,
         is_original: origin == Origin::Client,
         is_diverted: origin == Origin::Diverted,
+        is_supplement: origin == Origin::Supplement,
         is_for_history: hop.history == InHistory::Stream
             || is_recorded && is_read_as_stream(store, split_fqqn(&hop.message.address).0),
         traits: Traits::default()

@@ -18,6 +18,7 @@ pub(crate) mod ranks;
 pub(crate) mod record;
 pub(crate) mod spans;
 pub(crate) mod status;
+pub(crate) mod subscriptions;
 pub(crate) mod tombstones;
 pub(crate) mod transactions;
 pub(crate) mod transit;
@@ -54,6 +55,8 @@ use transit::InTransit;
 #[derive(Debug, Default)]
 pub(crate) struct MirrorWatch {
     pub sources: Vec<Source>,
+    /// The connections with a lock coordinator.
+    pub coordinated: Vec<Arc<str>>,
     /// The connections whose lock coordinator does not hold its lock.
     pub unlocked: Vec<Arc<str>>,
 
@@ -190,8 +193,10 @@ pub(crate) struct Source {
     pub sync_from: MessageId,
     /// A forced switch has suspended `sync`, when this was the last id.
     pub suspended_at: Option<MessageId>,
-    /// Its connection has a lock coordinator.
-    pub has_coordinator: bool,
+    /// Whether this site, with its cluster, knows the target's subscriptions.
+    pub completeness: subscriptions::Completeness,
+    /// The highest id that had come from the target when the site was last complete.
+    pub complete_until: u64,
     /// The latest event that the target has confirmed.
     pub confirmed: MessageId,
     /// The number of the transaction that this event belongs to, unless it is the end.
@@ -298,6 +303,13 @@ impl MirrorWatch {
     #[inline]
     pub fn is_on(&self) -> bool {
         !self.sources.is_empty()
+    }
+
+    /// Whether this site may lack subscriptions that a target has.
+    pub fn may_lack_subscriptions(&self) -> bool {
+        self.sources
+            .iter()
+            .any(|it| it.completeness > subscriptions::Completeness::Complete)
     }
 
     /// Whether events wait for [`release_events`](super::commit::mirror_command::release_events).

@@ -267,6 +267,11 @@ impl<'a> MirrorEvent<'a> {
         self.queues[..] == [""]
     }
 
+    /// Whether its message is only for the subscriptions that its source did not know.
+    pub fn is_only_for_missed_subscriptions(&self) -> bool {
+        self.is_only_for_history() && self.addendum.get(Part::Subscriptions).is_some()
+    }
+
     /// Whether it has an extension with this trait.
     pub fn has(&self, wanted: Traits) -> bool {
         self.extension
@@ -289,6 +294,7 @@ impl<'a> MirrorEvent<'a> {
         ];
         match self.action {
             Action::Transaction | Action::Stream => Dialect::Level5,
+            _ if self.is_only_for_missed_subscriptions() => Dialect::Level5,
             Action::Compare | Action::Session => Dialect::Level4,
             _ if extended.into_iter().any(|it| self.has(it)) => Dialect::Level4,
             _ => Dialect::Artemis,

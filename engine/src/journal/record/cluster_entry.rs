@@ -37,11 +37,12 @@ pub enum Table {
     MirrorTransactions = 18,
     DuplicateClaims = 19,
     RankClock = 20,
+    UnmetMirrors = 21,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 21] = [
+    pub(crate) const ALL: [Self; 22] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -63,6 +64,7 @@ impl Table {
         Self::MirrorTransactions,
         Self::DuplicateClaims,
         Self::RankClock,
+        Self::UnmetMirrors,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -104,7 +106,8 @@ impl ClusterEntry {
             Table::MirrorConsumed
             | Table::MirrorAlignments
             | Table::OffsetRevisions
-            | Table::DuplicateClaims => kind::MIRROR_COPY,
+            | Table::DuplicateClaims
+            | Table::UnmetMirrors => kind::MIRROR_COPY,
             Table::MirrorTransactions => kind::MIRROR_TRANSACTION,
             Table::RankClock => kind::RANK_CLOCK,
             _ => kind::CLUSTER_ENTRY,

@@ -19,6 +19,8 @@ pub(crate) enum CopyRow {
     Revision(HistoryId, Arc<str>, Revision),
     /// Of the message with this id, against the node with this hash.
     Claim(u64, u64, DuplicateClaim),
+    /// The broker has started empty, and the mirror of this connection has not reached its target since.
+    Unmet(Arc<str>),
 }
 
 /// What tells a [`CopyRow`] from all others.
@@ -28,6 +30,7 @@ pub(crate) enum CopyKey<'a> {
     Alignment(HistoryId, u64),
     Revision(HistoryId, &'a str),
     Claim(u64, u64),
+    Unmet(&'a str),
 }
 
 /// 512 consecutive ids of one origin on one queue. The queue's name and the origin are hashed.
@@ -94,6 +97,7 @@ impl CopyKey<'_> {
             Self::Alignment(..) => Table::MirrorAlignments,
             Self::Revision(..) => Table::OffsetRevisions,
             Self::Claim(..) => Table::DuplicateClaims,
+            Self::Unmet(_) => Table::UnmetMirrors,
         }
     }
 
@@ -104,6 +108,7 @@ impl CopyKey<'_> {
             Self::Alignment(history, source) => format!("{} {source:x}", history.0),
             Self::Claim(message, node) => format!("{message:x} {node:x}"),
             Self::Revision(history, name) => format!("{} {name}", history.0),
+            Self::Unmet(name) => name.to_owned(),
         }
     }
 }
@@ -115,6 +120,7 @@ impl CopyRow {
             Self::Alignment(history, source, _) => CopyKey::Alignment(*history, *source),
             Self::Revision(history, name, _) => CopyKey::Revision(*history, name),
             Self::Claim(message, node, _) => CopyKey::Claim(*message, *node),
+            Self::Unmet(name) => CopyKey::Unmet(name),
         }
     }
 
@@ -156,6 +162,10 @@ impl CopyRow {
                     out.u8((*is_conceded).into());
                 }
             }
+            Self::Unmet(name) => {
+                out.u8(4);
+                out.text(name);
+            }
         }
     }
 
@@ -194,6 +204,7 @@ impl CopyRow {
                     queues: from.list(9, |it| Some((QueueId(it.u64()?), it.bits(1)? == 1)))?,
                 },
             ),
+            4 => Self::Unmet(from.shared_text()?),
             _ => return None,
         };
         from.end()?;

@@ -422,6 +422,7 @@ impl Row {
             | Table::OffsetRevisions
             | Table::MirrorTransactions
             | Table::DuplicateClaims
+            | Table::UnmetMirrors
             | Table::RankClock => return None,
         })
     }

@@ -23,6 +23,7 @@ mod seen;
 mod session;
 pub(crate) mod site;
 mod source;
+mod supplement;
 mod target;
 
 use std::sync::Arc;
@@ -54,7 +55,7 @@ use link::Link;
 use purge::Purge;
 use removal::Removals;
 use site::Meetings;
-use site::publications::Publications;
+use site::completeness::review_completeness;
 use source::Jobs;
 
 pub(crate) use compare::history::is_compared;
@@ -77,7 +78,7 @@ pub(crate) struct Mirrors {
     links: OrderedMap<ConnectionId, Link>,
     verified: Verified,
     meetings: Meetings,
-    pub publications: Publications,
+
     /// The connections that wait for a page.
     reading: Vec<ConnectionId>,
     /// An acknowledgement has named an unknown queue, which is logged only once.
@@ -160,12 +161,12 @@ impl Mirrors {
             }
         }
         self.add_postponed(router.store, router.clients, turn);
-        for source in &mut router.store.mirrors_mut().sources {
-            source.has_coordinator = sites
-                .connections
-                .iter()
-                .any(|it| it.name == source.name && it.lock_coordinator.is_some());
-        }
+        let coordinated = sites
+            .connections
+            .iter()
+            .filter(|it| it.lock_coordinator.is_some());
+        router.store.mirrors_mut().coordinated =
+            coordinated.map(|it| Arc::clone(&it.name)).collect();
         let has_waited = router.store.mirrors().acting.own.is_some();
         router.store.refresh_standby();
         if router.store.mirrors_record().is_some() {
@@ -314,11 +315,6 @@ impl Mirrors {
                     .deadline(source::transit_timeout(store), now.monotonic),
             )
             .chain(source::sync_deadline(store, clients))
-            .chain(
-                self.publications
-                    .deadline()
-                    .filter(|it| *it < now.monotonic.after(Duration::MAX)),
-            )
             .chain(self.meetings.deadline(store, now.monotonic))
             .min()
     }
@@ -344,7 +340,7 @@ impl Mirrors {
         self.add_postponed(router.store, router.clients, turn);
         router.store.release_moves(turn);
         self.meetings.advance(router, turn);
-        self.publications.review(router.store, router.clients, turn);
+        review_completeness(router.store, router.cluster, turn);
         if self.removals.has_held() {
             self.removals.retry_held(router, turn);
         }

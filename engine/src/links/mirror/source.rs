@@ -25,6 +25,7 @@ use crate::store::Store;
 use crate::store::causes::MirrorWait;
 use crate::store::commit::mirror_command::announce_binding;
 use crate::store::facts::Subject;
+use crate::store::mirrors::subscriptions::Completeness;
 use crate::store::mirrors::{Announcement, Comparisons, Source};
 use crate::turn::Turn;
 
@@ -95,7 +96,8 @@ impl Jobs {
         store.mirrors_mut().sources.push(Source {
             dialect: Dialect::Artemis,
             has_addenda,
-            has_coordinator: false,
+            completeness: Completeness::Complete,
+            complete_until: 0,
             suspended_at,
             sync_from,
             lacks_lock,

@@ -124,7 +124,11 @@ impl Applied<'_> {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let name = split_fqqn(event.address).0;
-        let is_wanted = (**self.router.store.node_id() != *event.origin || event.is_given_back())
+        let is_void_deletion = event.has(Traits::RETAINED)
+            && message.body.is_empty()
+            && !self.router.store.trusts(event);
+        let is_wanted = !is_void_deletion
+            && (**self.router.store.node_id() != *event.origin || event.is_given_back())
             && is_announced(self.router.store.settings(), name);
         let Some(unit) = is_wanted
             .then(|| remember_event(self.router.store, event, turn))
@@ -149,7 +153,8 @@ impl Applied<'_> {
         let is_moved = event.has(Traits::MOVED);
         let has_created = !is_moved && self.provide_queues(from, event, turn)?;
         let address = self.address_for(name, turn)?;
-        if event.is_only_for_history() && event.extension.is_some() {
+        let is_supplement = event.is_only_for_missed_subscriptions();
+        if event.is_only_for_history() && event.extension.is_some() && !is_supplement {
             self.check_history(name, address)?;
         }
         let Copies {
@@ -164,15 +169,15 @@ impl Applied<'_> {
         });
         let is_needless =
             (is_moved || !holders.is_empty()) && named.as_ref().is_none_or(|it| it.is_empty());
-        let Some(address) = address.filter(|_| !is_needless) else {
-            self.router
-                .store
-                .write(Some(from), &unit, message.durable, turn);
+        let mut change = Change::new(self.cause.awaited_by(from), message.durable);
+        change.write_first(unit);
+        self.supplement(event, &message, &mut change, turn);
+        let Some(address) = address.filter(|_| !is_needless && !is_supplement) else {
+            self.router.store.commit(&mut change, turn);
             self.router.store.wait_for_everything(from, turn);
             return Ok(has_created);
         };
-        let mut change = Change::new(self.cause.awaited_by(from), message.durable);
-        change.write_first(unit);
+
         for holder in holders.into_iter().filter(|_| is_moved) {
             let identity = MirrorId {
                 origin: event.origin,

@@ -45,7 +45,7 @@ impl Router<'_> {
             Some(kind) if member.is_listening => apply(self, id, kind, properties, turn),
             None if properties.get(RESET).is_some() => member.begin_list(properties),
             None if member.is_listening && properties.get(RESET_COMPLETE).is_some() => {
-                member.complete = member.generation;
+                member.end_list(properties);
                 if member.confirmed < member.bindings {
                     self.cluster.begin_review(false);
                 }

@@ -19,6 +19,7 @@ use crate::store::chosen::Named;
 use crate::store::duplicate_id::{SeenId, is_duplicate};
 use crate::store::mirrors::Source;
 use crate::store::mirrors::history::Recording;
+use crate::store::mirrors::subscriptions::{Completeness, KnownSubscriptions};
 use crate::turn::Turn;
 
 /// The most queues that an event names without need. Beyond it, the target finds them by the address.
@@ -36,6 +37,8 @@ pub(crate) struct MirroredSend {
     pub is_original: bool,
     /// The message is a divert's copy. Its original is the last undiverted message before it in the change.
     pub is_diverted: bool,
+    /// The message is this site's own, although a mirror's event has caused it.
+    pub is_supplement: bool,
     /// A history that is read as a stream gets the message.
     pub is_for_history: bool,
     pub traits: Traits,
@@ -48,6 +51,7 @@ impl MirroredSend {
             is_exact: true,
             is_original: false,
             is_diverted: false,
+            is_supplement: false,
             is_for_history: false,
             traits: Traits::UNRECORDED.with(Traits::DUPLICATE_ID, true),
         }
@@ -72,6 +76,18 @@ pub(crate) fn wrap_send(
     event: &MirrorEvent<'_>,
     recording: Option<Recording>,
 ) -> Message {
+    event.wrap_with(
+        Addendum(&addendum_of(store, source, message, recording)),
+        message,
+    )
+}
+
+fn addendum_of(
+    store: &Store,
+    source: &Source,
+    message: &Message,
+    recording: Option<Recording>,
+) -> BytesMut {
     let mut addendum = BytesMut::new();
     // A store with a rank has format level 5, and the link leaves the addendum out for an older target.
     if let Some(rank) = Rank::of(&message.properties) {
@@ -81,7 +97,7 @@ pub(crate) fn wrap_send(
         recording.write(&mut addendum);
     }
     store.write_claim(source, message, &mut addendum);
-    event.wrap_with(Addendum(&addendum), message)
+    addendum
 }
 
 /// A mirror's event for a message that has its id. `extension` is without hints.
@@ -185,10 +201,17 @@ pub(super) fn add_events(
             accepted = placement.duplicate.as_ref().filter(|_| send.is_original);
         }
         if let Some(send) = placement.mirrored
-            && (send.is_for_history || !placement.queues.is_empty())
+            && (send.is_for_history
+                || !placement.queues.is_empty()
+                || placement.known_subscriptions.is_some())
             && store.is_mirrored_address(send.address)
         {
             release_events(store, turn);
+            let cause = if send.is_supplement {
+                &Cause::default()
+            } else {
+                cause
+            };
             mirror_message(store, placement, (send, accepted), cause, &mut events, turn);
         }
     }
@@ -241,6 +264,14 @@ fn mirror_message(
             continue;
         }
         let (queues, has_queues) = queues_to_mirror(store, index, placement);
+        let mut known = known_subscriptions(store, index, placement);
+        if let Some(known) = known.take_if(|_| queues.is_empty()) {
+            let event = supplement_request(store, index, message, &known, traits, turn);
+            events.extend(place_event(store, index, event, cause, turn));
+        }
+        if placement.queues.is_empty() && !send.is_for_history {
+            continue;
+        }
         if let Some(seen) = accepted {
             store.add_claim(index, &seen.record, message.id.0, &queues, turn);
         }
@@ -251,6 +282,7 @@ fn mirror_message(
         };
         let source = &store.mirrors().sources[index];
         let is_named = is_exact
+            || known.is_some()
             || source.backlog.is_some()
             || source.settings.queue_creation && queues.len() <= NAMED_MAX;
         let to = match queues.is_empty() {
@@ -266,30 +298,92 @@ fn mirror_message(
         let extension = source
             .extension(traits)
             .map(|it| Extension { number, ..it });
-        let event = wrap_send(
+        let mut addendum = addendum_of(
             store,
             source,
             message,
-            &describe_send(
-                store,
-                source,
-                message,
-                to,
-                extension,
-                cause.via,
-                turn.now.wall,
-            ),
             recording(store, source, placement, send),
         );
-        let barrier = source.barrier;
-        if let Some(event) = Placement::moved(store, event, source.queue, 0, turn) {
-            if let Some(client) = cause.client {
-                store.wait_for(client, barrier);
-            }
-            store.await_event(cause, index, event.message.id, turn.now.monotonic);
-            events.push(event);
-        }
+        known.iter().for_each(|it| it.write(&mut addendum));
+        let event = describe_send(
+            store,
+            source,
+            message,
+            to,
+            extension,
+            cause.via,
+            turn.now.wall,
+        )
+        .wrap_with(Addendum(&addendum), message);
+        events.extend(place_event(store, index, event, cause, turn));
     }
+}
+
+/// Puts an event on a mirror's queue, and makes its client wait as that mirror requires.
+fn place_event(
+    store: &mut Store,
+    index: usize,
+    event: Message,
+    cause: &Cause<'_>,
+    turn: &mut Turn<'_>,
+) -> Option<Placement> {
+    let Source { queue, barrier, .. } = store.mirrors().sources[index];
+    let event = Placement::moved(store, event, queue, 0, turn)?;
+    if let Some(client) = cause.client {
+        store.wait_for(client, barrier);
+    }
+    store.await_event(cause, index, event.message.id, turn.now.monotonic);
+    Some(event)
+}
+
+/// `None` unless a mirror's target is to give the message to further subscriptions.
+fn known_subscriptions(
+    store: &Store,
+    index: usize,
+    placement: &Placement,
+) -> Option<KnownSubscriptions> {
+    let (names, source) = (
+        placement.known_subscriptions.as_ref()?,
+        &store.mirrors().sources[index],
+    );
+    (source.completeness > Completeness::Complete && source.is_extended).then(|| {
+        KnownSubscriptions {
+            has_lost_data: source.completeness == Completeness::Lost,
+            received: source.complete_until,
+            names: names.to_vec(),
+        }
+    })
+}
+
+/// The event for a publication that reaches no mirrored queue of this node.
+fn supplement_request(
+    store: &mut Store,
+    index: usize,
+    message: &Message,
+    known: &KnownSubscriptions,
+    traits: Traits,
+    turn: &mut Turn<'_>,
+) -> Message {
+    let (id, source, mut addendum) = (
+        store.new_id(turn),
+        &store.mirrors().sources[index],
+        BytesMut::new(),
+    );
+    known.write(&mut addendum);
+    let event = MirrorEvent {
+        origin: "",
+        id,
+        ..describe_send(
+            store,
+            source,
+            message,
+            To::History,
+            source.extension(traits),
+            None,
+            turn.now.wall,
+        )
+    };
+    event.wrap_with(Addendum(&addendum), message)
 }
 
 /// What lets a target keep the order of a stream. With `sync` it must store the message at once, whatever it lacks.

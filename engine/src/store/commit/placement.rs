@@ -43,6 +43,8 @@ pub(crate) struct Placement {
     pub history: Option<Box<HistoryPlace>>,
     /// `None`: mirrors get no event for the message.
     pub mirrored: Option<MirroredSend>,
+    /// Set for a publication at a site that may lack subscriptions: the sorted hashes of the names that it knows.
+    pub known_subscriptions: Option<Box<[u64]>>,
     pub paging: WhenPaged,
     pub release: Release,
     /// The queue of an arriving MQTT session leaves the message to its staging queue.
@@ -97,6 +99,7 @@ impl Placement {
             duplicate: None,
             history: None,
             mirrored: None,
+            known_subscriptions: None,
             paging: WhenPaged::ByPolicy,
             release: Release::Durable,
             may_be_staged: false,

@@ -186,7 +186,8 @@ impl Store {
             let is_taken = self.standing(&peer.node) == Some(Standing::TakenOver);
             let mirror = self.mirrors.back_to(&peer.node).filter(|_| !is_taken);
             // Under a lock coordinator, the lock decides which site is in use.
-            let waits = peer.is_dual && mirror.is_some_and(|it| !it.has_coordinator);
+            let waits = peer.is_dual
+                && mirror.is_some_and(|it| !self.mirrors.coordinated.contains(&it.name));
             if is_taken
                 || peer.term.active == ActiveSite::Here
                     && (contact.is_ready(peer) || !waits && contact.status.is_none())

@@ -86,6 +86,8 @@ pub(crate) struct SiteStatus {
     pub has_drained: bool,
     /// The queue for whose consumers the sender waits, or empty.
     pub draining: Arc<str>,
+    /// The number of other nodes in the sender's cluster.
+    pub members: u32,
     pub report: SiteReport,
 }
 
@@ -151,6 +153,7 @@ impl SiteStatus {
             out.u32(it.timeout_ms);
         });
         out.text(&self.draining);
+        out.u32(self.members);
         out.u64(self.report.your_last_id);
         encode_option(self.report.mirror.as_ref(), out, MirrorFigures::encode);
         out.count(self.report.linked_queues.len());
@@ -195,6 +198,7 @@ impl SiteStatus {
             },
             has_drained,
             draining: from.shared_text()?,
+            members: from.u32()?,
             report: SiteReport {
                 your_last_id: number(from)?,
                 mirror: match from.bits(1)? {
@@ -254,6 +258,7 @@ mod tests {
             }),
             has_drained: false,
             draining: "q".into(),
+            members: 20,
             report: SiteReport {
                 your_last_id: 14,
                 linked_queues: vec![15],

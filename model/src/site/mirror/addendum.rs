@@ -18,6 +18,8 @@ pub enum Part {
     LastValue = 4,
     /// When and where the source accepted the duplicate id of the message.
     Claim = 5,
+    /// The subscriptions that a source knew when it had not caught up with its target.
+    Subscriptions = 6,
 }
 
 impl Part {

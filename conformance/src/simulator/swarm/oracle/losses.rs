@@ -135,8 +135,8 @@ impl Case<'_> {
                 if is_being_sent
                     && self.scenario.has(LoseSource)
                     && (self.place.kind == Kind::Session || self.place.kind.is_far())
-// With `sync`, the send waits until its node has been filled.
-&& (!self.scenario.has(SyncMirror) || self.scenario.has(Cluster)) =>
+// Nothing fills the source of a one-way mirror.
+&& !self.scenario.has(DualMirror) =>
             {
                 Some("excuse.lost.subscription_not_refilled")
             }

@@ -97,6 +97,8 @@ struct Copy {
     missed_at: Option<u64>,
     /// When it may first have been seen at the remote site.
     crossed_at: Option<u64>,
+    /// The times at which it was seen at another site than the remote one.
+    at_source: Vec<u64>,
 }
 
 /// What an operator sees on a queue.
@@ -250,6 +252,9 @@ impl Oracle {
             let own = || listings.iter().filter(|it| it.place == place);
             if own().filter(may_have).any(|it| it.is_remote) {
                 copy.crossed_at.get_or_insert(at);
+            }
+            if own().any(|it| !it.is_remote && it.uids.contains(&uid)) {
+                copy.at_source.push(at);
             }
             if let Some(listing) = own().find(|it| it.uids.contains(&uid)) {
                 (copy.seen_at, copy.seen_on, copy.missed_at) = (at, Some(listing.node), None);

@@ -113,7 +113,15 @@ impl Case<'_> {
 
     /// Whether a failure can have kept a broker from knowing that the message has left.
     fn is_in_doubt(self, way: Way, incident: &Incident, left_at: u64) -> bool {
-        let is_recent = incident.settled <= left_at;
+        // A link that opens only on demand repeats an unconfirmed message late. Until then its source keeps the message.
+        let is_unconfirmed = way == Way::Link
+            && incident.is(&[Failure::SiteOutage, Failure::SiteLoss, Failure::Restore])
+            && self
+                .copy
+                .at_source
+                .iter()
+                .any(|it| (incident.settled..=incident.from).contains(it));
+        let is_recent = is_unconfirmed || incident.settled <= left_at;
         match way {
             // Stored offsets are not merged.
             Way::Stream if incident.is(&[Failure::SplitBrain]) => true,

@@ -115,7 +115,10 @@ impl Meeting {
         if let Some(status) = &latest {
             self.confirm(store, &peer, status);
         }
-        let status = self.status(store, &peer, review.linked_queues, turn.now);
+        let status = SiteStatus {
+            members: u32::try_from(router.cluster.members.len()).unwrap_or(u32::MAX),
+            ..self.status(store, &peer, review.linked_queues, turn.now)
+        };
         store.spend(8);
         let has_unsent = self.send(router, &status, review.is_tick, turn);
         let has_events = status
@@ -219,22 +222,7 @@ impl Meeting {
         if peer.is_behind() {
             self.catch_up(store, peer, status, turn);
         }
-        let contact = store.contact_mut(&peer.node);
-        if contact.request.is_some_and(|it| it.1 <= turn.now.monotonic) {
-            contact.timed_out.get_or_insert_with(|| Arc::clone(status));
-        }
-        if peer.term.active == ActiveSite::There {
-            (contact.own, contact.is_excluded) = (OwnMessages::None, peer.term.is_exclusive);
-        } else if contact.is_ready(peer) {
-            if contact.own == OwnMessages::New && peer.is_dual {
-                log(&peer.node, MirrorNotice::CaughtUp, turn);
-            }
-            (contact.own, contact.is_excluded) = (OwnMessages::All, false);
-            contact.has_switched |= contact.request.is_some_and(|it| it.0.term == peer.term);
-            if peer.term.active == ActiveSite::Here && peer.is_dual {
-                store.end_takeover(&peer.node, turn);
-            }
-        }
+        take_role(store, peer, status, turn);
     }
 
     /// Ends the time in which this site is behind, after a comparison in each direction. A one-way source has nothing to wait for.
@@ -401,6 +389,26 @@ impl Meeting {
             link.sent = Some(status);
         }
         has_unsent
+    }
+}
+
+/// Stops acting on this site's messages, or begins to, as the term and the peer's confirmation say.
+fn take_role(store: &mut Store, peer: &PeerSite, status: &Arc<SiteStatus>, turn: &mut Turn<'_>) {
+    let contact = store.contact_mut(&peer.node);
+    if contact.request.is_some_and(|it| it.1 <= turn.now.monotonic) {
+        contact.timed_out.get_or_insert_with(|| Arc::clone(status));
+    }
+    if peer.term.active == ActiveSite::There {
+        (contact.own, contact.is_excluded) = (OwnMessages::None, peer.term.is_exclusive);
+    } else if contact.is_ready(peer) {
+        if contact.own == OwnMessages::New && peer.is_dual {
+            log(&peer.node, MirrorNotice::CaughtUp, turn);
+        }
+        (contact.own, contact.is_excluded) = (OwnMessages::All, false);
+        contact.has_switched |= contact.request.is_some_and(|it| it.0.term == peer.term);
+        if peer.term.active == ActiveSite::Here && peer.is_dual {
+            store.end_takeover(&peer.node, turn);
+        }
     }
 }
 

@@ -12,11 +12,11 @@
 //! From then on each end sends its [status](crate::store::mirrors::status) when that changes. A site stops acting on messages at once,
 //! and begins only when the other site has confirmed its [claim](crate::store::mirrors::status::SiteClaim).
 
+pub(crate) mod completeness;
 mod demand;
 mod flush;
 mod loss;
 mod meeting;
-pub(crate) mod publications;
 pub(crate) mod standby;
 pub(crate) mod switch;
 

@@ -238,3 +238,52 @@ fn a_deletion_that_the_mirror_leaves_out_is_not_repeated_from_its_tombstone() {
     sites.run();
     assert_eq!(sites.lengths("q"), [Some(2); 2]);
 }
+
+fn publish(site: &mut Broker, body: &str) {
+    site.send(1, message("news", body), Some(Multicast));
+}
+
+#[test]
+fn what_an_empty_site_publishes_alone_reaches_each_subscription_once() {
+    let mut sites = Dual::new();
+    for name in ["away", "back"] {
+        sites.main.create_queue_on(name, "news", "MULTICAST");
+    }
+    sites.run();
+    sites.spare.restart();
+    sites.main = site(3, &Default::default(), Some(mirror()));
+    sites.main.idle(60);
+    sites.main.restart();
+    publish(&mut sites.main, "m0");
+    for name in ["back", "new"] {
+        sites.main.create_queue_on(name, "news", "MULTICAST");
+    }
+    publish(&mut sites.main, "m1");
+    sites.connect();
+    publish(&mut sites.main, "m2");
+    sites.run();
+    assert_eq!(
+        ["away", "back", "new"].map(|it| sites.lengths(it)),
+        [3, 3, 2].map(|it| [Some(it); 2])
+    );
+    assert_eq!(sites.main.consume_all("away"), numbered([0, 1, 2]));
+}
+
+#[test]
+fn a_returning_site_publishes_to_the_subscriptions_of_its_absence_and_not_to_those_that_it_has_ended()
+ {
+    let mut sites = Dual::new();
+    sites.spare.create_queue_on("ended", "news", "MULTICAST");
+    sites.run();
+    sites.restart();
+    sites
+        .spare
+        .create_queue_on("meanwhile", "news", "MULTICAST");
+    sites.main.result("broker", "destroyQueue", r#"["ended"]"#);
+    publish(&mut sites.main, "m0");
+    sites.connect();
+    assert_eq!(
+        ["ended", "meanwhile"].map(|it| sites.lengths(it)),
+        [[None; 2], [Some(1); 2]]
+    );
+}

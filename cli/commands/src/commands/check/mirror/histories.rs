@@ -39,7 +39,8 @@ pub(super) fn list(management: &mut Management<'_>, filter: &str) -> Result<Hist
     for skipped in (0_usize..).step_by(PAGE) {
         let text: String =
             match management.call("broker", "listHistories", &[json!(skipped), json!(PAGE)]) {
-                Err(_) if skipped == 0 => return Ok(None),
+                // Artemis and older releases lack the operation.
+                Err(error) if error.to_string().contains("AMQ229069") => return Ok(None),
                 result => result?,
             };
         let page: Page<History> = serde_json::from_str(&text).map_err(|error| {
