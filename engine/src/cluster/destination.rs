@@ -12,7 +12,7 @@ use hind_model::ordered::OrderedSet;
 
 use super::Cluster;
 use super::notification::Announcement;
-use crate::queue::Queue;
+use crate::queue::{Queue, WithPublisher};
 use crate::state::State;
 
 /// A queue of another node.
@@ -160,7 +160,12 @@ impl Cluster {
                     .routing
                     .is_none_or(|it| it == gone.routing)
                     && (is_any || *binding.announced.queue_name() == *gone.queue)
-                    && binding.filter.as_ref().is_none_or(|it| it.matches(message))
+                    && binding.filter.as_ref().is_none_or(|it| {
+                        it.matches(&WithPublisher {
+                            message,
+                            publisher: || None,
+                        })
+                    })
                     && self.member_of(binding).is_some_and(|it| !it.is_forgotten)
             });
         let remote = remote.map(|it| {

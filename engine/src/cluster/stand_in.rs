@@ -94,7 +94,6 @@ impl Cluster {
             .mirrors_record()
             .is_some_and(|it| !it.sources.is_empty())
             && queue.is_durable()
-            && !queue.is_shared()
             && !queue.is_configured()
             && queue.has_no_consumers()
             && queue.routing() == RoutingType::Multicast
@@ -103,6 +102,7 @@ impl Cluster {
                 .strip_suffix(&**queue.address_name())
                 .is_some_and(|it| it.ends_with('.'))
             && self.precedence_of(queue.record()) == 0
+            && store.client_sessions().sharing(queue.name()) == 0
             && store
                 .client_sessions()
                 .subscribers_of(queue.name())

@@ -62,6 +62,10 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
         restart_site(world, operator)?;
     }
     if is_dual {
+        // A deletion spares the messages that it has not seen, and their subscription.
+        if features.has(EarlyClients) {
+            drain_restored_subscriptions(world);
+        }
         if switches {
             world.assign(traffic::QUOTA / 2, traffic::roaming);
             switch(world, Site::Main, false)?;
@@ -74,8 +78,16 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
     faults::switch_off(&mut world.hosts, &main, Crash::Kill);
     world.run_for(RECONNECT_MS * MILLISECOND)?;
     move_clients(world, Site::Standby);
-    // A target that stands by copies the subscriptions of a restored source, so their clients drain them.
-    if !has_taken_over && world.oracle.incidents.has_failed(0, &[Failure::Restore]) {
+    // A target that stands by copies the subscriptions of a restored source.
+    if !has_taken_over {
+        drain_restored_subscriptions(world);
+    }
+    take_over(world)
+}
+
+/// Lets clients read the subscriptions that a restore may have brought back.
+fn drain_restored_subscriptions(world: &mut World) {
+    if world.oracle.incidents.has_failed(0, &[Failure::Restore]) {
         for address in world
             .hosts
             .layout
@@ -87,7 +99,6 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
             address.is_subscribed = true;
         }
     }
-    take_over(world)
 }
 
 fn lose_site(world: &mut World, keeps_data: bool) -> Result<(), Violation> {

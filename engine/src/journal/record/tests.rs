@@ -465,7 +465,7 @@ fn of_sites() -> [Record; 6] {
     .map(|(time, row)| Record::ClusterEntry(ClusterEntry::new(SettingId(71), time, row)))
 }
 
-fn of_mirror_copies() -> [Record; 3] {
+fn of_mirror_copies() -> [Record; 4] {
     let stretch = Stretch {
         first: 1,
         end: 5,
@@ -497,6 +497,7 @@ fn of_mirror_copies() -> [Record; 3] {
                 is_removed: true,
             },
         ),
+        CopyRow::Unmet("dr".into()),
     ];
     rows.map(|it| Record::ClusterEntry(ClusterEntry::new(SettingId(81), 0, Row::MirrorCopy(it))))
 }
@@ -607,6 +608,35 @@ fn a_cached_target_of_a_connection_router_keeps_its_bytes() {
     let mut without_router = *golden;
     without_router[22] = b' ';
     assert_eq!(decode(37, &without_router), None);
+}
+
+#[test]
+fn the_rows_of_a_mirrors_copy_keep_the_bytes_of_level_5() {
+    let numbers = |all: &[u64]| Vec::from_iter(all.iter().flat_map(|it| it.to_le_bytes()));
+    let golden = [
+        [&b"\0"[..], &numbers(&[1, 2, 3]), &numbers(&[4; 8])].concat(),
+        [
+            &b"\x01"[..],
+            &numbers(&[1, 2, 8, 9, 1]),
+            b"\x01\0\0\0",
+            &numbers(&[1, 5, 2, 7, 3]),
+        ]
+        .concat(),
+        [
+            &b"\x02"[..],
+            &numbers(&[1]),
+            b"\x07\0\0\0billing",
+            &numbers(&[2]),
+            b"\x01",
+        ]
+        .concat(),
+        b"\x04\x02\0\0\0dr".to_vec(),
+    ];
+    for (record, golden) in of_mirror_copies().into_iter().zip(golden) {
+        let golden = [numbers(&[81]), golden].concat();
+        assert_eq!(encode(&record), golden);
+        assert_eq!(decode(55, &golden), Some(record));
+    }
 }
 
 #[test]

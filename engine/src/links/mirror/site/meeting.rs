@@ -190,7 +190,8 @@ impl Meeting {
         if !peer.is_dual && !peer.is_behind() && peer.term.number == 0 {
             contact.own = OwnMessages::All;
         }
-        if before.is_none_or(|it| !Arc::ptr_eq(&it, status)) {
+        // When one link closes, the earlier status of the other is no sign of life.
+        if before.is_none_or(|it| it.claim.run != status.claim.run || it.serial < status.serial) {
             contact.heard_at = Some(turn.now.monotonic);
             if store.mirrors().has_merged {
                 store.skip_known_ids(status.report.your_last_id, turn);
