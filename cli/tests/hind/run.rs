@@ -219,6 +219,30 @@ fn a_second_broker_on_the_same_data_does_not_start() {
 }
 
 #[test]
+fn a_start_without_the_earlier_data_warns_or_is_refused() {
+    let place = place(&[]);
+    let warns = |flags: &[&str]| {
+        let mut broker = Running::start(&place, flags);
+        assert_eq!(place.artemis(&["stop"]).status, 0);
+        broker.wait_for("Server stopped!");
+        broker.seen.iter().any(|it| it.contains("HIND4217"))
+    };
+    let remove = |name| std::fs::remove_dir_all(place.path(name)).expect("it exists");
+    assert!(!warns(&["--require-data"]) && !warns(&["--require-data"]));
+    remove("i/data");
+    let refused = place.artemis(&["run", "--require-data"]);
+    assert!(
+        refused.status == 1 && refused.err.contains("has no journal"),
+        "{}",
+        refused.err
+    );
+    assert!(warns(&[]));
+    remove("i/data");
+    remove("i/lock");
+    assert!(!warns(&["--require-data"]));
+}
+
+#[test]
 fn kill_ends_a_broker_that_allows_it() {
     let place = place(&[]);
     let broker = Running::start(&place, &["--allow-kill"]);

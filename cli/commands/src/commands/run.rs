@@ -4,6 +4,7 @@
 pub(super) mod import;
 mod log;
 mod management;
+mod missing_data;
 mod reload;
 mod web;
 
@@ -40,6 +41,9 @@ pub struct Arguments {
     /// Check the configuration as `check config` does, and do not run.
     #[arg(long)]
     pub check: bool,
+    /// Refuse to start if this instance has had data and finds none. The variable `HIND_REQUIRE_DATA=true` does the same.
+    #[arg(long)]
+    require_data: bool,
     /// The format of log lines.
     #[arg(long, value_name = "format", default_value = "text")]
     pub log_format: LogFormat,
@@ -114,6 +118,11 @@ pub fn run(arguments: &Arguments) -> Outcome {
         // The log goes nowhere, and a warning may explain why.
         warning_lines(&notes).for_each(crate::terminal::warn);
     }
+    let marker = missing_data::DataMarker::check(
+        &instance,
+        &configuration.loaded.settings,
+        arguments.require_data,
+    )?;
     let ipv4_only = variables::variable(&instance, "java.net.preferIPv4Stack");
     if ipv4_only.is_some_and(|it| it.eq_ignore_ascii_case("true")) {
         binding::prefer_ipv4();
@@ -147,7 +156,14 @@ pub fn run(arguments: &Arguments) -> Outcome {
     }
     let source = Arc::clone(&live);
     let colocation = Colocation::start(Arc::new(move || source.settings()), &starting);
-    serve(&options, &live, web.as_ref(), colocation, &reporter)
+    serve(
+        &options,
+        &live,
+        web.as_ref(),
+        colocation,
+        &reporter,
+        marker.as_ref(),
+    )
 }
 
 /// The errors that refuse the start, followed by the warnings.
@@ -232,6 +248,7 @@ fn serve(
     web: Option<&WebServer>,
     colocation: Option<Colocation>,
     reporter: &Reporter,
+    marker: Option<&missing_data::DataMarker>,
 ) -> Outcome {
     let mut cut_off = false;
     let ending = loop {
@@ -260,6 +277,7 @@ fn serve(
         let broker = Broker::start_with(options, node, Some(&live.settings()))
             .map_err(|error| Failure::new(error.to_string()))?;
         colocation.iter().for_each(|it| it.attach(&broker));
+        marker.iter().for_each(|it| it.set());
         if let Some(web) = web {
             web.attach(&broker, may_be_passive);
         }

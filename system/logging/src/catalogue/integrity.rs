@@ -66,4 +66,7 @@ subject! {
         meaning: "A page file cannot be read for a merge. Its messages are left out, and the data is kept in an \
             `oldreplica` directory.",
         action: "Check the disk, and have the unreadable messages sent again.";
+    DATA_MISSING = HIND4217, Warn,
+        meaning: "The instance has had data, and its journal directory has none. The broker starts without its messages.",
+        action: "If the volume is not mounted, stop the broker and mount it. `run --require-data` refuses such a start.";
 }

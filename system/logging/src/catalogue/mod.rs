@@ -70,7 +70,8 @@ pub mod connection_routers;
 pub mod disks;
 pub(crate) mod histories;
 pub mod import;
-pub(crate) mod integrity;
+#[doc(hidden)]
+pub mod integrity;
 #[doc(hidden)]
 pub mod journal;
 #[doc(hidden)]
