@@ -102,10 +102,11 @@ impl Reader {
         } in found
         {
             let copy = MessageId(store.new_id(turn));
-            let message = delivered(message, copy, offset, std::mem::take(&mut self.gap));
+            let gap = std::mem::take(&mut self.gap);
+            let message = delivered(message, copy, offset, gap);
             store.commit_placement(Placement::volatile(message, id).held(), false, turn);
             if let Some(progress) = store.queue_mut(id).and_then(Queue::stream_mut) {
-                progress.add(copy, offset);
+                progress.add(copy, offset, gap > 0);
             }
             if let Some(interrupted) = &mut self.interrupted
                 && let Some(record) = interrupted.adopt(store, QueuedMessage::new(id, copy), offset)
@@ -113,6 +114,15 @@ impl Reader {
                 store.write(None, &[record], false, turn);
             }
             store.make_ready(id, copy, turn.now);
+        }
+        // A gap that no message has told yet holds the position, unless that could block producers.
+        if self.gap > 0
+            && store
+                .histories()
+                .get(self.cursor.history())
+                .is_some_and(|it| !it.settings.keeps_unread)
+        {
+            return;
         }
         let progress = store.queue_mut(id).and_then(Queue::stream_mut);
         if let Some(stored) = progress.and_then(|it| it.read_up_to(self.cursor.offset())) {

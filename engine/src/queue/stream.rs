@@ -33,10 +33,12 @@ impl StreamProgress {
             .map_or(self.read, |(_, offset)| *offset)
     }
 
-    /// Notes a message that is put on the queue.
-    pub fn add(&mut self, message: MessageId, offset: u64) {
+    /// Notes a message that is put on the queue. Until one that follows a gap is acknowledged, the position stays ahead of the gap, so that the
+    /// next consumer is told too.
+    pub fn add(&mut self, message: MessageId, offset: u64, follows_gap: bool) {
         if self.stored.is_some() {
-            self.pending.insert(message, offset);
+            self.pending
+                .insert(message, if follows_gap { self.read } else { offset });
         }
     }
 

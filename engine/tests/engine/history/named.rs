@@ -221,3 +221,23 @@ fn an_offset_without_a_consumer_expires() {
     assert_eq!(names_after(&mut broker, 79), ["billing", "connected"]);
     assert_eq!(names_after(&mut broker, 22), ["connected"]);
 }
+
+#[test]
+fn a_gap_is_told_again_until_the_message_behind_it_is_acknowledged() {
+    let (mut broker, _) = overtaken();
+    let gaps = [1, 2, 3].map(|consumer| {
+        broker.consume(2, consumer, BILLING, None);
+        let first = deliveries(&mut broker).remove(0);
+        if consumer == 2 {
+            broker.settle(2, consumer, first.delivery.0, Outcome::Accepted);
+        }
+        close(&mut broker, consumer);
+        first
+            .message
+            .properties
+            .get(GAP)
+            .and_then(|it| it.as_integer())
+    });
+    assert!(gaps[0].is_some());
+    assert_eq!(gaps[1..], [gaps[0], None]);
+}
