@@ -240,6 +240,7 @@ impl Engine {
         find_large_files(&mut self.store, turn);
         self.store.state_mut().recount();
         self.store.state_mut().reserve_acknowledged();
+        self.store.restore_replaced_values(turn);
         self.store.state_mut().release_all(turn.now.wall);
         self.pages.start_paging(&mut self.store, turn);
         for queue in Vec::from_iter(self.store.queues().by_id().map(Queue::id)) {

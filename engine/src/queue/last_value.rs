@@ -3,7 +3,8 @@
 //! Queues).
 //!
 //! A consumer that keeps up receives every message. A replaced message is removed when dispatch ends without delivering
-//! it. One that is being delivered cannot be removed, but is not redelivered either, except after a crash.
+//! it. One that is being delivered cannot be removed, but is not redelivered either. If the newer one leaves first, the journal
+//! [notes that](crate::store::replaced_values).
 //!
 //! Of two messages with a [`Rank`], the higher one is the newer, in whichever order they arrive.
 
@@ -22,7 +23,7 @@ use super::{Place, Queue};
 
 /// The newest message for each value.
 ///
-/// *Invariant*: every id here is on the queue.
+/// *Invariant*: every id here is on the queue, or after a restart in its pages.
 #[derive(Debug, Default)]
 pub(super) struct LastValues {
     newest: OrderedMap<Arc<str>, MessageId>,
@@ -35,6 +36,8 @@ pub(super) struct LastValues {
     /// The standby under which they were kept, and whether the queue served clients. They are examined again when that changes.
     kept_under: Option<(Arc<Standby>, bool)>,
     departed: DepartedValues,
+    /// The replaced messages of which the journal has no note.
+    unrecorded: OrderedSet<MessageId>,
 }
 
 impl Queue {
@@ -98,6 +101,43 @@ impl Queue {
         values.newest.insert(value.into(), id);
         if let Some(before) = before.filter(|before| *before != id) {
             values.replaced.insert(before);
+            values.unrecorded.insert(before);
+        }
+    }
+
+    /// Notes that a message is about to leave. Returns the id below which it may have replaced messages that stay.
+    pub(crate) fn leave_values(&mut self, id: MessageId) -> Option<MessageId> {
+        let unrecorded = &mut self.values.as_mut()?.unrecorded;
+        // The message that has replaced this one has also replaced the earlier ones.
+        if unrecorded.remove(&id) || unrecorded.is_empty() {
+            return None;
+        }
+        Some(if self.entries.get(id)?.scheduled == 0 {
+            id
+        } else {
+            MessageId(u64::MAX)
+        })
+    }
+
+    /// The journalled messages below an id that are replaced, each once.
+    pub(crate) fn take_unrecorded(&mut self, below: MessageId) -> Vec<MessageId> {
+        let Some(values) = &mut self.values else {
+            return Vec::new();
+        };
+        let mut ids = Vec::from_iter(values.unrecorded.range(..below).copied());
+        ids.iter().for_each(|it| _ = values.unrecorded.remove(it));
+        ids.retain(|id| {
+            self.entries
+                .get(*id)
+                .is_some_and(|it| self.logs(&it.message))
+        });
+        ids
+    }
+
+    /// After replay: the message is removed when it becomes ready. It may still be in a page.
+    pub(crate) fn restore_replaced(&mut self, id: MessageId) {
+        if let Some(values) = &mut self.values {
+            values.delivering.insert(id);
         }
     }
 
@@ -110,6 +150,7 @@ impl Queue {
         values.replaced.remove(&message.id);
         values.delivering.remove(&message.id);
         values.kept.remove(&message.id);
+        values.unrecorded.remove(&message.id);
         let Some(value) = value else {
             return;
         };

@@ -41,6 +41,7 @@ use crate::state::State;
 use crate::store::Store;
 use crate::store::chosen::Named;
 use crate::store::commit::Change;
+use crate::store::received_sends::SendId;
 use crate::turn::{Turn, Unit};
 
 /// Whether a message must pass through this module.
@@ -87,6 +88,7 @@ pub(crate) fn receive(
     }
     sender.attempts = delivery_count::arriving(router.store, &send.message);
     sender.is_moved = send.message.properties.get(MOVED).is_some();
+    sender.send_id = SendId::of(&send.message);
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
         return router.send(&sender, send, &mut unit, turn);
     };

@@ -24,6 +24,7 @@ use crate::store::commit::mirror_send::MirroredSend;
 use crate::store::commit::placement::{Placement, Release, WhenPaged};
 use crate::store::duplicate_id::SeenId;
 use crate::store::mirrors::origin_hash;
+use crate::store::received_sends::SendId;
 use crate::turn::Turn;
 
 impl Router<'_> {
@@ -165,6 +166,32 @@ impl Router<'_> {
         Some(names.into())
     }
 
+    /// Remembers a send on this node, and passes its id on to the others. The reply to a repetition waits for the original.
+    #[cold]
+    fn place_send_id(
+        &mut self,
+        id: SendId,
+        hop: &mut Hop,
+        change: &mut Change<'_>,
+        turn: &mut Turn<'_>,
+    ) {
+        change.write_first(
+            self.store
+                .remember_send(id, &hop.message, &hop.queues, turn),
+        );
+        hop.nodes.set_send_id(id);
+        if hop.is_repeated {
+            self.store.addresses_mut().count_incident(
+                hop.arrival.target.address,
+                Incident::Duplicate,
+                turn.now.wall,
+            );
+            if let Some(client) = change.cause().client {
+                self.store.wait_for_original(client, turn);
+            }
+        }
+    }
+
     fn place_hop(
         &mut self,
         hop: &mut Hop,
@@ -181,6 +208,9 @@ impl Router<'_> {
             }
         };
         count(self.store, hop, history.is_some(), turn);
+        if let Some(id) = hop.send_id.take() {
+            self.place_send_id(*id, hop, change, turn);
+        }
         if !hop.is_ignored() {
             if origin.is_sent() && !self.store.plugins().is_empty() {
                 let has_queue = hop.outcome == Outcome::Placed && hop.dead_letter().is_none();

@@ -18,6 +18,7 @@ use super::plan::{Arrival, Given};
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
 use crate::keys::SessionKey;
+use crate::store::received_sends::SendId;
 
 /// The session that sends a message, and what routing must know of it.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +36,8 @@ pub(crate) struct Sender<'a> {
     pub attempts: u32,
     /// The message has waited on a queue of another node.
     pub is_moved: bool,
+    /// Set by another node for a producer's message with a duplicate id.
+    pub send_id: Option<SendId>,
     /// The results of the filters of a [fan-out](super::fan_out).
     pub matches: Option<&'a Matches>,
     /// For a will: when its client connected, ms since 1970.
@@ -77,6 +80,7 @@ impl Sender<'_> {
             has_classic_schedule: false,
             attempts: 0,
             is_moved: false,
+            send_id: None,
             matches: None,
             will_made_at: None,
         }
@@ -108,6 +112,7 @@ impl Sender<'_> {
     pub fn given(&self) -> Given<'_> {
         Given {
             matches: self.matches,
+            send_id: self.send_id.as_ref(),
             ..Given::default()
         }
     }

@@ -18,6 +18,8 @@ mod page_limit;
 pub(crate) mod paged;
 mod pending;
 pub(crate) mod queue_json;
+pub(crate) mod received_sends;
+mod replaced_values;
 mod schedule;
 pub mod state;
 

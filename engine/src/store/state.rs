@@ -467,7 +467,7 @@ impl State {
         }
     }
 
-    fn id_cache_limit(&self, address: &str) -> usize {
+    pub(super) fn id_cache_limit(&self, address: &str) -> usize {
         if is_bridge_cache(address) {
             return bridge_id_cache::limit(address, self.settings.id_cache_size as usize);
         }

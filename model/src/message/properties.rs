@@ -56,6 +56,9 @@ pub const ROUTED_ANYCAST: &str = "_AMQ_ROUTE_TO_ANYCAST";
 /// The message has waited on a queue of another node, so it replaces no newer last value. Only Hind sends it.
 #[doc(hidden)]
 pub const MOVED: &str = "_AMQ_ROUTE_TO_MOVED";
+/// Identifies a producer's send with a duplicate id on every node of a cluster (bytes). Only Hind sends it.
+#[doc(hidden)]
+pub const SEND_ID: &str = "_AMQ_ROUTE_TO_SEND";
 /// The failed deliveries of a redistributed message on the node that it has left (int).
 #[doc(hidden)]
 pub const REDISTRIBUTED_COUNT: &str = "_AMQ_REDISTRIBUTION_DELIVERY_COUNT";

@@ -26,7 +26,7 @@ use hind_model::event::Delivery;
 use hind_model::id::DownloadId;
 use hind_model::message::properties::{
     BRIDGE_DUPLICATE_ID, BRIDGED, FEDERATED_FROM, MOVED, REDISTRIBUTED_COUNT, ROUTE_TO,
-    ROUTED_ANYCAST, ROUTING_TYPE, SCALE_DOWN_TO, is_forwarding_header,
+    ROUTED_ANYCAST, ROUTING_TYPE, SCALE_DOWN_TO, SEND_ID, is_forwarding_header,
 };
 use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
 use hind_model::outgoing::Forward;
@@ -232,7 +232,7 @@ impl Encoder {
             properties.push(REDISTRIBUTED_COUNT, count);
         }
         if self.is_hind && !route.is_empty() {
-            for name in [ROUTED_ANYCAST, FEDERATED_FROM] {
+            for name in [ROUTED_ANYCAST, FEDERATED_FROM, SEND_ID] {
                 if let Some(value) = message.properties.get(name) {
                     properties.push(name, value);
                 }

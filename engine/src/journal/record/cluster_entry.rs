@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use hind_model::id::{QueueId, SettingId};
+use hind_model::id::{MessageId, QueueId, SettingId};
 
 use super::kind;
 use super::row::Row;
@@ -38,11 +38,13 @@ pub enum Table {
     DuplicateClaims = 19,
     RankClock = 20,
     UnmetMirrors = 21,
+    ReplacedValues = 22,
+    ReceivedSends = 23,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 22] = [
+    pub(crate) const ALL: [Self; 24] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -65,6 +67,8 @@ impl Table {
         Self::DuplicateClaims,
         Self::RankClock,
         Self::UnmetMirrors,
+        Self::ReplacedValues,
+        Self::ReceivedSends,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -110,6 +114,8 @@ impl ClusterEntry {
             | Table::UnmetMirrors => kind::MIRROR_COPY,
             Table::MirrorTransactions => kind::MIRROR_TRANSACTION,
             Table::RankClock => kind::RANK_CLOCK,
+            Table::ReplacedValues => kind::REPLACED_VALUE,
+            Table::ReceivedSends => kind::RECEIVED_SEND,
             _ => kind::CLUSTER_ENTRY,
         }
     }
@@ -123,6 +129,8 @@ impl ClusterEntry {
             }
             Row::RankClock { millis, lead } => out.u64s([*millis, *lead]),
             Row::MirrorCopy(row) => row.encode(out),
+            Row::ReplacedValue(queue, message) => out.u64s([queue.0, message.0]),
+            Row::ReceivedSend(row) => row.encode(out),
             Row::StandIn(queue) | Row::MirrorTransaction(queue) => out.u64(queue.0),
             Row::PeerSite(peer) => peer.encode(out),
             Row::Tombstone(tombstone) => {
@@ -181,5 +189,15 @@ impl ClusterEntry {
         let (id, millis, lead) = (SettingId(from.u64()?), from.u64()?, from.u64()?);
         from.end()?;
         Some(Self::new(id, 0, Row::RankClock { millis, lead }))
+    }
+
+    pub(super) fn decode_replaced_value(mut from: Reader<'_>) -> Option<Self> {
+        let [id, queue, message] = from.u64s()?;
+        from.end()?;
+        Some(Self::new(
+            SettingId(id),
+            0,
+            Row::ReplacedValue(QueueId(queue), MessageId(message)),
+        ))
     }
 }

@@ -61,8 +61,10 @@ pub const TOMBSTONE: u8 = 54;
 pub const MIRROR_COPY: u8 = 55;
 pub const MIRROR_TRANSACTION: u8 = 56;
 pub const RANK_CLOCK: u8 = 57;
+pub const REPLACED_VALUE: u8 = 58;
+pub const RECEIVED_SEND: u8 = 59;
 /// The highest kind of this build.
-pub const LAST: u8 = RANK_CLOCK;
+pub const LAST: u8 = RECEIVED_SEND;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

@@ -32,6 +32,7 @@ mod owner;
 mod packet;
 mod page;
 mod prepared;
+pub(crate) mod received_send;
 mod remote_binding;
 mod row;
 mod setting;
@@ -401,6 +402,10 @@ impl Record {
                 Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::MirrorTransaction)?)
             }
             kind::RANK_CLOCK => Self::ClusterEntry(ClusterEntry::decode_rank_clock(from)?),
+            kind::REPLACED_VALUE => Self::ClusterEntry(ClusterEntry::decode_replaced_value(from)?),
+            kind::RECEIVED_SEND => {
+                Self::ClusterEntry(received_send::ReceivedSend::decode_entry(from)?)
+            }
 
             kind::PRESERVED_COUNT => {
                 Self::ClusterEntry(ClusterEntry::decode_preserved_count(from)?)

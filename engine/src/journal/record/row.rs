@@ -9,6 +9,7 @@ use hind_model::id::{AddressId, ClientSessionId, MessageId, PageId, QueueId};
 use hind_model::json::Json;
 use hind_model::site::mirror::{Action, MirrorId};
 
+use super::received_send::ReceivedSend;
 use super::sites::{Deleted, PeerSite, Tombstone};
 use super::{CopyKey, CopyRow, PagePlace, Table};
 use crate::additions::Additions;
@@ -81,6 +82,9 @@ pub(crate) enum Row {
         pattern: Arc<str>,
         is_on: bool,
     },
+    /// A last value that is still on its queue, although a newer one has left.
+    ReplacedValue(QueueId, MessageId),
+    ReceivedSend(ReceivedSend),
     /// The last reading of the clock of [ranks](hind_model::site::mirror::Rank), and its lead over the wall clock, in milliseconds.
     RankClock {
         millis: u64,
@@ -111,6 +115,8 @@ pub(crate) enum RowKey<'a> {
     RouterTarget { router: &'a str, key: &'a str },
     Stamps(&'a str),
     PreservedCount(&'a str),
+    ReplacedValue(QueueId, MessageId),
+    ReceivedSend(u128),
     RankClock,
     StandIn(QueueId),
     PeerSite(&'a str),
@@ -251,6 +257,8 @@ impl<'a> RowKey<'a> {
             Self::Stamps(_) => Table::Stamps,
             Self::PreservedCount(_) => Table::PreservedCounts,
             Self::RankClock => Table::RankClock,
+            Self::ReplacedValue(..) => Table::ReplacedValues,
+            Self::ReceivedSend(_) => Table::ReceivedSends,
             Self::StandIn(_) => Table::StandIns,
             Self::PeerSite(_) => Table::PeerSites,
             Self::Tombstone(..) => Table::Tombstones,
@@ -270,6 +278,8 @@ impl<'a> RowKey<'a> {
             | Self::PeerSite(text)
             | Self::PreservedCount(text) => text.into(),
             Self::RankClock => "".into(),
+            Self::ReplacedValue(queue, message) => format!("{queue} {}", message.0).into(),
+            Self::ReceivedSend(digest) => format!("{digest:x}").into(),
             Self::MirrorTransaction(queue) | Self::StandIn(queue) => queue.to_string().into(),
             Self::Tombstone(of, name) => format!("{of:?} {name}").into(),
             Self::SessionMove(it, client_id) => {
@@ -316,6 +326,8 @@ impl Row {
             Self::Stamps { pattern, .. } => RowKey::Stamps(pattern),
             Self::PreservedCount { pattern, .. } => RowKey::PreservedCount(pattern),
             Self::RankClock { .. } => RowKey::RankClock,
+            Self::ReplacedValue(queue, message) => RowKey::ReplacedValue(*queue, *message),
+            Self::ReceivedSend(it) => RowKey::ReceivedSend(it.digest),
             Self::StandIn(queue) => RowKey::StandIn(*queue),
             Self::PeerSite(it) => RowKey::PeerSite(&it.node),
             Self::Tombstone(it) => RowKey::Tombstone(it.of, &it.name),
@@ -361,6 +373,7 @@ impl Row {
             Self::StandIn(_) | Self::Tombstone(_) | Self::MirrorTransaction(_) => "".into(),
             Self::PeerSite(it) => format!("{} {}", it.checkpoint, it.their_checkpoint).into(),
             Self::RankClock { millis, lead } => format!("{millis} {lead}").into(),
+            Self::ReplacedValue(..) | Self::ReceivedSend(_) => Cow::default(),
         }
     }
 
@@ -423,6 +436,8 @@ impl Row {
             | Table::MirrorTransactions
             | Table::DuplicateClaims
             | Table::UnmetMirrors
+            | Table::ReplacedValues
+            | Table::ReceivedSends
             | Table::RankClock => return None,
         })
     }

@@ -405,6 +405,7 @@ fn all() -> Vec<Record> {
     }));
     records.extend(of_sites());
     records.extend(of_mirror_copies());
+    records.extend(of_queues());
     records
 }
 
@@ -636,6 +637,36 @@ fn the_rows_of_a_mirrors_copy_keep_the_bytes_of_level_5() {
         let golden = [numbers(&[81]), golden].concat();
         assert_eq!(encode(&record), golden);
         assert_eq!(decode(55, &golden), Some(record));
+    }
+}
+
+fn of_queues() -> [Record; 2] {
+    let (queue, message) = (QueueId(2), MessageId(3));
+    let send = received_send::ReceivedSend {
+        digest: 5 << 64 | 4,
+        copies: vec![received_send::ReceivedCopy {
+            queue,
+            message,
+            node: 6,
+        }],
+    };
+    [Row::ReplacedValue(queue, message), Row::ReceivedSend(send)]
+        .map(|it| Record::ClusterEntry(ClusterEntry::new(SettingId(1), 0, it)))
+}
+
+#[test]
+fn replaced_values_and_received_sends_keep_the_bytes_of_level_5() {
+    let numbers = |all: [u64; 3]| all.map(u64::to_le_bytes).concat();
+    let golden = [
+        (58, numbers([1, 2, 3])),
+        (
+            59,
+            [numbers([1, 4, 5]), vec![1, 0, 0, 0], numbers([2, 3, 6])].concat(),
+        ),
+    ];
+    for (record, (kind, golden)) in of_queues().into_iter().zip(golden) {
+        assert_eq!(encode(&record), golden);
+        assert_eq!(decode(kind, &golden), Some(record));
     }
 }
 

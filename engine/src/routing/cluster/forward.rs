@@ -5,7 +5,7 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::properties::{
-    FEDERATED_FROM, MOVED, REDISTRIBUTED_COUNT, ROUTED_ANYCAST, SCHEDULED_DELIVERY,
+    FEDERATED_FROM, MOVED, REDISTRIBUTED_COUNT, ROUTED_ANYCAST, SCHEDULED_DELIVERY, SEND_ID,
 };
 use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
@@ -23,6 +23,7 @@ use crate::routing::plan::Arrival;
 use crate::store::Store;
 use crate::store::commit::Change;
 use crate::store::commit::placement::Placement;
+use crate::store::received_sends::SendId;
 use crate::turn::Turn;
 
 /// The remote queues that were selected for a message.
@@ -44,6 +45,7 @@ struct RemoteIds {
     is_moved: bool,
     /// The value of [`REDISTRIBUTED_COUNT`] with which the message has arrived; 0: none.
     attempts: u32,
+    send_id: Option<Box<SendId>>,
     /// The value of [`FEDERATED_FROM`].
     site: Option<Vec<u8>>,
 }
@@ -83,6 +85,34 @@ impl Forwards {
                 .0
                 .contains(&binding.announced.id.to_be_bytes())
         })
+    }
+
+    pub fn set_send_id(&mut self, id: SendId) {
+        self.members
+            .iter_mut()
+            .for_each(|it| it.1.send_id = Some(Box::new(id)));
+    }
+
+    /// Returns whether the queue had been selected.
+    pub fn remove(&mut self, binding: &RemoteBinding) -> bool {
+        let (id, was_selected) = (binding.announced.id.to_be_bytes(), self.contains(binding));
+        for (_, it) in self
+            .members
+            .iter_mut()
+            .filter(|it| was_selected && it.0 == binding.member)
+        {
+            it.ids = it
+                .ids
+                .as_chunks()
+                .0
+                .iter()
+                .filter(|it| **it != id)
+                .flatten()
+                .copied()
+                .collect();
+        }
+        self.members.retain(|it| !it.1.ids.is_empty());
+        was_selected
     }
 
     pub fn add(&mut self, binding: &RemoteBinding) {
@@ -141,6 +171,17 @@ impl Router<'_> {
         id: QueueId,
         turn: &mut Turn<'_>,
     ) -> Option<Placement> {
+        self.plan_checked_move(message, None, id, turn)
+    }
+
+    /// The same, but another node discards the message if the queue has got a repetition of its send.
+    pub(super) fn plan_checked_move(
+        &mut self,
+        message: &Message,
+        send_id: Option<SendId>,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Option<Placement> {
         let scheduled = scheduled_time(message).filter(|at| *at > turn.now.wall);
         let scheduled = scheduled.unwrap_or(0);
         let Some(binding) = self.cluster.bindings.get(id) else {
@@ -153,6 +194,7 @@ impl Router<'_> {
         };
         let ids = RemoteIds {
             is_moved: true,
+            send_id: send_id.map(Box::new),
             ..RemoteIds::of(binding)
         };
         route_copy(self, message, binding.member, &ids, scheduled, turn)
@@ -178,6 +220,9 @@ fn route_copy(
     properties.push(&member.route_to, Value::Bytes(&remote.ids));
     if let Some(has_anycast) = remote.has_anycast {
         properties.push(ROUTED_ANYCAST, Value::Boolean(has_anycast));
+    }
+    if let Some(id) = &remote.send_id {
+        properties.push(SEND_ID, Value::Bytes(&id.bytes()));
     }
     if remote.is_moved {
         properties.push(MOVED, Value::Boolean(true));

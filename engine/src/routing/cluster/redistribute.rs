@@ -320,11 +320,12 @@ fn move_message(
         return true;
     }
     let wanted_by = queue.bindings_that_want(&original);
+    let send_id = router.store.send_id_of(QueuedMessage::new(id, message));
     let original = delivery_count::leaving(router.store, id, &original);
     let copy = router
         .cluster
         .next_target(router.store.state(), id, &wanted_by, turn.now.monotonic)
-        .and_then(|binding| router.plan_move(&original, binding, turn));
+        .and_then(|binding| router.plan_checked_move(&original, send_id, binding, turn));
     let Some(copy) = copy else {
         return false;
     };

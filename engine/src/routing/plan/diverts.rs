@@ -26,6 +26,10 @@ pub(super) struct Path {
 }
 
 impl Path {
+    pub fn divert_names(&self) -> impl Iterator<Item = &str> {
+        self.diverts.iter().map(|it| &*it.deployment.name)
+    }
+
     /// Whether the message has passed no divert.
     #[inline]
     pub fn is_empty(&self) -> bool {

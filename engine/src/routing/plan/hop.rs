@@ -12,6 +12,7 @@ use crate::address::divert::Divert;
 use crate::address::full_policy::Admission;
 use crate::routing::cluster::forward::Forwards;
 use crate::store::chosen::Chosen;
+use crate::store::received_sends::SendId;
 
 /// What becomes of a message at one address.
 #[derive(Debug)]
@@ -37,6 +38,10 @@ pub(crate) struct Hop {
     pub is_taken: bool,
     /// The producer waits for a [fan-out](super::fan_out), so the queues may get the message over several turns.
     pub is_gradual: bool,
+    /// Set in a cluster for a producer's message with a duplicate id.
+    pub send_id: Option<Box<SendId>>,
+    /// Queues are left out, because they have got the same send from another accepting node.
+    pub is_repeated: bool,
 }
 
 /// What becomes of a message at an address and behind its diverts. All but the first are discards that the configuration asks for.
@@ -99,13 +104,18 @@ impl Hop {
             is_exact: false,
             is_taken: false,
             is_gradual: false,
+            send_id: None,
+            is_repeated: false,
         }
     }
 
     /// Whether the message is a leaf of its plan: a queue or the stream of this address takes it.
     #[inline]
     pub(super) fn is_leaf(&self) -> bool {
-        !self.queues.is_empty() || !self.nodes.is_empty() || self.history == InHistory::Stream
+        !self.queues.is_empty()
+            || !self.nodes.is_empty()
+            || self.history == InHistory::Stream
+            || self.is_repeated
     }
 
     /// The outcome that follows from the leaves so far.

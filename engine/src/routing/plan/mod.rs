@@ -10,6 +10,7 @@ pub(crate) mod groups;
 mod hop;
 mod locate;
 pub(crate) mod naming;
+mod repeated;
 pub(crate) mod view;
 
 use std::sync::Arc;
@@ -36,6 +37,7 @@ use crate::state::filters::Lookup;
 use crate::store::Store;
 use crate::store::chosen::Named;
 use crate::store::duplicate_id::SeenId;
+use crate::store::received_sends::SendId;
 use admission::Limits;
 use diverts::Path;
 use groups::{Assignment, is_grouped};
@@ -74,6 +76,7 @@ pub(crate) struct Given<'a> {
     pub matches: Option<&'a Matches>,
     /// See [`Cause::via`](crate::store::causes::Cause::via). It applies to the addresses and queues that the plan needs.
     pub via: Option<&'a str>,
+    pub send_id: Option<&'a SendId>,
 }
 
 impl<'a> Given<'a> {
@@ -143,6 +146,8 @@ pub(crate) struct Planner<'a> {
     pub advances: Advances,
     path: Path,
     now: Now,
+    /// That of the first hop.
+    send_id: Option<SendId>,
 }
 
 impl<'a> Planner<'a> {
@@ -155,6 +160,7 @@ impl<'a> Planner<'a> {
             },
             view,
             path: Path::default(),
+            send_id: None,
             now,
         }
     }
@@ -168,6 +174,15 @@ impl<'a> Planner<'a> {
         id: Option<&SeenId>,
         given: Given<'_>,
     ) -> Hop {
+        let accepted = id.filter(|_| {
+            arrival.origin == Origin::Client
+                && arrival.duplicates == Duplicates::Discard
+                && !self.view.store.settings().cluster.connections.is_empty()
+        });
+        self.send_id = given
+            .send_id
+            .copied()
+            .or_else(|| Some(SendId::accepted(self.view.store, &accepted?.record)));
         let is_known = |it: &SeenId| {
             self.view
                 .store
@@ -203,6 +218,9 @@ impl<'a> Planner<'a> {
         }
         if !hop.is_taken {
             self.choose_queues(&mut hop, given);
+            if let Some(id) = self.send_id.filter(|_| origin != Origin::DeadLetter) {
+                self.leave_out_served(id, &mut hop);
+            }
             hop.history = self.history(&hop);
         }
         hop.outcome = hop.outcome_of_leaves();

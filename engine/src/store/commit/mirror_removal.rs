@@ -64,6 +64,7 @@ impl Store {
         {
             let (cause, mut unit) = (Cause::default(), Unit::new());
             let mut remover = Remover {
+                overtaken: Vec::new(),
                 store: self,
                 cause: &cause,
                 awaited_move: None,

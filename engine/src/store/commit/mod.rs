@@ -147,6 +147,7 @@ impl Store {
             placement.add_records(unit);
         }
         let mut remover = Remover {
+            overtaken: Vec::new(),
             store: self,
             cause,
             awaited_move,
@@ -154,6 +155,9 @@ impl Store {
         };
         for removal in removals.iter() {
             remover.remove(removal, turn);
+        }
+        for (queue, below) in remover.overtaken {
+            self.record_replaced(queue, below, unit, turn);
         }
         if !self.mirrors.consumed.is_empty() {
             self.add_consumed_rows(unit, turn);

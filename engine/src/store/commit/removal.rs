@@ -67,6 +67,8 @@ pub(super) struct Remover<'a> {
     /// See [`awaited_move`](super::mirror_removal::awaited_move).
     pub awaited_move: Option<MoveId>,
     pub unit: &'a mut Unit,
+    /// The last-value queues that messages leave, each with the id below which replaced ones may stay.
+    pub overtaken: Vec<(QueueId, MessageId)>,
 }
 
 impl Remover<'_> {
@@ -134,6 +136,12 @@ impl Remover<'_> {
         };
         let (is_logged, paged) = (of.logs(&entry.message), entry.paged);
         of.count_fate(fate, 1, turn.now.wall);
+        if of.replaces_messages() {
+            self.leave_values(queued);
+        }
+        if matches!(fate, Fate::Forwarded | Fate::Merged) {
+            self.unit.extend(self.store.forget_send(queued, turn));
+        }
         if let Some((session, packet)) = self.store.state.client_sessions.recall(queue, message) {
             self.unit.push(Record::PacketCompleted { session, packet });
         }
@@ -142,6 +150,16 @@ impl Remover<'_> {
             None if is_logged => self.unit.push(Record::Acknowledge { queue, message }),
             None => drop(self.store.state.take_off(queue, message)),
         }
+    }
+
+    #[inline(never)]
+    fn leave_values(&mut self, queued: QueuedMessage) {
+        self.unit.extend(self.store.forget_replaced(queued));
+        let below = self
+            .store
+            .queue_mut(queued.queue)
+            .and_then(|it| it.leave_values(queued.message));
+        self.overtaken.extend(below.map(|it| (queued.queue, it)));
     }
 
     /// The record of the message's packet takes the message from the queue's memory.
@@ -154,6 +172,9 @@ impl Remover<'_> {
             return;
         };
         queue.count_fate(Fate::Acknowledged, 1, turn.now.wall);
+        if queue.replaces_messages() {
+            self.leave_values(queued);
+        }
         if let Some(place) = paged {
             self.erase_paged(queued, place, turn);
         }
@@ -276,6 +297,14 @@ impl Remover<'_> {
         };
         let (is_durable, is_stream, address) =
             (queue.is_durable(), queue.is_stream(), queue.address_id());
+        if queue.replaces_messages() {
+            self.unit.extend(
+                self.store
+                    .replaced_values()
+                    .filter(|it| it.0.queue == id)
+                    .map(|it| it.1),
+            );
+        }
         self.store.forget_queue(id);
         // The messages of a stream stay in their history.
         if !is_stream {

@@ -45,6 +45,7 @@ impl Store {
             });
             origins.push((queued, entry.origin));
             let mut remover = Remover {
+                overtaken: Vec::new(),
                 store: self,
                 cause: &change.cause,
                 awaited_move: None,

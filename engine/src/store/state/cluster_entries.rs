@@ -22,7 +22,11 @@ pub(crate) fn weight(key: &str, value: &str) -> usize {
 /// The [`weight`] of an entry.
 pub(crate) fn weight_of(entry: &ClusterEntry) -> usize {
     let (key, value) = entry.texts();
-    weight(&key, &value)
+    let lists = match &*entry.row {
+        Row::ReceivedSend(it) => size_of_val(&*it.copies),
+        _ => 0,
+    };
+    weight(&key, &value) + lists
 }
 
 /// The entries of every [`Table`].

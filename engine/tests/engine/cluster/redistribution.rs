@@ -338,3 +338,47 @@ fn of_a_last_value_queue_only_the_last_values_move() {
     consume(&mut nodes, 1, 1, "");
     assert_eq!(nodes.held_on("q"), ["", "other new"]);
 }
+
+fn send_once(nodes: &mut Nodes, node: usize, address: &str) {
+    let sent = with_property(message(address, "a"), DUPLICATE_ID, Value::Text("once"));
+    nodes[node].send(
+        CLIENT,
+        sent,
+        Some(if address == "q" { Anycast } else { Multicast }),
+    );
+    nodes.exchange();
+}
+
+#[test]
+fn a_send_that_is_repeated_on_other_nodes_reaches_each_queue_once() {
+    let mut nodes = nodes(3, 0);
+    for (node, name) in [(0, "first"), (1, "second")] {
+        nodes[node].add_queue(CLIENT, durable_queue("news", name, Multicast));
+    }
+    consume(&mut nodes, 1, 1, "");
+    for node in [0, 2, 1] {
+        send_once(&mut nodes, node, "news");
+        send_once(&mut nodes, node, "q");
+        nodes.restart(0);
+        nodes.rejoin(0);
+    }
+    assert_eq!(
+        ["first", "second", "q"].map(|it| nodes.held_on(it).concat()),
+        ["a"; 3]
+    );
+}
+
+#[test]
+fn of_two_copies_of_a_send_that_redistribution_brings_together_one_stays() {
+    let mut nodes = nodes(2, 0);
+    for node in 0..2 {
+        send_once(&mut nodes, node, "q");
+    }
+    assert_eq!(nodes.held_on("q"), ["a", "a"]);
+    for (consumer, node) in (1..).zip([1, 0, 1]) {
+        consume(&mut nodes, node, consumer, "");
+        assert_eq!([node, 1 - node].map(|it| nodes[it].held_on("q")), ["a", ""]);
+        nodes[node].close_own_consumer(consumer);
+        nodes.exchange();
+    }
+}

@@ -244,3 +244,17 @@ fn a_ring_on_an_address_that_pages_does_not_fill_the_disk_without_a_consumer() {
         "{taken:?}"
     );
 }
+
+#[test]
+fn a_replaced_value_that_a_consumer_holds_does_not_return_after_a_crash() {
+    let mut broker = broker(by_share());
+    broker.consume(1, 1, "q", Some(Anycast));
+    broker.send_prices(&["a1", "b1", "a2"]);
+    let newer = broker.deliveries_to(1).remove(2);
+    broker.settle(1, 1, newer.delivery.0, Outcome::Accepted);
+    broker.send_prices(&["c1"]);
+    broker.crash_and_restart();
+    broker.connect(1, "a");
+    assert_eq!(broker.bodies_for(1, 1), ["b1", "c1"]);
+    assert_eq!(broker.count("q"), 2);
+}

@@ -98,14 +98,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "stream_gap_told_once",
-        issue: 89,
-        features: "Retention,Reset",
-        seed: 21,
-        checks: &["gap"],
-        signature: Signature::Copy(|it, _| it.place.kind == Kind::Stream),
-    },
-    KnownFault {
         name: "old_timestamp_doubles_federated",
         issue: 89,
         features: "AddressFederation,Wildcard,ClientClocks",
@@ -171,16 +163,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         signature: Signature::Copy(|it, at| it.is_linked() && it.has_suffered(&[ScaleDown], at)),
     },
     KnownFault {
-        name: "duplicate_id_unknown_on_other_node",
-        issue: 89,
-        features: "Cluster,DuplicateIds",
-        seed: 1,
-        checks: &["duplicates", "attempts"],
-        signature: Signature::Copy(|it, _| {
-            it.scenario.has(Cluster) && it.sent.repeated_on.is_some_and(|node| node != it.sent.node)
-        }),
-    },
-    KnownFault {
         name: "link_repeats_message_that_became_large",
         issue: 89,
         features: "AddressFederation,Paging,SlowDisk,Kill,Mqtt,Large",
@@ -192,14 +174,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
                 && it.sent.message.size as u64 + 300 >= LARGE_FROM
                 && it.has_suffered(&[LinkLoss], at)
         }),
-    },
-    KnownFault {
-        name: "replaced_last_value_returns",
-        issue: 89,
-        features: "LastValue,Kill",
-        seed: 24,
-        checks: &["last_value"],
-        signature: Signature::Copy(|it, at| it.has_suffered(&[Restart], at)),
     },
     KnownFault {
         name: "backup_restarts_fill_disk",

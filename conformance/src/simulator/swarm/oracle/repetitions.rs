@@ -19,6 +19,9 @@ impl Case<'_> {
         if self.may_follow_unread(first, again) {
             return Some("excuse.repeated.stream_in_another_order");
         }
+        if self.may_be_on_two_nodes(again) {
+            return Some("excuse.repeated.sent_to_two_nodes");
+        }
         let ways = self.ways(again);
         self.incidents(again)
             .find_map(|incident| match incident.event {
@@ -49,6 +52,30 @@ impl Case<'_> {
                 }
                 _ => None,
             })
+    }
+
+    /// Whether a send that was repeated on another node may have reached the queues of two nodes. Only one queue can recognise both copies.
+    fn may_be_on_two_nodes(self, until: u64) -> bool {
+        let is_repeated = self.scenario.has(Cluster)
+            && self.sent.repeated_on.is_some_and(|it| it != self.sent.node);
+        let stays = || {
+            matches!(self.place.kind, Kind::First | Kind::Second)
+                && !self.is_linked()
+                && self.sent.message.expires.is_none()
+                && !self.passed().iter().any(|it| {
+                    it.features
+                        .any(&[Redistribution, DeadLetters, Expiry, Move, Workers, Recreate])
+                })
+                && !self.has_suffered(&[Failure::ScaleDown, Failure::ForgottenNode], until)
+                && !self.has_suffered(&Failure::OF_SITES, until)
+        };
+        is_repeated
+            && !(stays()
+                && self
+                    .copy
+                    .deliveries
+                    .windows(2)
+                    .all(|it| self.visit(&it[0]).node == self.visit(&it[1]).node))
     }
 
     /// A stream's consumer resumes at its first unread message. At another site, that can be ahead of one that it has read: the
