@@ -6,6 +6,7 @@ pub(crate) mod callers;
 pub(crate) mod claimant;
 mod client_id;
 pub(crate) mod denials;
+pub(crate) mod doubts;
 pub(crate) mod federated;
 pub(crate) mod outgoing;
 pub(crate) mod replies;
@@ -37,6 +38,7 @@ use settlements::Settlements;
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
     pub federated: federated::Federated,
+    pub doubts: doubts::Doubts,
     /// Boxed, because the map moves its values.
     by_id: IndexedMap<ConnectionId, Box<Client>>,
     /// The counts of the closed consumers of each connection that this broker has made.

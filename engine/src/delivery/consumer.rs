@@ -9,6 +9,7 @@ use hind_model::id::{ConnectionId, ConsumerId, QueueId, SubscriptionId};
 use hind_model::selector::Selector;
 
 use super::Consumers;
+use super::link_consumer;
 use super::mqtt_subscription::{
     admit_subscription, authorize_join, lacks_client_session, store_subscription,
 };
@@ -268,6 +269,11 @@ impl Consumers {
         consumer.standby = standby;
         consumer.since = turn.now.wall;
         consumer.stopped = stopped;
+        link_consumer::prepare(router, from, queue_id, &mut consumer, turn);
+        let queue = router
+            .store
+            .queue_mut(queue_id)
+            .expect("it was found above");
         queue.open_consumer((from, id), consumer, turn.now.wall);
         register(
             router.store,
@@ -405,7 +411,10 @@ pub(crate) fn close_consumer(
         return;
     };
     router.clients.count_forwarded(key.0, &consumer);
-    let unsettled = consumer.unsettled.drain();
+    let mut unsettled = consumer.unsettled.drain();
+    if failed && let Some(naming) = &consumer.naming {
+        link_consumer::keep_in_doubt(router, queue_id, naming, &mut unsettled, turn);
+    }
     if is_stream && consumer.client_session.is_some() {
         // Its packets in flight would otherwise count as acknowledgements in a transaction.
         return delete_queue(router.store, router.clients, Some(key.0), queue_id, turn);

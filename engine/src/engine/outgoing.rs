@@ -8,9 +8,11 @@ use hind_model::id::ConnectionId;
 use hind_model::outgoing::{OutgoingId, Report};
 use hind_model::site::mirror::is_mirror_queue;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
+use hind_model::uuid::Uuid;
 
 use super::Engine;
 use crate::keys::{LinkAttempt, SessionKey};
+use crate::links::inquiry;
 use crate::links::scale_down::Dialer;
 use crate::management::bridge_deployments;
 use crate::turn::Turn;
@@ -63,6 +65,23 @@ impl Engine {
                     settings,
                     turn,
                 );
+            }
+            SiteCommand::NamesTransfers(node) => {
+                if let Some(client) = self
+                    .clients
+                    .get_mut(from)
+                    .filter(|_| Uuid::parse(&node).is_some())
+                {
+                    client.naming_peer = Some(node);
+                }
+            }
+            SiteCommand::Receipts(bytes) => {
+                inquiry::receive(&mut router!(self), &self.sites, from, &bytes, turn)
+            }
+            SiteCommand::Adopt(..) => {
+                self.sites
+                    .command(&mut self.store, &mut self.clients, from, command, turn);
+                inquiry::note_upstream(&mut router!(self), &self.sites, from);
             }
             command => self
                 .sites
@@ -166,6 +185,7 @@ impl Engine {
                 {
                     self.sites
                         .established(from, connection, node, turn.now.monotonic);
+                    inquiry::note_upstream(&mut router!(self), &self.sites, from);
                 }
             }
         }

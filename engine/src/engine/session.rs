@@ -145,6 +145,10 @@ impl Engine {
         lost: bool,
         turn: &mut Turn<'_>,
     ) -> bool {
+        // A federation that gives its connection up closes its session, while it may still be storing messages.
+        let lost = lost
+            || self.clients.naming_peer(from).is_some()
+                && session.is_some_and(|it| self.clients.role_of(from, it).is_link());
         let mut next = ConsumerId(0);
         while let Some((id, of)) = next_consumer(&self.store, &self.clients, from, session, next) {
             if self.store.is_exhausted() {

@@ -7,6 +7,7 @@ use super::Engine;
 use super::tasks::{Task, Timer, Turns};
 use crate::bindings::delete_queue;
 use crate::large_message::delete_unreferenced;
+use crate::links::inquiry;
 use crate::mqtt::attach::expire_client_sessions;
 use crate::routing::cluster::inbound::continue_review;
 use crate::routing::fan_out::continue_enqueuing;
@@ -355,6 +356,12 @@ pub(super) const TASKS: &[Task] = &[
         has_work: |engine| engine.sites.is_in_use(),
         turns: Turns::At(|engine, now| engine.sites.deadline(now)),
         step: |engine, turn| engine.sites.review(&mut router!(engine), turn),
+    },
+    // The messages that a lost link has left in doubt.
+    Task {
+        has_work: |engine| engine.clients.doubts.deadline().is_some(),
+        turns: Turns::At(|engine, _| engine.clients.doubts.deadline()),
+        step: |engine, turn| inquiry::ask(&mut router!(engine), &engine.sites, turn),
     },
     // Stream consumers.
     Task {

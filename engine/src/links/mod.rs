@@ -3,5 +3,6 @@
 
 pub(crate) mod bridge;
 pub(crate) mod federation;
+pub(crate) mod inquiry;
 pub(crate) mod mirror;
 pub(crate) mod scale_down;

@@ -14,6 +14,7 @@ use hind_model::selector::Selector;
 use smallvec::SmallVec;
 
 use super::Queue;
+use super::naming::Naming;
 use super::role_filter::RoleFilter;
 use super::standby::Standby;
 use crate::address::ledger::Ledger;
@@ -35,6 +36,8 @@ pub struct Consumer {
     pub(crate) roles: Option<Box<RoleFilter>>,
     /// For a bridge or a federation at a mirror's target: the messages that it skips.
     pub(crate) standby: Option<Arc<Standby>>,
+    /// Set for a link to a Hind that takes named transfers.
+    pub(crate) naming: Option<Box<Naming>>,
     /// Whether messages from the consumer's own connection are skipped.
     pub no_local: bool,
     /// Consumers with a higher priority are served first.
@@ -53,7 +56,7 @@ pub struct Consumer {
     pub client_session: Option<ClientSessionId>,
     /// The stored subscription of that session.
     pub subscription: Option<SubscriptionId>,
-    /// Whether the MQTT client's Receive Maximum or packet ids are exhausted.
+    /// Whether the MQTT client's Receive Maximum or packet ids are exhausted, or a link waits for the outcome of its earlier transfers.
     pub stalled: bool,
     /// Whether the session is stopped, which suspends delivery.
     pub stopped: bool,
@@ -95,6 +98,7 @@ impl Consumer {
             selector,
             roles: None,
             standby: None,
+            naming: None,
             no_local,
             priority,
             is_exclusive: false,

@@ -10,6 +10,7 @@ use hind_model::message::{Message, Qos};
 use hind_model::selector::{Fields, Value};
 
 use super::dispatch::{Dispatched, Guarded};
+use super::naming::without_former_name;
 use super::{Place, Queue};
 use crate::journal::record::{Flight, Record};
 use crate::keys::ConsumerKey;
@@ -106,7 +107,12 @@ impl Queue {
                 self.cursor.ahead.delivered_to(place, key);
             }
         }
-        consumer.charge(&entry.message);
+        let message = marked.as_ref().unwrap_or(&entry.message);
+        let renamed = match &consumer.naming {
+            Some(naming) => Some(naming.named(message)),
+            None => without_former_name(message),
+        };
+        consumer.charge(renamed.as_ref().unwrap_or(&entry.message));
         consumer.note_delivery(!matches!(terms, Terms::BySending), wall);
         let (delivery, packet, record) = match terms {
             Terms::ByDelivery => (consumer.unsettled.push(id), None, None),
@@ -125,7 +131,7 @@ impl Queue {
             consumer: key.1,
             delivery,
             packet,
-            message: marked.unwrap_or_else(|| entry.message.clone()),
+            message: renamed.or(marked).unwrap_or_else(|| entry.message.clone()),
             attempts: entry.attempts,
         };
         let session = consumer.client_session.and_then(|id| sessions.get(id));

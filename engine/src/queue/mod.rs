@@ -27,6 +27,7 @@ mod listing;
 pub(crate) mod message_counter;
 mod message_index;
 mod mirrored;
+pub(crate) mod naming;
 mod non_destructive;
 pub mod page_cursor;
 mod page_read;

@@ -37,6 +37,7 @@ use crate::journal::record::Record;
 use crate::keys::SessionKey;
 use crate::notice::Notice;
 use crate::queue::Queue;
+use crate::queue::naming::former_name;
 use crate::state::State;
 use crate::store::Store;
 use crate::store::chosen::Named;
@@ -89,6 +90,14 @@ pub(crate) fn receive(
     sender.attempts = delivery_count::arriving(router.store, &send.message);
     sender.is_moved = send.message.properties.get(MOVED).is_some();
     sender.send_id = SendId::of(&send.message);
+    let former = sender
+        .is_moved
+        .then(|| former_name(&send.message))
+        .flatten();
+    let mut sender = Sender {
+        former_name: former.as_ref(),
+        ..sender
+    };
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
         return router.send(&sender, send, &mut unit, turn);
     };

@@ -12,7 +12,7 @@ pub(crate) mod deploy;
 mod divert;
 pub(crate) mod fan_out;
 pub(crate) mod forwarded;
-mod link_id;
+pub(crate) mod link_id;
 pub(crate) mod named;
 pub(crate) mod notification;
 mod on_behalf;

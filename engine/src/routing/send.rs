@@ -16,6 +16,7 @@ use super::stamp::stamp;
 use super::{Router, Target};
 use crate::address::full_policy::Admission;
 use crate::audit_log::messages::audit_sent;
+use crate::queue::naming::with_former_name;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::store::chosen::Named;
 use crate::store::commit::Change;
@@ -92,6 +93,9 @@ impl Router<'_> {
         plan.attempts = sender.attempts;
         if sender.custody == Custody::Link {
             self.leave_to_own_links(sender.from, &mut plan.first, wall);
+        }
+        if let Some(former) = sender.former_name {
+            plan.first.message = with_former_name(&plan.first.message, former);
         }
         if sender.is_moved {
             plan.first.nodes.continue_move(sender.attempts);

@@ -18,6 +18,7 @@ use super::plan::{Arrival, Given};
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
 use crate::keys::SessionKey;
+use crate::queue::naming::FormerName;
 use crate::store::received_sends::SendId;
 
 /// The session that sends a message, and what routing must know of it.
@@ -38,6 +39,8 @@ pub(crate) struct Sender<'a> {
     pub is_moved: bool,
     /// Set by another node for a producer's message with a duplicate id.
     pub send_id: Option<SendId>,
+    /// The name under which a link of that node may have sent the message.
+    pub former_name: Option<&'a FormerName>,
     /// The results of the filters of a [fan-out](super::fan_out).
     pub matches: Option<&'a Matches>,
     /// For a will: when its client connected, ms since 1970.
@@ -81,6 +84,7 @@ impl Sender<'_> {
             attempts: 0,
             is_moved: false,
             send_id: None,
+            former_name: None,
             matches: None,
             will_made_at: None,
         }

@@ -32,13 +32,14 @@ impl Store {
             self.separate_ids(turn.now.wall);
         }
         self.break_run(self.state.highest_id(), turn);
+        self.renew_incarnation(turn);
     }
 
     /// Continues with ids that no other run under this node id has used, because other brokers are about to see them.
     ///
     /// The journal alone does not guarantee that: in a split brain, or after a restore from a backup, two runs continue from
-    /// one counter. The target of a bridge would then drop a new message as a duplicate, and a member would name the wrong
-    /// queue. So the ids start from the time of the first call.
+    /// one counter. A mirror, or a target that takes no named transfers, would then drop a new message as a duplicate, and a member
+    /// would name the wrong queue. So the ids start from the time of the first call.
     pub(crate) fn separate_ids(&mut self, wall: u64) {
         if self.id_gap.is_none() {
             self.next_id = self.next_id.max(wall.saturating_mul(IDS_PER_MS));

@@ -9,6 +9,7 @@ pub(crate) mod commit;
 pub(crate) mod duplicate_id;
 pub(crate) mod facts;
 mod ids;
+mod incarnations;
 mod memory;
 pub(crate) mod message_log;
 pub(crate) mod mirrors;
@@ -18,6 +19,7 @@ mod page_limit;
 pub(crate) mod paged;
 mod pending;
 pub(crate) mod queue_json;
+pub(crate) mod receipts;
 pub(crate) mod received_sends;
 mod replaced_values;
 mod schedule;
@@ -86,6 +88,8 @@ pub(crate) struct Store {
     transacted: OrderedMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
     alarms: OrderedSet<(u64, QueueId)>,
+    /// The first id and the random number of each stored [incarnation](incarnations), oldest first.
+    incarnations: Arc<[(u64, u64)]>,
     next_id: u64,
     /// How many ids before the end of a block the next one is reserved; see [`Store::reserve_ids_ahead`].
     id_margin: u64,
@@ -123,6 +127,7 @@ impl Store {
             staging: OrderedMap::new(),
             transacted: OrderedMap::new(),
             alarms: OrderedSet::new(),
+            incarnations: Arc::default(),
             next_id: 1,
             id_margin: 0,
             id_gap: None,

@@ -84,6 +84,8 @@ pub enum SiteOrder {
     MirrorReply(Bytes),
     /// Passes this site's status to the other end of the connection's mirror.
     MirrorStatus(Bytes),
+    /// Passes a question about unconfirmed transfers, or its answer, to the other site. It fits into the smallest AMQP frame.
+    Receipts(Bytes),
 }
 
 /// What the machine reports to the engine.
@@ -118,4 +120,8 @@ pub enum SiteCommand {
     /// The client of an accepted Core connection asks this broker to connect back to it as a downstream, for as long as the
     /// connection lasts. The engine closes the connection if it refuses.
     Downstream(Arc<BrokerConnection>),
+    /// The other end of the connection, whose node id this is, takes [named transfers](super::TransferName).
+    NamesTransfers(Arc<str>),
+    /// What the other site has passed on by [`SiteOrder::Receipts`].
+    Receipts(Bytes),
 }

@@ -12,6 +12,7 @@ mod policy;
 mod stamp;
 pub mod status;
 mod stream;
+mod transfer;
 mod tuning;
 
 pub use connection::{BrokerConnection, Federation, Mirror, SiteSettings, SiteTask, Wire};
@@ -21,4 +22,5 @@ pub use link::{
 pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
 pub use stamp::LinkStamp;
 pub use stream::{CoreStream, Downstream, referenced_policies};
+pub use transfer::TransferName;
 pub use tuning::Tuning;

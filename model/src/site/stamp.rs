@@ -3,6 +3,7 @@
 
 use bytes::{BufMut, BytesMut};
 
+use super::TransferName;
 use crate::message::properties::LINK_STAMP;
 use crate::message::{Message, Value};
 use crate::value::core::{Cursor, put_block};
@@ -18,6 +19,8 @@ pub struct LinkStamp<'a> {
     pub id: &'a [u8],
     /// Its failed deliveries at the other site.
     pub attempts: u32,
+    /// Its name, if the other site names its transfers.
+    pub name: Option<TransferName>,
 }
 
 impl<'a> LinkStamp<'a> {
@@ -38,6 +41,10 @@ impl<'a> LinkStamp<'a> {
             source,
             id,
             attempts: from.u32().ok()?,
+            name: from
+                .take(TransferName::LENGTH)
+                .ok()
+                .and_then(TransferName::read),
         })
     }
 
@@ -50,6 +57,9 @@ impl<'a> LinkStamp<'a> {
             put_block(block, buffer);
         }
         buffer.put_u32(self.attempts);
+        if let Some(name) = self.name {
+            buffer.put_slice(&name.to_bytes());
+        }
         let mut properties = message.properties.without(&[LINK_STAMP]);
         properties.push(LINK_STAMP, Value::Bytes(buffer));
         message.properties = properties.finish();

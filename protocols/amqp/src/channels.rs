@@ -12,7 +12,7 @@ use hind_model::outgoing::OutgoingId;
 use hind_model::protocol::Outbound;
 use hind_model::security::rights::PeerRole;
 use hind_model::security::user::Identity;
-use hind_model::site::{BROKER_CONNECTION, SiteTask};
+use hind_model::site::{BROKER_CONNECTION, SiteCommand, SiteTask};
 use hind_model::time::{Instant, Now};
 
 use crate::codec::{Begin, End, Performative, Transfer, write_frame};
@@ -114,6 +114,11 @@ impl Channels {
         let session = Session::begin(channel, begin, self.identity.clone(), client_id, out);
         if let Some(name) = &self.remote_open.broker_connection {
             session.mark(PeerRole::BrokerConnection, BROKER_CONNECTION, name, out);
+        }
+        if self.remote_open.names_transfers {
+            let node = Arc::clone(&self.remote_open.container_id);
+            out.commands
+                .push(Command::Site(SiteCommand::NamesTransfers(node)));
         }
         if usize::from(channel) == self.all.len() {
             self.all.push(None);

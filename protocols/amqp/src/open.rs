@@ -15,6 +15,8 @@ use crate::options::Options;
 /// The capability by which a client asks to be the only connection of its container.
 const SOLE_CONNECTION: &str = "sole-connection-for-container";
 pub(crate) const SHARED_SUBSCRIPTIONS: &str = "SHARED-SUBS";
+/// The capability of a Hind that takes [named transfers](hind_model::site::TransferName). It is offered only if it is desired.
+pub(crate) const TRANSFERS: &str = "hind-transfers";
 /// The connection property of a broker connection, and the key of its name there.
 pub(crate) const CONNECTION_INFO: &str = "broker-connection-info";
 pub(crate) const CONNECTION_NAME: &str = "connectionName";
@@ -45,6 +47,8 @@ pub(crate) struct RemoteOpen {
     pub broker_connection: Option<Arc<str>>,
     /// A server offers shared subscriptions.
     pub has_shared_subscriptions: bool,
+    /// It desires or offers [`TRANSFERS`].
+    pub names_transfers: bool,
 }
 
 impl RemoteOpen {
@@ -72,6 +76,9 @@ impl RemoteOpen {
             broker_connection: name.map(|it| crate::convert::text(&it).into()),
             is_qpid_jms: matches!(product, Some(Value::String("QpidJMS"))),
             has_shared_subscriptions: open.offered_capabilities.0.contains(&SHARED_SUBSCRIPTIONS),
+            names_transfers: [&open.desired_capabilities, &open.offered_capabilities]
+                .iter()
+                .any(|it| it.0.contains(&TRANSFERS)),
             container_id: open.container_id.into(),
             frame_size_max: frame_size_max as usize,
             idle_time_out: idle.map(|millis| Duration::from_millis(millis.into())),
@@ -125,6 +132,9 @@ pub(crate) fn write(
     }
     let fits = |length: usize| client.is_none_or(|client| length + 300 < client.frame_size_max);
     let has_properties = fits(properties.len() + node_id.len());
+    let transfers = client
+        .is_some_and(|it| it.names_transfers)
+        .then_some(TRANSFERS);
     let open = codec::Open {
         container_id: node_id,
         hostname: None,
@@ -133,7 +143,7 @@ pub(crate) fn write(
         idle_time_out: idle.and_then(|idle| u32::try_from(idle).ok()),
         outgoing_locales: Symbols::default(),
         incoming_locales: Symbols::default(),
-        offered_capabilities: Symbols(OFFERED.to_vec()),
+        offered_capabilities: Symbols(OFFERED.into_iter().chain(transfers).collect()),
         desired_capabilities: Symbols::default(),
         // The client's frames may be as small as 512 bytes [AMQP 2.4.1].
         properties: has_properties.then_some(Map(Items {

@@ -21,7 +21,7 @@ use crate::codec::{
 };
 use crate::connection::{Connection, State};
 use crate::idle_timeout::IdleTimeout;
-use crate::open::{CONNECTION_INFO, CONNECTION_NAME, RemoteOpen, SHARED_SUBSCRIPTIONS};
+use crate::open::{CONNECTION_INFO, CONNECTION_NAME, RemoteOpen, SHARED_SUBSCRIPTIONS, TRANSFERS};
 use crate::options::Options;
 use crate::session;
 use crate::site::{Entries, describe};
@@ -220,7 +220,7 @@ impl Handshake {
             outgoing_locales: Symbols::default(),
             incoming_locales: Symbols::default(),
             offered_capabilities: Symbols::default(),
-            desired_capabilities: Symbols(vec![SHARED_SUBSCRIPTIONS]),
+            desired_capabilities: Symbols(vec![SHARED_SUBSCRIPTIONS, TRANSFERS]),
             properties: Some(properties.map()),
         };
         write_frame(0, &open, out.bytes.head());

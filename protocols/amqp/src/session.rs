@@ -37,6 +37,7 @@ use crate::session::site::{Opening, Site};
 use crate::session::transactional::TransactionState;
 use crate::session::unsettled::Unsettled;
 use crate::site::control::Control;
+use crate::site::identity;
 use crate::site::outbound::{self, Own};
 use crate::ticket::Request;
 
@@ -223,6 +224,7 @@ impl Session {
         // go-amqp tops up credit after its own detach. Ending the session, as [AMQP 2.7.4] requires, would detach all
         // its other links.
         let Some(remote) = flow.handle.filter(|it| !self.detached.contains(it)) else {
+            identity::read_receipts(flow, cx);
             if flow.echo {
                 self.send_flow(&Flow::default(), cx);
             }

@@ -32,6 +32,7 @@ use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
 use hind_model::outgoing::Forward;
 use hind_model::protocol::{Changes, Embedding, Outbound, Scratch};
 use hind_model::settings::DivertRouting;
+use hind_model::site::TransferName;
 use hind_model::time::Now;
 use sha1::{Digest, Sha1};
 
@@ -263,10 +264,24 @@ impl Encoder {
         }
     }
 
-    /// Adds the duplicate id, and what the target of a scale-down needs to relay the message.
+    /// Adds the name, the duplicate id, and what the target of a scale-down needs to relay the message.
     fn push_ids(&self, message: &Message, route: &[(&str, &[u8])], out: &mut PropertiesBuilder) {
         let mut own = self.duplicate_id;
         own[MESSAGE_ID].copy_from_slice(&message.id.0.to_be_bytes());
+        if let Some(name) = TransferName::of(message).filter(|_| self.is_hind) {
+            let name = name.to_bytes();
+            out.push(TransferName::HEADER, Value::Bytes(&name));
+            match (&self.forward.cluster, route) {
+                (Some(_), _) => {}
+                // A Core bridge may continue for a node that has scaled down.
+                (None, []) => own[..MESSAGE_ID.end].copy_from_slice(&name[..MESSAGE_ID.end]),
+                (None, _) => {
+                    if let Some(former) = message.properties.get(TransferName::FORMER) {
+                        out.push(TransferName::FORMER, former);
+                    }
+                }
+            }
+        }
         let id = match message.properties.get(RELAYED_ID) {
             Some(relayed @ Value::Bytes(_)) => relayed,
             _ => Value::Bytes(&own),

@@ -40,6 +40,10 @@ impl Connection {
             Packet::AddMetadata(metadata) if greeting::is_greeting(metadata) => {
                 let answer = greeting::packet(&self.node_id);
                 send_packet(&answer, channel::CONTROL, self.version, out);
+                if metadata.data == greeting::TRANSFERS {
+                    let agreement = greeting::metadata(greeting::TRANSFERS, String::new());
+                    send_packet(&agreement, channel::CONTROL, self.version, out);
+                }
             }
             Packet::SubscribeTopology(subscribe) => {
                 if let Some(version) = subscribe.client_version.0 {

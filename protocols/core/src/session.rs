@@ -18,6 +18,7 @@ use crate::codec::packet::session::{AddMetadataConfirmed, CreateSession};
 use crate::codec::{Dialect, Packet, SimpleString, hornetq};
 use crate::consumer::Consumer;
 use crate::context::{Context, number};
+use crate::greeting;
 use crate::producer::LastAddress;
 use crate::response::Expected;
 use crate::upload::Upload;
@@ -237,6 +238,9 @@ impl Session {
         requires_response: bool,
         cx: &mut Context<'_>,
     ) {
+        if !requires_response && let Some(command) = greeting::site_command(&key, &value) {
+            return cx.submit(Command::Site(command));
+        }
         self.is_jms |= key == JMS_SESSION;
         // This is all the handshake that a Core federation has.
         if key == FEDERATION_NAME && self.consumers.is_empty() {

@@ -31,6 +31,7 @@ use crate::journal::Position;
 use crate::queue::scoped_name;
 use crate::settings::{ClusteredSettings, Settings};
 use crate::state::bridge_id_cache::Stream;
+use crate::store::receipts::Caches;
 use facts::ConnectionFacts;
 use reserved::is_reserved;
 use transaction::{Association, Transaction};
@@ -81,6 +82,8 @@ pub struct Client {
     /// The last address for which the loss of its forwarded messages was logged.
     pub(crate) last_dropped: Option<Arc<str>>,
     pub(crate) role: role::Role,
+    /// The node at its other end, if that takes named transfers.
+    pub(crate) naming_peer: Option<Arc<str>>,
     /// The host's verdicts on the logins whose rights have changed, for the sessions that are opened later.
     pub(crate) rights: Vec<Rights>,
     /// The name that it gave in its latest login, if that is not its user's.
@@ -117,8 +120,8 @@ pub struct Session {
     pub stopped: bool,
     /// The producers that the client has declared, each with its creation time in ms since 1970.
     pub(crate) producers: BTreeMap<u64, (Producer, u64)>,
-    /// The stream of the last duplicate id that it has sent as a bridge, with the name of its cache.
-    pub(crate) bridge_stream: Option<Box<(Stream, Arc<str>)>>,
+    /// The stream and the priority of the last message that it has sent as a bridge, with their caches.
+    pub(crate) bridge_stream: Option<Box<((Stream, u8), Caches)>>,
     /// What it is for, if it is another broker's.
     pub(crate) role: Option<PeerRole>,
     /// The name that its client gave, if that is not its user's.

@@ -40,11 +40,13 @@ pub enum Table {
     UnmetMirrors = 21,
     ReplacedValues = 22,
     ReceivedSends = 23,
+    Incarnations = 24,
+    LinkedQueues = 25,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 24] = [
+    pub(crate) const ALL: [Self; 26] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -69,6 +71,8 @@ impl Table {
         Self::UnmetMirrors,
         Self::ReplacedValues,
         Self::ReceivedSends,
+        Self::Incarnations,
+        Self::LinkedQueues,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -116,6 +120,8 @@ impl ClusterEntry {
             Table::RankClock => kind::RANK_CLOCK,
             Table::ReplacedValues => kind::REPLACED_VALUE,
             Table::ReceivedSends => kind::RECEIVED_SEND,
+            Table::Incarnations => kind::INCARNATION,
+            Table::LinkedQueues => kind::LINKED_QUEUE,
             _ => kind::CLUSTER_ENTRY,
         }
     }
@@ -131,7 +137,11 @@ impl ClusterEntry {
             Row::MirrorCopy(row) => row.encode(out),
             Row::ReplacedValue(queue, message) => out.u64s([queue.0, message.0]),
             Row::ReceivedSend(row) => row.encode(out),
-            Row::StandIn(queue) | Row::MirrorTransaction(queue) => out.u64(queue.0),
+
+            Row::Incarnation { first, random } => out.u64s([*first, *random]),
+            Row::LinkedQueue(queue) | Row::StandIn(queue) | Row::MirrorTransaction(queue) => {
+                out.u64(queue.0)
+            }
             Row::PeerSite(peer) => peer.encode(out),
             Row::Tombstone(tombstone) => {
                 out.u64(self.time);
@@ -183,6 +193,16 @@ impl ClusterEntry {
         let (id, queue) = (SettingId(from.u64()?), QueueId(from.u64()?));
         from.end()?;
         Some(Self::new(id, 0, row(queue)))
+    }
+
+    pub(super) fn decode_incarnation(mut from: Reader<'_>) -> Option<Self> {
+        let [id, first, random] = from.u64s()?;
+        from.end()?;
+        Some(Self::new(
+            SettingId(id),
+            0,
+            Row::Incarnation { first, random },
+        ))
     }
 
     pub(super) fn decode_rank_clock(mut from: Reader<'_>) -> Option<Self> {

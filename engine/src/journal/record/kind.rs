@@ -63,8 +63,10 @@ pub const MIRROR_TRANSACTION: u8 = 56;
 pub const RANK_CLOCK: u8 = 57;
 pub const REPLACED_VALUE: u8 = 58;
 pub const RECEIVED_SEND: u8 = 59;
+pub const INCARNATION: u8 = 60;
+pub const LINKED_QUEUE: u8 = 61;
 /// The highest kind of this build.
-pub const LAST: u8 = RECEIVED_SEND;
+pub const LAST: u8 = LINKED_QUEUE;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

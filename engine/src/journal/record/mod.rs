@@ -401,6 +401,10 @@ impl Record {
             kind::MIRROR_TRANSACTION => {
                 Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::MirrorTransaction)?)
             }
+            kind::INCARNATION => Self::ClusterEntry(ClusterEntry::decode_incarnation(from)?),
+            kind::LINKED_QUEUE => {
+                Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::LinkedQueue)?)
+            }
             kind::RANK_CLOCK => Self::ClusterEntry(ClusterEntry::decode_rank_clock(from)?),
             kind::REPLACED_VALUE => Self::ClusterEntry(ClusterEntry::decode_replaced_value(from)?),
             kind::RECEIVED_SEND => {

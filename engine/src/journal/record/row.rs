@@ -90,6 +90,13 @@ pub(crate) enum Row {
         millis: u64,
         lead: u64,
     },
+    /// The random number in the names of the messages whose ids begin with `first`.
+    Incarnation {
+        first: u64,
+        random: u64,
+    },
+    /// A link has taken named messages from this queue.
+    LinkedQueue(QueueId),
     /// A queue that holds the messages for a subscription of a forgotten node.
     StandIn(QueueId),
     PeerSite(Box<PeerSite>),
@@ -119,6 +126,8 @@ pub(crate) enum RowKey<'a> {
     ReceivedSend(u128),
     RankClock,
     StandIn(QueueId),
+    Incarnation(u64),
+    LinkedQueue(QueueId),
     PeerSite(&'a str),
     Tombstone(Deleted, &'a str),
     MirrorTransaction(QueueId),
@@ -259,6 +268,8 @@ impl<'a> RowKey<'a> {
             Self::RankClock => Table::RankClock,
             Self::ReplacedValue(..) => Table::ReplacedValues,
             Self::ReceivedSend(_) => Table::ReceivedSends,
+            Self::Incarnation(_) => Table::Incarnations,
+            Self::LinkedQueue(_) => Table::LinkedQueues,
             Self::StandIn(_) => Table::StandIns,
             Self::PeerSite(_) => Table::PeerSites,
             Self::Tombstone(..) => Table::Tombstones,
@@ -280,7 +291,11 @@ impl<'a> RowKey<'a> {
             Self::RankClock => "".into(),
             Self::ReplacedValue(queue, message) => format!("{queue} {}", message.0).into(),
             Self::ReceivedSend(digest) => format!("{digest:x}").into(),
-            Self::MirrorTransaction(queue) | Self::StandIn(queue) => queue.to_string().into(),
+
+            Self::Incarnation(first) => first.to_string().into(),
+            Self::LinkedQueue(queue) | Self::MirrorTransaction(queue) | Self::StandIn(queue) => {
+                queue.to_string().into()
+            }
             Self::Tombstone(of, name) => format!("{of:?} {name}").into(),
             Self::SessionMove(it, client_id) => {
                 format!("{} {} {client_id}", it.time, it.node).into()
@@ -328,6 +343,8 @@ impl Row {
             Self::RankClock { .. } => RowKey::RankClock,
             Self::ReplacedValue(queue, message) => RowKey::ReplacedValue(*queue, *message),
             Self::ReceivedSend(it) => RowKey::ReceivedSend(it.digest),
+            Self::Incarnation { first, .. } => RowKey::Incarnation(*first),
+            Self::LinkedQueue(queue) => RowKey::LinkedQueue(*queue),
             Self::StandIn(queue) => RowKey::StandIn(*queue),
             Self::PeerSite(it) => RowKey::PeerSite(&it.node),
             Self::Tombstone(it) => RowKey::Tombstone(it.of, &it.name),
@@ -370,7 +387,11 @@ impl Row {
             Self::MirrorSpan(_, span) => format!("{} {}", span.first, span.last).into(),
             Self::Stamps { additions, .. } => additions.stored().into(),
             Self::PreservedCount { is_on, .. } => is_on.to_string().into(),
-            Self::StandIn(_) | Self::Tombstone(_) | Self::MirrorTransaction(_) => "".into(),
+            Self::Incarnation { random, .. } => random.to_string().into(),
+            Self::LinkedQueue(_)
+            | Self::StandIn(_)
+            | Self::Tombstone(_)
+            | Self::MirrorTransaction(_) => "".into(),
             Self::PeerSite(it) => format!("{} {}", it.checkpoint, it.their_checkpoint).into(),
             Self::RankClock { millis, lead } => format!("{millis} {lead}").into(),
             Self::ReplacedValue(..) | Self::ReceivedSend(_) => Cow::default(),
@@ -438,6 +459,8 @@ impl Row {
             | Table::UnmetMirrors
             | Table::ReplacedValues
             | Table::ReceivedSends
+            | Table::Incarnations
+            | Table::LinkedQueues
             | Table::RankClock => return None,
         })
     }

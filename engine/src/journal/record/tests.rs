@@ -409,7 +409,7 @@ fn all() -> Vec<Record> {
     records
 }
 
-fn of_sites() -> [Record; 6] {
+fn of_sites() -> [Record; 8] {
     let former = |node: &str, is_complete| {
         vec![sites::FormerNode {
             node: node.into(),
@@ -462,6 +462,14 @@ fn of_sites() -> [Record; 6] {
                 lead: 92,
             },
         ),
+        (
+            0,
+            Row::Incarnation {
+                first: 93,
+                random: 94,
+            },
+        ),
+        (0, Row::LinkedQueue(QueueId(95))),
     ]
     .map(|(time, row)| Record::ClusterEntry(ClusterEntry::new(SettingId(71), time, row)))
 }
@@ -551,14 +559,14 @@ pub(super) fn of_level_3() -> Vec<Record> {
     records
 }
 
-fn encode(record: &Record) -> BytesMut {
+pub(super) fn encode(record: &Record) -> BytesMut {
     let mut payload = BytesMut::new();
     record.encode_envelope(&mut payload);
     payload.put_slice(record.body().map_or(&[], |body| body));
     payload
 }
 
-fn decode(kind: u8, payload: &[u8]) -> Option<Record> {
+pub(super) fn decode(kind: u8, payload: &[u8]) -> Option<Record> {
     Record::decode_as_written(kind, payload, &mut Neighbours::default())
 }
 

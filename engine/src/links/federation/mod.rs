@@ -16,7 +16,7 @@ use std::sync::Arc;
 use hind_model::id::ConnectionId;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::security::permissions::Permission;
-use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
+use hind_model::site::{BrokerConnection, Direction, Policy, Scope, SiteCommand, SiteSettings};
 use hind_model::time::{Instant, Now};
 
 use crate::clients::Clients;
@@ -109,6 +109,17 @@ impl Sites {
 
     fn peer(&mut self, id: ConnectionId) -> &mut Peer {
         self.peers.entry(id).or_insert_with(|| Peer::new(id))
+    }
+
+    /// The connections on which this broker federates the queues of a node, newest first.
+    pub(crate) fn queue_upstreams(&self, node: &str) -> impl Iterator<Item = ConnectionId> {
+        let pulls = |it: &Arc<Policy>| {
+            it.kind.is_federation() && it.scope == Scope::Queue && it.direction == Direction::From
+        };
+        let peers = self.peers.iter().rev().filter(move |(_, it)| {
+            it.node.as_deref() == Some(node) && it.policies.iter().any(pulls)
+        });
+        peers.map(|(id, _)| *id)
     }
 
     /// Whether any other site is connected.

@@ -332,7 +332,9 @@ impl Peer {
     ) {
         let now = turn.now.monotonic;
         match command {
-            SiteCommand::MaySend(..) => {}
+            SiteCommand::MaySend(..)
+            | SiteCommand::NamesTransfers(_)
+            | SiteCommand::Receipts(_) => {}
             SiteCommand::Attached(id) => self.change(store, clients, id, LinkState::attached, turn),
             SiteCommand::Failed(id, reason) => {
                 self.log(id, &reason, SiteEvent::LinkFailed, turn);

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Recognises the events that a source sends again after a reconnect. Each origin has [a cache](crate::state::bridge_id_cache)
-//! like that of a bridge.
+//! of [receipts](crate::store::receipts). They hold a message's identity and no name of a transfer, because a backlog or another site may
+//! bring the same message.
 
 use bytes::Bytes;
 use crc32c::crc32c_append;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 use smallvec::SmallVec;
 
-use crate::journal::record::{DuplicateIdRecord, Record};
-use crate::state::bridge_id_cache::CACHES_MAX;
 use crate::store::Store;
-use crate::store::mirrors::{CACHE_PREFIX, cache_of};
+use crate::store::mirrors::cache_of;
 use crate::turn::{Turn, Unit};
 
 /// Whether this message has lately arrived.
@@ -59,16 +58,6 @@ fn remember(
     if caches.contains(&cache, id) {
         return false;
     }
-    if caches.len(&cache) == 0 {
-        let (count, oldest) = caches.least_recent(CACHE_PREFIX);
-        let evicted = oldest.filter(|_| count >= CACHES_MAX).cloned();
-        unit.extend(evicted.map(Record::DuplicateIdsCleared));
-        store.spend(count as u64 / 16);
-    }
-    unit.push(Record::DuplicateId(DuplicateIdRecord {
-        address: cache.into(),
-        id: Bytes::copy_from_slice(id),
-        sequence: store.new_id(turn),
-    }));
+    store.add_receipt(cache.into(), Bytes::copy_from_slice(id), unit, turn);
     true
 }

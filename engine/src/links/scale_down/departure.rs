@@ -514,7 +514,10 @@ impl Departure {
         if of_bridges && !self.target().is_hind {
             return None;
         }
-        let ids = steps::next_ids(store.state(), &mut position, of_bridges)?;
+        let mut ids = steps::next_ids(store.state(), &mut position, of_bridges)?;
+        if clients.naming_peer(self.link.connection).is_none() {
+            steps::remove_incarnations(&mut ids);
+        }
         self.link.begin(store, clients, Step::Remember(ids), turn);
         Some(position)
     }

@@ -36,6 +36,15 @@ impl Drain {
     ) -> Option<Self> {
         // The former consumers of a non-destructive queue have moved its cursor past messages that are still there.
         restart_depaging(store, id);
+        // They move with their names, so the other site's link recognises them at the target.
+        while let Some(doubt) = clients.doubts.take_of(id) {
+            for message in doubt.end(store, id) {
+                if let Some(queue) = store.queue_mut(id) {
+                    queue.hold(message);
+                }
+                store.make_ready(id, message, turn.now);
+            }
+        }
         let left = store.message_count(id);
         let queue = store.queue_mut(id)?;
 

@@ -21,7 +21,7 @@ use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
-use crate::state::bridge_id_cache::is_bridge_cache;
+use crate::state::bridge_id_cache::{is_bridge_cache, plain_cache};
 use crate::state::operation::Operation;
 use crate::store::Store;
 
@@ -192,4 +192,14 @@ pub(super) fn next_ids(
         cache: Arc::clone(cache),
         ids,
     })
+}
+
+/// Turns the receipts of a bridge's named transfers into the ids that Hind 0.4.0 would have stored.
+pub(super) fn remove_incarnations(ids: &mut DuplicateIds) {
+    if let Some(plain) = plain_cache(&ids.cache) {
+        ids.cache = plain.into();
+        ids.ids
+            .iter_mut()
+            .for_each(|it| it.truncate(size_of::<u64>()));
+    }
 }

@@ -92,3 +92,14 @@ pub(crate) fn limit(name: &str, configured: usize) -> usize {
         false => IDS_OF_HIND,
     }
 }
+
+/// The cache for the named transfers of one priority, beside the cache for plain ids.
+pub(crate) fn named_cache(plain: &str, priority: u8) -> String {
+    format!("{plain}+{}", priority.min(9))
+}
+
+/// Undoes [`named_cache`] for a [`Stream::Hind`]; `None` for any other cache.
+pub(crate) fn plain_cache(name: &str) -> Option<&str> {
+    let is_of_hind = is_bridge_cache(name) && !name[owner_prefix(name).len()..].contains('/');
+    Some(name.rsplit_once('+').filter(|_| is_of_hind)?.0)
+}

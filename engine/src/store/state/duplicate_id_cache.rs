@@ -50,12 +50,20 @@ impl DuplicateIdCaches {
 
     /// Whether an id that begins like this was seen on the address.
     pub(crate) fn contains_prefix(&self, address: &str, prefix: &[u8]) -> bool {
+        self.with_prefix(address, prefix).next().is_some()
+    }
+
+    /// The ids of the address that begin like this.
+    pub(crate) fn with_prefix(&self, address: &str, prefix: &[u8]) -> impl Iterator<Item = &Bytes> {
         let from = (Bound::Included(prefix), Bound::Unbounded);
-        let next = self
+        let ids = self
             .by_address
             .get(address)
-            .and_then(|it| it.by_id.range::<[u8], _>(from).next());
-        next.is_some_and(|(id, _)| id.starts_with(prefix))
+            .map(|it| it.by_id.range::<[u8], _>(from));
+        ids.into_iter()
+            .flatten()
+            .map(|(id, _)| id)
+            .take_while(move |id| id.starts_with(prefix))
     }
 
     /// The last id of the address in the order of their bytes.

@@ -3,4 +3,5 @@
 
 mod bridge;
 pub(crate) mod mirror;
+mod repetitions;
 mod scale_down;

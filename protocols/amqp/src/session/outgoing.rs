@@ -36,6 +36,7 @@ impl Session {
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return self.send_control(handle, delivery, cx);
         };
+        let name = identity::take_name(&mut delivery.message, cx);
         let mut annotations = BytesMut::new();
         if let Some(site) = &mut sender.site
             && !site.admit(&mut delivery, sender.is_settled, &mut annotations, cx)
@@ -46,7 +47,7 @@ impl Session {
             stamp::fix_delivery_time(&mut delivery.message);
         }
         if sender.names_messages {
-            identity::write(&delivery, &mut annotations);
+            identity::write(&delivery, name, &mut annotations);
         }
         // The length of a converted message is checked when it has been measured.
         let tunnel = sender

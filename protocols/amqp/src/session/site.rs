@@ -22,7 +22,7 @@ use crate::fault::{Fault, Scope, condition};
 use crate::link::site_outcome;
 use crate::site::outbound::Outbound;
 use crate::site::served::Served;
-use crate::site::{mirror, policy};
+use crate::site::{identity, mirror, policy};
 use federation::Federation;
 pub(super) use opening::Opening;
 
@@ -153,6 +153,16 @@ impl Session {
             }
             SiteOrder::Close(id) if let Some(handle) = handle(id) => self.quiesce(handle, cx),
             SiteOrder::Added(resource) => self.send_event(policy::write_added(&resource), cx),
+            SiteOrder::Receipts(receipts) => {
+                let properties = identity::write_receipts(&receipts);
+                self.send_flow(
+                    &Flow {
+                        properties: Some(properties.map()),
+                        ..Flow::default()
+                    },
+                    cx,
+                );
+            }
             // The link has failed, and that report is on its way.
             SiteOrder::Pause(..) | SiteOrder::Pull(_) | SiteOrder::Close(_) => {}
             SiteOrder::MirrorReply(_) | SiteOrder::MirrorStatus(_) => {}

@@ -4,32 +4,65 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use hind_model::command::Command;
 use hind_model::event::Delivery;
 use hind_model::message::properties::DUPLICATE_ID;
 use hind_model::message::{self, Message};
-use hind_model::site::LinkStamp;
+use hind_model::site::{LinkStamp, SiteCommand, TransferName};
 use hind_model::value::amqp::descriptor::DELIVERY_ANNOTATIONS;
 
 use super::mirror::write_map;
 use super::{capability, stamp};
-use crate::codec::{Attach, BodyHead, Sections, Value};
+use crate::codec::{Attach, BodyHead, Flow, Sections, Value};
 use crate::context::Context;
 use crate::convert::integer;
 
 /// The message's id at the sending site, and its failed deliveries there.
 const ID: &str = "x-opt-hind-id";
 const ATTEMPTS: &str = "x-opt-hind-attempts";
+/// Its [`TransferName`].
+const NAME: &str = "x-opt-hind-name";
+/// The property of a session's flow frame that carries [receipts](hind_model::site::SiteOrder::Receipts).
+const RECEIPTS: &str = "hind-receipts";
 
 /// Whether a Hind has begun the link.
 pub(crate) fn is_desired(attach: &Attach<'_>) -> bool {
     attach.desired_capabilities.0.contains(&capability::HIND)
 }
 
+/// Removes the name that the engine has given a delivery.
+#[inline]
+pub(crate) fn take_name(message: &mut Arc<Message>, cx: &Context<'_>) -> Option<TransferName> {
+    let name = cx
+        .remote_open
+        .names_transfers
+        .then(|| TransferName::of(message))??;
+    let message = Arc::make_mut(message);
+    message.properties = message.properties.without_forwarding_headers();
+    Some(name)
+}
+
+/// The properties of the flow frame for these receipts.
+pub(crate) fn write_receipts(receipts: &[u8]) -> super::Entries {
+    let mut properties = super::Entries::default();
+    properties.symbol(RECEIPTS, Value::Binary(receipts));
+    properties
+}
+
+/// Passes the receipts in a flow frame to the engine.
+pub(crate) fn read_receipts(flow: &Flow<'_>, cx: &mut Context<'_>) {
+    if let Some(Value::Binary(bytes)) = flow.properties.and_then(|it| it.get(RECEIPTS)) {
+        cx.submit(Command::Site(SiteCommand::Receipts(bytes.to_vec().into())));
+    }
+}
+
 /// Appends the delivery annotations of a message.
-pub(crate) fn write(delivery: &Delivery, out: &mut BytesMut) {
+pub(crate) fn write(delivery: &Delivery, name: Option<TransferName>, out: &mut BytesMut) {
     let id = Some((ID, Value::Long(delivery.message.id.0.cast_signed())));
     let attempts = (delivery.attempts > 0).then_some((ATTEMPTS, Value::Uint(delivery.attempts)));
-    write_map(DELIVERY_ANNOTATIONS, &[id, attempts], out);
+    let name = name.map(TransferName::to_bytes);
+    let name = name.as_ref().map(|it| (NAME, Value::Binary(it)));
+    write_map(DELIVERY_ANNOTATIONS, &[id, attempts, name], out);
 }
 
 /// What the receiver of a link from another site knows of the arriving message.
@@ -40,6 +73,7 @@ pub(crate) struct Arriving {
     /// Its id at a Hind; 0 if it has none.
     id: i64,
     attempts: u32,
+    name: Option<TransferName>,
 }
 
 impl Arriving {
@@ -52,6 +86,7 @@ impl Arriving {
             source: source.into(),
             id: 0,
             attempts: 0,
+            name: None,
         })
     }
 
@@ -62,6 +97,10 @@ impl Arriving {
         let annotation = |name| integer(&sections.delivery_annotations?.get(name)?);
         let counted = sections.header.as_ref().and_then(|it| it.delivery_count);
         self.id = annotation(ID).unwrap_or(0);
+        self.name = match sections.delivery_annotations.and_then(|it| it.get(NAME)) {
+            Some(Value::Binary(bytes)) => TransferName::read(bytes),
+            _ => None,
+        };
         self.attempts = annotation(ATTEMPTS)
             .and_then(|it| it.try_into().ok())
             .or(counted)
@@ -96,6 +135,7 @@ impl Arriving {
             source,
             id,
             attempts,
+            name: self.name.filter(|_| cx.remote_open.names_transfers),
         }
         .put(message, cx.out.scratch.bytes());
     }

@@ -62,6 +62,7 @@ pub struct Client {
     liveness: Liveness,
     /// The node id in the greeting of a Hind broker.
     hind_node_id: Option<String>,
+    names_transfers: bool,
     probe: Probe,
     /// The initial topology is incomplete.
     awaits_topology: bool,
@@ -107,6 +108,7 @@ impl Client {
             frame_bytes_max,
             liveness: Liveness::new(timeouts, now),
             hind_node_id: None,
+            names_transfers: false,
             probe: Probe::Idle,
             awaits_topology: true,
             awaits_cluster_login: false,
@@ -119,7 +121,11 @@ impl Client {
         out.head().put_slice(Dialect::Artemis.handshake());
         client.ping(now, out);
         if role != Role::Application {
-            client.write(&greeting::packet(""), channel::CONTROL, out);
+            client.write(
+                &greeting::packet(greeting::TRANSFERS),
+                channel::CONTROL,
+                out,
+            );
         }
         let subscribe = Packet::SubscribeTopology(SubscribeTopology {
             cluster_connection: role == Role::Member,
@@ -167,6 +173,11 @@ impl Client {
     /// in the role [`Role::Application`].
     pub fn hind_node_id(&self) -> Option<&str> {
         self.hind_node_id.as_deref()
+    }
+
+    /// Whether the broker takes [named transfers](hind_model::site::TransferName).
+    pub(crate) const fn names_transfers(&self) -> bool {
+        self.names_transfers
     }
 
     /// Logs in as a cluster member. Answered by [`Incoming::ClusterLogin`].
@@ -280,6 +291,10 @@ impl Client {
             Packet::ClusterTopology(update) => {
                 self.note_topology(&update, now);
                 Some(Incoming::Topology(update))
+            }
+            Packet::AddMetadata(metadata) if metadata.key == greeting::TRANSFERS => {
+                self.names_transfers = true;
+                None
             }
             Packet::AddMetadata(metadata) if self.awaits_topology => {
                 self.hind_node_id = greeting::is_greeting(&metadata).then_some(metadata.data);

@@ -10,6 +10,7 @@ use hind_model::ha::NodeId;
 use hind_model::outgoing::{OutgoingId, Report};
 use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
 use hind_model::random::Random;
+use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
 
 use crate::client::{Client, Incoming};
@@ -54,6 +55,19 @@ pub(super) struct Context<'a> {
 }
 
 impl Context<'_> {
+    /// Has the engine name the messages of this connection, if the other broker takes names.
+    pub fn name_transfers(&mut self) {
+        if let Some(node) = self
+            .client
+            .hind_node_id()
+            .filter(|_| self.client.names_transfers())
+        {
+            self.out
+                .commands
+                .push(Command::Site(SiteCommand::NamesTransfers(node.into())));
+        }
+    }
+
     /// Reports to the node.
     pub fn report(&mut self, report: Report) {
         let command = Command::Outgoing(self.id, Box::new(report));

@@ -180,7 +180,15 @@ impl<'a> Case<'a> {
                 && (self.address.has(DeadLetters)
                     || self.scenario.nodes_of(Site::Remote).len() > 1);
         let is_two_way = self.address.has(QueueFederation) && self.scenario.has(TwoWayFederation);
-        self.is_linked() && self.is_first() && has_rival && !is_two_way
+        // Two nodes that federate each other reserve their unconfirmed messages, but only in memory. Over Core, the upstream of a
+        // cluster's node may federate from another node.
+        let is_one_sided = self.scenario.has(CoreFederation)
+            && self.scenario.features.any(&[Cluster, RemoteCluster]);
+        let is_exposed = match is_two_way {
+            true => is_one_sided || self.has_suffered(&[Failure::Restart], until),
+            false => has_rival,
+        };
+        self.is_linked() && self.is_first() && is_exposed
             || self.may_have_expired(until) && (self.is_linked() || self.is_clustered())
     }
 

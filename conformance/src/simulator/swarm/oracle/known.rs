@@ -142,40 +142,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "two_way_federation_doubles",
-        issue: 89,
-        features: "QueueFederation,TwoWayFederation,Reset",
-        seed: 25,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            it.is_first()
-                && it.address.has(QueueFederation)
-                && it.scenario.has(TwoWayFederation)
-                && it.has_suffered(&[LinkLoss], at)
-        }),
-    },
-    KnownFault {
-        name: "scale_down_repeats_bridged",
-        issue: 89,
-        features: "ScaleDown,CoreBridge,Reset",
-        seed: 6,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| it.is_linked() && it.has_suffered(&[ScaleDown], at)),
-    },
-    KnownFault {
-        name: "link_repeats_message_that_became_large",
-        issue: 89,
-        features: "AddressFederation,Paging,SlowDisk,Kill,Mqtt,Large",
-        seed: 52,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            it.is_linked()
-                && it.sent.message.is_mqtt()
-                && it.sent.message.size as u64 + 300 >= LARGE_FROM
-                && it.has_suffered(&[LinkLoss], at)
-        }),
-    },
-    KnownFault {
         name: "backup_restarts_fill_disk",
         issue: 90,
         features: "Pair,CrashLoop",

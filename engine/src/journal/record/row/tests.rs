@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The stored texts of every table.
 
+use hind_model::id::SettingId;
 use hind_model::random::Random;
 
 use super::Table::*;
 use super::*;
+use crate::journal::record::tests::{decode, encode};
+use crate::journal::record::{ClusterEntry, Record};
 
 /// Rows as the releases have written them.
 const GOLDEN: &[(Table, &str, &str)] = &[
@@ -108,4 +111,24 @@ fn a_mutated_row_is_refused_or_is_written_as_it_was_read() {
         }
     }
     assert!((1_000..9_000).contains(&accepted), "{accepted}");
+}
+
+#[test]
+fn the_rows_of_named_transfers_keep_the_bytes_of_level_5() {
+    for (kind, row, numbers) in [
+        (
+            60,
+            Row::Incarnation {
+                first: 2,
+                random: 3,
+            },
+            &[1_u64, 2, 3][..],
+        ),
+        (61, Row::LinkedQueue(QueueId(2)), &[1, 2]),
+    ] {
+        let record = Record::ClusterEntry(ClusterEntry::new(SettingId(1), 0, row));
+        let golden = Vec::from_iter(numbers.iter().flat_map(|it| it.to_le_bytes()));
+        assert_eq!(encode(&record), golden);
+        assert_eq!(decode(kind, &golden), Some(record));
+    }
 }

@@ -9,7 +9,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{Ticket, UploadId};
 use hind_model::message::Message;
 use hind_model::protocol::{TunnelReader, UploadWindow};
-use hind_model::site::{Link, LinkStamp, Scope, SiteCommand};
+use hind_model::site::{Link, LinkStamp, Scope, SiteCommand, TransferName};
 
 use super::stamp::{Destination, stamp};
 use super::window::{self, Need, Window};
@@ -19,7 +19,7 @@ use crate::codec::packet::consumer::{
     Acknowledge, CloseConsumer, CreateConsumer, ReceiveContinuation, ReceiveLarge,
 };
 use crate::codec::packet::queue::{QueueQuery, QueueQueryResponse};
-use crate::codec::{Packet, Since};
+use crate::codec::{Head, Packet, Since, Value};
 use crate::forwarded::tunnelled::{LargeFromBroker, from_broker};
 use crate::outgoing::link::{Context, JobResult, failed, refusal_text};
 
@@ -34,6 +34,18 @@ pub(super) fn number_of(id: u64) -> u32 {
 /// The failed deliveries of a message, whose count includes the present one.
 fn attempts(delivery_count: i32) -> u32 {
     u32::try_from(delivery_count).unwrap_or(0).saturating_sub(1)
+}
+
+/// The name of an arriving message. Any broker but a Hind that names transfers would pass on a producer's header.
+fn name_of(head: &Head, cx: &Context<'_>) -> Option<TransferName> {
+    match cx
+        .client
+        .names_transfers()
+        .then(|| head.properties().get(TransferName::HEADER))??
+    {
+        Value::Bytes(bytes) => TransferName::read(bytes),
+        _ => None,
+    }
 }
 
 /// The link has ended; if it has failed, for this reason.
@@ -74,6 +86,8 @@ pub(super) struct Consumer {
     stored: Option<i64>,
     /// The failed deliveries of the arriving message at the other broker.
     attempts: u32,
+    /// The name of the arriving message.
+    name: Option<TransferName>,
     /// A message has arrived that will not be stored.
     has_gap: bool,
     large: Option<Box<Large>>,
@@ -116,6 +130,7 @@ impl Consumer {
             last_ticket: 0,
             stored: None,
             attempts: 0,
+            name: None,
             has_gap: false,
             large: None,
             end: None,
@@ -220,6 +235,7 @@ impl Consumer {
                 let address = self.destination.address(head);
                 let (message, _) = from_broker(&receive.message, address, &mut cx.out.scratch);
                 self.attempts = attempts(receive.delivery_count);
+                self.name = name_of(head, cx);
                 self.send(message, None, head.id, cost, upstream, cx);
             }
             (Packet::ReceiveLarge(receive), false) => self.begin_large(&receive, cx),
@@ -257,6 +273,7 @@ impl Consumer {
                 &[]
             },
             attempts: self.attempts,
+            name: self.name,
         };
         link_stamp.put(&mut message, cx.out.scratch.bytes());
         let ticket = self.ticket();
@@ -275,6 +292,7 @@ impl Consumer {
 
     fn begin_large(&mut self, receive: &ReceiveLarge, cx: &mut Context<'_>) {
         self.attempts = attempts(receive.delivery_count);
+        self.name = name_of(&receive.head, cx);
         let address = self.destination.address(&receive.head);
         let mut reader = LargeFromBroker::new(&receive.head, address, &mut cx.out.scratch);
         let ticket = self.ticket();

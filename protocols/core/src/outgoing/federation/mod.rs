@@ -36,6 +36,7 @@ use crate::codec::packet::connection::Exception;
 use crate::codec::packet::session::AddMetadataConfirmed;
 use crate::codec::packet::topology::ClusterTopology;
 use crate::downstream;
+use crate::greeting;
 use consumer::{Consumer, End};
 
 /// The local session, in which the messages are sent.
@@ -160,6 +161,12 @@ impl Federation {
             });
             upstream.request(0, &metadata, cx);
         }
+        if cx.client.names_transfers() {
+            upstream.send(
+                &greeting::session_metadata(greeting::TRANSFERS, self.task.node_id.to_string()),
+                cx,
+            );
+        }
         upstream.send(&Packet::StartSession(()), cx);
     }
 
@@ -201,6 +208,7 @@ impl Federation {
             };
             cx.out.commands.push(Command::Session(SESSION, open));
         }
+        cx.name_transfers();
         let (node_id, is_hind) = (upstream.node.clone(), cx.client.hind_node_id().is_some());
         cx.report(Report::Established { node_id, is_hind });
     }
@@ -259,6 +267,12 @@ impl Federation {
             }
             SiteOrder::Pull(id) => self.with(number(id), cx, |it, _, _| it.window.pull()),
             SiteOrder::Close(id) => self.with(number(id), cx, |it, _, cx| it.close(None, cx)),
+            SiteOrder::Receipts(bytes) => {
+                if let Some(upstream) = &self.upstream {
+                    let data = bytes.iter().copied().map(char::from).collect();
+                    upstream.send(&greeting::session_metadata(greeting::RECEIPTS, data), cx);
+                }
+            }
             SiteOrder::Added(_) | SiteOrder::MirrorReply(_) | SiteOrder::MirrorStatus(_) => {}
         }
         Ok(())

@@ -109,6 +109,9 @@ impl Transfer {
             // stays on the message, and would drop the copies that a consumer sends on.
             (self.forward.duplicate_detection, self.embedding) = (false, None);
         }
+        if self.forward.duplicate_detection {
+            cx.name_transfers();
+        }
         let create = Packet::CreateProducer(CreateProducer {
             id: PRODUCER,
             address: None,

@@ -202,6 +202,7 @@ impl ScaleDown {
             )));
         }
         self.target = Some(Arc::clone(&node_id));
+        cx.name_transfers();
         let (node_id, is_hind) = (Some(node_id), cx.client.hind_node_id().is_some());
         cx.report(Report::Established { node_id, is_hind });
         Ok(())
