@@ -3,16 +3,21 @@
 //!
 //! Each link brings its own copy of a message. So the copy of one link must not also reach the queues that another feeds: those
 //! of wildcard addresses, and those of other nodes.
+//!
+//! An upstream that [takes this node's reach](Federated::takes_reach) sends a cluster one copy, and names the subscriptions that have
+//! another. The times in this module are for Artemis and for releases before 0.5.0, which tell nothing.
 
 use std::sync::Arc;
 
 use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedMap;
-use hind_model::site::LinkId;
+use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::site::{Link, LinkId, PolicyKind, Scope};
 
 #[derive(Debug, Default)]
 pub(crate) struct Federated {
+    /// The connections that [take a reach](Federated::takes_reach), each with its links for single subscriptions.
+    taking_reach: OrderedMap<ConnectionId, OrderedSet<(Arc<str>, LinkId)>>,
     /// By the connection to each site.
     sites: OrderedMap<ConnectionId, OfSite>,
     /// Since when each site collects messages for a queue whose link has been lost, ms since 1970.
@@ -59,6 +64,39 @@ impl Federated {
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.sites.is_empty() && self.collected.is_empty()
+    }
+
+    /// Whether the other site of this connection chooses one node of this cluster for each message.
+    #[inline]
+    pub fn takes_reach(&self, connection: ConnectionId) -> bool {
+        self.taking_reach.contains_key(&connection)
+    }
+
+    pub fn set_takes_reach(&mut self, connection: ConnectionId) {
+        self.taking_reach.entry(connection).or_default();
+    }
+
+    /// Notes that a link exists, or no longer does.
+    pub fn note_link(&mut self, connection: ConnectionId, link: &Link, exists: bool) {
+        if (link.policy.kind, link.policy.scope) == (PolicyKind::Federation, Scope::Address)
+            && let Some(name) = &link.local.queue
+            && let Some(links) = self.taking_reach.get_mut(&connection)
+        {
+            let key = (Arc::clone(name), link.id);
+            if exists {
+                links.insert(key);
+            } else {
+                links.remove(&key);
+            }
+        }
+    }
+
+    /// Whether a connection that takes a reach has a link for the local or remote subscription of this name alone.
+    pub fn has_link_for(&self, connection: ConnectionId, name: &Arc<str>) -> bool {
+        let links = self.taking_reach.get(&connection);
+        links
+            .and_then(|it| it.range((Arc::clone(name), LinkId(0))..).next())
+            .is_some_and(|it| it.0 == *name)
     }
 
     /// Sets the link of a queue.
@@ -113,6 +151,7 @@ impl Federated {
     }
 
     pub fn closed(&mut self, connection: ConnectionId, exists: impl Fn(QueueId) -> bool) {
+        self.taking_reach.remove(&connection);
         let Some(site) = self.sites.remove(&connection) else {
             return;
         };

@@ -11,6 +11,7 @@ use hind_model::message::properties::ROUTE_TO;
 use hind_model::time::Instant;
 
 use super::notification::{Announcement, CHECKS_OWNERS, COMPLETENESS, MOVES_SESSIONS};
+use super::reach::MemberUpstreams;
 use crate::store::mirrors::subscriptions::Completeness;
 
 /// How long MQTT sessions wait for a member whose link is down. A restart or a failover takes less.
@@ -66,6 +67,7 @@ pub(crate) struct Member {
     pub confirmed: usize,
     /// A binding of the current generation was ignored, and that was logged.
     pub has_ignored: bool,
+    pub upstreams: MemberUpstreams,
 }
 
 impl Member {
@@ -99,6 +101,7 @@ impl Member {
             bindings: 0,
             confirmed: 0,
             has_ignored: false,
+            upstreams: MemberUpstreams::default(),
         }
     }
 
@@ -115,6 +118,7 @@ impl Member {
     /// Handles the last message of a list. A Hind repeats that when its [`Completeness`] changes.
     pub fn end_list(&mut self, last: &Properties) {
         self.complete = self.generation;
+        self.upstreams.read(last);
         let stated = last.get(COMPLETENESS).and_then(|it| it.as_integer());
         self.completeness = match Completeness::from_number(stated.unwrap_or(0)) {
             // A restored node does not know of its loss before it has reached its target.

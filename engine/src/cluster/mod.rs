@@ -19,6 +19,7 @@ pub(crate) mod notification;
 mod outage;
 pub(crate) mod outbound;
 pub(crate) mod precedence;
+pub(crate) mod reach;
 pub(crate) mod redistribution;
 pub(crate) mod registry;
 pub(crate) mod retained;
@@ -49,6 +50,7 @@ pub(crate) struct Cluster {
     pub members: OrderedMap<MemberId, Member>,
     pub bindings: RemoteBindings,
     pub feeds: Feeds,
+    pub upstreams: reach::Upstreams,
     pub redistribution: Redistribution,
     pub draining: draining::Draining,
     pub grouping: Grouping,
@@ -84,6 +86,7 @@ impl Cluster {
             members: OrderedMap::new(),
             bindings: RemoteBindings::new(syntax),
             feeds: Feeds::default(),
+            upstreams: reach::Upstreams::default(),
             redistribution: Redistribution::default(),
             draining: draining::Draining::default(),
             grouping: Grouping::default(),

@@ -22,6 +22,7 @@ use super::notification::{
     Lifetime, MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::allows_moves;
+use super::reach::{UPSTREAMS, Upstreams};
 use crate::clients::Clients;
 use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
@@ -170,7 +171,14 @@ impl Cluster {
         let feed = Feed::new(id, &queue.record().filter, queue.is_unroutable());
         self.feeds.retain(|feed| feed.queue != id);
         self.feeds.push(feed);
-        send_mark(store, id, RESET, Completeness::Complete, turn);
+        send_mark(
+            store,
+            id,
+            RESET,
+            Completeness::Complete,
+            &self.upstreams,
+            turn,
+        );
     }
 
     /// Tells the members of a change, behind the queues that have caused it. Other brokers ignore a repeated end of the list.
@@ -181,13 +189,36 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) {
         if std::mem::replace(&mut self.completeness, completeness) != completeness {
-            for feed in self
-                .feeds
-                .iter()
-                .filter(|it| it.position == ListPosition::End)
-            {
-                send_mark(store, feed.queue, RESET_COMPLETE, completeness, turn);
-            }
+            self.repeat_end(store, turn);
+        }
+    }
+
+    /// Tells the members that this node federates addresses from an upstream.
+    pub(crate) fn announce_upstream(
+        &mut self,
+        store: &mut Store,
+        node: &Arc<str>,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.upstreams.add(node) {
+            self.repeat_end(store, turn);
+        }
+    }
+
+    fn repeat_end(&self, store: &mut Store, turn: &mut Turn<'_>) {
+        for feed in self
+            .feeds
+            .iter()
+            .filter(|it| it.position == ListPosition::End)
+        {
+            send_mark(
+                store,
+                feed.queue,
+                RESET_COMPLETE,
+                self.completeness,
+                &self.upstreams,
+                turn,
+            );
         }
     }
 
@@ -234,7 +265,14 @@ impl Cluster {
                     self.send_to_feeds(store, &to, CONSUMER_CREATED, properties, turn);
                 }
             } else if position == ListPosition::End {
-                send_mark(store, queue, RESET_COMPLETE, self.completeness, turn);
+                send_mark(
+                    store,
+                    queue,
+                    RESET_COMPLETE,
+                    self.completeness,
+                    &self.upstreams,
+                    turn,
+                );
                 if !follows_changes {
                     self.feeds.retain(|feed| feed.queue != queue);
                 }
@@ -348,6 +386,7 @@ fn send_mark(
     queue: QueueId,
     mark: &str,
     completeness: Completeness,
+    upstreams: &Upstreams,
     turn: &mut Turn<'_>,
 ) {
     let mut properties = PropertiesBuilder::default();
@@ -356,6 +395,7 @@ fn send_mark(
         properties.push(COMPLETENESS, Value::Byte(completeness as i8));
     }
     if allows_moves(store.settings()) {
+        properties.push(UPSTREAMS, Value::Text(&upstreams.text()));
         properties.push(MOVES_SESSIONS, Value::Boolean(true));
         properties.push(CHECKS_OWNERS, Value::Boolean(true));
     }

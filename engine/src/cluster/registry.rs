@@ -156,7 +156,7 @@ impl RemoteBindings {
     }
 
     /// An address, and the wildcard addresses with remote queues that match it.
-    fn reached<'a>(&'a self, address: &'a Arc<str>) -> impl Iterator<Item = &'a Arc<str>> {
+    pub fn reached<'a>(&'a self, address: &'a Arc<str>) -> impl Iterator<Item = &'a Arc<str>> {
         let mut addresses: SmallVec<[&Arc<str>; 4]> = SmallVec::new();
         addresses.push(address);
         if self.syntax.routing_enabled && !self.wildcards.is_empty() {

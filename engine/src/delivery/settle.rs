@@ -41,6 +41,12 @@ pub(crate) fn try_settle(
     if router.store.settings().audit.message && settle.outcome == Outcome::Accepted {
         audit_acknowledged(router.store, router.clients, from, queue, &messages, turn);
     }
+    if settle.outcome == Outcome::Accepted {
+        router
+            .own
+            .carriers
+            .acknowledged(router.store, router.clients, (from, id), &messages, turn);
+    }
     let confirmed = settle.ticket.is_some();
     settle_messages(
         router,

@@ -171,7 +171,8 @@ impl Engine {
             self.metadata.forget(*session);
         }
 
-        self.sites.closed(client);
+        self.sites.closed(&mut self.cluster, client);
+        self.routing.carriers.closed(client);
         self.clients
             .federated
             .closed(client, |it| self.store.queue(it).is_some());

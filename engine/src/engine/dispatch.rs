@@ -63,7 +63,12 @@ impl Engine {
     /// If one would never be delivered.
     #[doc(hidden)]
     pub fn check_dispatch(&self) {
-        let queues = self.store.queues().by_id();
+        // A link of another site may be waiting for that of another node.
+        let queues = self
+            .store
+            .queues()
+            .by_id()
+            .filter(|it| !self.routing.carriers.is_waiting(it.id()));
         for queue in queues.filter(|it| !self.store.dirty().contains(it.id())) {
             let window = || depage_window(&self.store, queue.id());
             queue.check_dispatched(self.store.settings().limits.unsettled, window);
@@ -111,7 +116,8 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
         read_ahead: has_read_ahead.then(|| depage_window(router.store, id)),
     };
     let before = turn.events.len();
-    let Some(dispatched) = router.store.dispatch(id, limits, turn) else {
+    let carriers = &mut router.own.carriers;
+    let Some(dispatched) = carriers.dispatch(router.store, router.clients, id, limits, turn) else {
         return;
     };
     router.store.spend_each(1 + dispatched.examined);

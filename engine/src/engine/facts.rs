@@ -21,7 +21,10 @@ impl Engine {
             let Some(fact) = self.store.facts_mut().take() else {
                 return;
             };
-            self.sites.note(&fact);
+            self.sites.note(&mut self.cluster, &fact);
+            self.routing
+                .carriers
+                .note(&mut self.store, &fact, turn.now.monotonic);
             router!(self).publish(fact, turn);
         }
     }

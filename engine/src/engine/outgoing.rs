@@ -56,6 +56,12 @@ impl Engine {
             SiteCommand::MirrorReply(reply) => {
                 self.mirrors.replied(&mut self.store, from, &reply, turn)
             }
+            SiteCommand::TakesReach => self.clients.federated.set_takes_reach(from),
+            SiteCommand::Reach(text) => {
+                self.routing
+                    .carriers
+                    .state(&mut self.store, from, &text, turn.now.monotonic);
+            }
             SiteCommand::Downstream(upstream) => {
                 let settings = &self.sites.settings;
                 (self.bridges).accept_downstream(

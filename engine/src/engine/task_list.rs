@@ -102,6 +102,11 @@ pub(super) const TIMERS: &[Timer] = &[
             (engine.cluster).expire_outages(engine.store.settings(), turn.now.monotonic)
         },
     },
+    // Federated messages that wait for another node's link.
+    Timer {
+        deadline: |engine, _| engine.routing.carriers.deadline(),
+        step: |engine, turn| engine.routing.carriers.review(&mut engine.store, turn.now),
+    },
     // `redistribution-delay`
     Timer {
         deadline: |engine, _| engine.cluster.redistribution.deadline(),
@@ -354,7 +359,7 @@ pub(super) const TASKS: &[Task] = &[
     // The links to other sites.
     Task {
         has_work: |engine| engine.sites.is_in_use(),
-        turns: Turns::At(|engine, now| engine.sites.deadline(now)),
+        turns: Turns::At(|engine, now| engine.sites.deadline(&engine.cluster, now)),
         step: |engine, turn| engine.sites.review(&mut router!(engine), turn),
     },
     // The messages that a lost link has left in doubt.

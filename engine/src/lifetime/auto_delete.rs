@@ -8,6 +8,7 @@ use crate::bindings::scan::{ScanPosition, next_binding};
 use crate::bindings::{delete_address, delete_queue};
 use crate::notice::Notice;
 use crate::queue::Queue;
+use crate::queue::collector::is_for_federation;
 use crate::routing::Router;
 use crate::routing::cluster::remote_address::has_remote_queues;
 use crate::state::State;
@@ -36,6 +37,10 @@ impl Router<'_> {
                         let messages = self.store.message_count(id);
                         self.own.auto_deleted.note(queue, messages, turn);
                         delete_queue(self.store, self.clients, None, id, turn);
+                    } else if self.store.queue(id).is_some_and(is_abandoned)
+                        && let Some(queue) = self.store.queue_mut(id)
+                    {
+                        queue.note_unused(wall);
                     }
                 }
                 ScanPosition::AfterAddress(id) => {
@@ -53,6 +58,12 @@ impl Router<'_> {
         }
         Some(position)
     }
+}
+
+/// Whether a federation's queue lacks a consumer although none has left it: the link was cut between the creation of the two, or the
+/// broker has restarted. Any other queue waits for its first consumer, but this one would collect messages for ever.
+fn is_abandoned(queue: &Queue) -> bool {
+    queue.unused_since().is_none() && queue.has_no_consumers() && is_for_federation(queue)
 }
 
 fn queue_is_unused(state: &State, queue: &Queue, wall: u64) -> bool {

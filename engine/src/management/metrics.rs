@@ -12,7 +12,7 @@ use crate::address::registry::Address;
 use crate::fate::{Counter, DeadReason, Fate};
 use crate::incident::{Incident, Incidents};
 use crate::links::bridge::Bridge;
-use crate::links::federation::orphans::is_for_federation;
+use crate::queue::collector::is_for_federation;
 use crate::queue::{Entry, Place, Queue};
 use crate::store::own_address::is_announced;
 

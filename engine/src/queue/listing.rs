@@ -22,6 +22,17 @@ impl Queue {
         self.ready.iter().filter_map(|id| self.entries.get(id))
     }
 
+    /// The ready entry that is delivered next after the one with this priority and id; the first for `None`.
+    pub(crate) fn ready_after(&self, last: Option<(u8, MessageId)>) -> Option<&Entry> {
+        let (priority, id) = last.unwrap_or((9, MessageId(0)));
+        let priority = usize::from(priority.min(9));
+        let lower = (0..priority)
+            .rev()
+            .flat_map(|it| self.ready.after(it, MessageId(0)));
+        self.entries
+            .get(self.ready.after(priority, id).chain(lower).next()?)
+    }
+
     /// The scheduled messages, earliest first.
     pub(crate) fn scheduled_entries(&self) -> impl Iterator<Item = &Entry> {
         self.scheduled

@@ -4,6 +4,7 @@
 mod accessors;
 pub(crate) mod admission;
 pub(crate) mod browse;
+pub(crate) mod collector;
 pub mod consumer;
 mod consumers;
 pub(crate) mod cursor;

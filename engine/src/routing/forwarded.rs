@@ -130,7 +130,7 @@ pub(crate) fn receive(
 fn receive_from_site(
     router: &mut Router<'_>,
     mut sender: Sender<'_>,
-    mut send: Send,
+    send: Send,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
     let caller = SessionKey::new(sender.from, sender.session);
@@ -148,12 +148,11 @@ fn receive_from_site(
     };
     // Far from the end of the range, to which redelivery adds.
     sender.attempts = stamp.attempts.min(u32::MAX / 2);
-    set_headers(&mut send.message, None, false);
     if send.message.durable {
-        return router.send(&sender, send, &mut unit, turn);
+        return router.send_from_site(sender, send, &mut unit, turn);
     }
     // A restart loses the message, so its id needs no journal.
-    router.send(&sender, send, &mut Unit::new(), turn)?;
+    router.send_from_site(sender, send, &mut Unit::new(), turn)?;
     for record in &unit {
         match record {
             Record::DuplicateId(_) => router.store.state_mut().apply(record, turn.storage.live()),
@@ -240,7 +239,7 @@ fn restrict(state: &State, message: &mut Arc<Message>, keeps_id: bool) {
 }
 
 /// Replaces the forwarding headers by these queue ids and, with `keeps_id`, the duplicate id.
-fn set_headers(message: &mut Arc<Message>, named: Option<&[QueueId]>, keeps_id: bool) {
+pub(super) fn set_headers(message: &mut Arc<Message>, named: Option<&[QueueId]>, keeps_id: bool) {
     let mut properties = PropertiesBuilder::with_capacity(message.properties.encoded().len());
     if let Some(named) = named {
         let ids: Vec<u8> = named.iter().flat_map(|id| id.0.to_be_bytes()).collect();
@@ -420,7 +419,11 @@ fn substitute(
 }
 
 /// The address of a message whose queues exist. It is missing if those are wildcard queues.
-fn address_of(router: &mut Router<'_>, message: &Message, turn: &mut Turn<'_>) -> AddressId {
+pub(super) fn address_of(
+    router: &mut Router<'_>,
+    message: &Message,
+    turn: &mut Turn<'_>,
+) -> AddressId {
     let name = split_fqqn(&message.address).0;
     router
         .decide(None, turn, |view| view.bound_address(name))

@@ -4,6 +4,7 @@
 pub(crate) mod address_stamps;
 pub(crate) mod advisory;
 pub(crate) mod bridge_id;
+mod carriers;
 pub(crate) mod classic_schedule;
 pub(crate) mod cluster;
 mod create_queue;
@@ -17,6 +18,7 @@ pub(crate) mod named;
 pub(crate) mod notification;
 mod on_behalf;
 pub(crate) mod origin;
+mod own_links;
 pub(crate) mod place;
 pub(crate) mod plan;
 pub(crate) mod plugin_events;
@@ -72,6 +74,7 @@ pub(crate) struct Router<'a> {
 #[derive(Debug)]
 pub(crate) struct RoutingState {
     pub diverts: Diverts,
+    pub carriers: carriers::Carriers,
     pub fan_outs: FanOuts,
     pub ignored_schedules: classic_schedule::IgnoredSchedules,
     pub advisories: Advisories,
@@ -85,6 +88,7 @@ impl RoutingState {
     pub(crate) fn new(syntax: WildcardSyntax) -> Self {
         Self {
             diverts: Diverts::new(syntax),
+            carriers: carriers::Carriers::default(),
             fan_outs: FanOuts::default(),
             ignored_schedules: classic_schedule::IgnoredSchedules::default(),
             advisories: Advisories::default(),

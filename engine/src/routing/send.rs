@@ -18,7 +18,6 @@ use crate::address::full_policy::Admission;
 use crate::audit_log::messages::audit_sent;
 use crate::queue::naming::with_former_name;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
-use crate::store::chosen::Named;
 use crate::store::commit::Change;
 use crate::turn::{Turn, Unit};
 
@@ -92,7 +91,7 @@ impl Router<'_> {
     fn continue_from_link(&self, sender: &Sender<'_>, plan: &mut Plan, wall: u64) {
         plan.attempts = sender.attempts;
         if sender.custody == Custody::Link {
-            self.leave_to_own_links(sender.from, &mut plan.first, wall);
+            self.leave_to_own_links(sender, plan, wall);
         }
         if let Some(former) = sender.former_name {
             plan.first.message = with_former_name(&plan.first.message, former);
@@ -176,19 +175,5 @@ impl Router<'_> {
             return Ok(None);
         }
         Ok(Some(send))
-    }
-
-    /// Takes the queues from a link's message for a whole address that have a link of their own.
-    fn leave_to_own_links(&self, from: ConnectionId, hop: &mut Hop, wall: u64) {
-        let federated = &self.clients.federated;
-        if hop.arrival.target.queue.is_none() && !federated.is_empty() {
-            let mut fed = Named::from_iter(
-                hop.queues
-                    .iter()
-                    .filter(|it| federated.has_own_link(from, *it, &hop.message, wall)),
-            );
-            fed.sort_unstable();
-            hop.queues.remove(&fed, self.store.queues());
-        }
     }
 }

@@ -41,6 +41,8 @@ pub(crate) struct Sender<'a> {
     pub send_id: Option<SendId>,
     /// The name under which a link of that node may have sent the message.
     pub former_name: Option<&'a FormerName>,
+    /// The value of [`OWN_LINKS`](hind_model::site::OWN_LINKS).
+    pub own_links: &'a [u8],
     /// The results of the filters of a [fan-out](super::fan_out).
     pub matches: Option<&'a Matches>,
     /// For a will: when its client connected, ms since 1970.
@@ -85,6 +87,7 @@ impl Sender<'_> {
             is_moved: false,
             send_id: None,
             former_name: None,
+            own_links: &[],
             matches: None,
             will_made_at: None,
         }

@@ -10,6 +10,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, SessionId};
 use hind_model::security::permissions::Permission;
 
+use super::forwarded::address_of;
 use super::origin::{Custody, Origin};
 use super::plan::{Arrival, Given};
 use super::stamp::has_validated_user;
@@ -46,7 +47,7 @@ impl Router<'_> {
         }
         let target = self.find_or_create(from, session, send, turn)?;
 
-        if target.queue.is_none()
+        if split_fqqn(name).1.is_none()
             && let Some(client) = self.clients.get_mut(from)
         {
             client.last_address = Some((name.clone(), target.address));
@@ -110,6 +111,10 @@ impl Router<'_> {
             && self.clients.role_of(from, session).moves_to_queues()
         {
             return Ok(target);
+        }
+        // The queue must not be created here.
+        if self.subscription_elsewhere(from, &send.message).is_some() {
+            return Ok(Target::address(address_of(self, &send.message, turn)));
         }
         self.decide_for(SessionKey::new(from, session), turn, |view| {
             view.locate(name, routing, is_mqtt)

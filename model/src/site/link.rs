@@ -19,6 +19,13 @@ pub const BROKER_CONNECTION: &str = "broker-connection";
 
 /// In the name of a queue that collects messages for a [transient](Link::is_transient) one, this precedes the name of that.
 pub const TRANSIENT: &str = ".filterId.transient.";
+/// The name under which Hinds negotiate and send a [`SiteOrder::Reach`].
+pub const REACH: &str = "hind-federation-reach";
+/// The longest text of a [`SiteOrder::Reach`], in bytes.
+pub const REACH_MAX: usize = 8 * 1024;
+/// The forwarding header of a federated message that names the subscriptions which get it by a link of their own: the CRC-32C of each
+/// queue's name, big-endian and ascending. It is never stored.
+pub const OWN_LINKS: &str = "_AMQ_ROUTE_TO_OWN_LINKS";
 
 /// Identifies a link for as long as the engine wants it, also across its retries.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -86,6 +93,8 @@ pub enum SiteOrder {
     MirrorStatus(Bytes),
     /// Passes a question about unconfirmed transfers, or its answer, to the other site. It fits into the smallest AMQP frame.
     Receipts(Bytes),
+    /// Tells the other site to which cluster members this node passes on the messages of federated addresses.
+    Reach(Arc<str>),
 }
 
 /// What the machine reports to the engine.
@@ -124,4 +133,8 @@ pub enum SiteCommand {
     NamesTransfers(Arc<str>),
     /// What the other site has passed on by [`SiteOrder::Receipts`].
     Receipts(Bytes),
+    /// The other site understands a [`SiteOrder::Reach`]. This precedes the connection's policies.
+    TakesReach,
+    /// The other site's [`SiteOrder::Reach`].
+    Reach(Arc<str>),
 }

@@ -17,7 +17,8 @@ mod tuning;
 
 pub use connection::{BrokerConnection, Federation, Mirror, SiteSettings, SiteTask, Wire};
 pub use link::{
-    BROKER_CONNECTION, FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder, TRANSIENT,
+    BROKER_CONNECTION, FEDERATION_NAME, Link, LinkId, OWN_LINKS, REACH, REACH_MAX, Resource,
+    SiteCommand, SiteOrder, TRANSIENT,
 };
 pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
 pub use stamp::LinkStamp;

@@ -225,6 +225,7 @@ impl Session {
         // its other links.
         let Some(remote) = flow.handle.filter(|it| !self.detached.contains(it)) else {
             identity::read_receipts(flow, cx);
+            self.read_reach(flow, cx);
             if flow.echo {
                 self.send_flow(&Flow::default(), cx);
             }

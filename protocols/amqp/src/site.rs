@@ -9,6 +9,7 @@ pub(crate) mod inbound;
 pub(crate) mod mirror;
 pub(crate) mod names;
 pub(crate) mod outbound;
+pub(crate) mod own_links;
 pub(crate) mod policy;
 pub(crate) mod served;
 pub(crate) mod stamp;

@@ -10,14 +10,14 @@ use hind_model::protocol::{Outbound, Reattachment};
 use hind_model::security::login::LoginExpiry;
 use hind_model::security::rights::PeerRole;
 use hind_model::security::user::Identity;
-use hind_model::site::FEDERATION_NAME;
+use hind_model::site::{FEDERATION_NAME, REACH, SiteCommand};
 
 use crate::channel::{Channel, is_confirmable};
 use crate::codec::packet::connection::PacketsConfirmed;
-use crate::codec::packet::session::{AddMetadataConfirmed, CreateSession};
-use crate::codec::{Dialect, Packet, SimpleString, hornetq};
+use crate::codec::packet::session::{AddMetadata, AddMetadataConfirmed, CreateSession};
+use crate::codec::{Dialect, Packet, SimpleString, channel, hornetq};
 use crate::consumer::Consumer;
-use crate::context::{Context, number};
+use crate::context::{Context, number, send_packet};
 use crate::greeting;
 use crate::producer::LastAddress;
 use crate::response::Expected;
@@ -201,6 +201,9 @@ impl Session {
             Packet::AddMetadata(metadata) => {
                 self.metadata(metadata.key, metadata.data, false, true, cx);
             }
+            Packet::AddMetadataConfirmed(it) if it.key == REACH && !it.requires_confirmation => {
+                take_reach(it, cx)
+            }
             Packet::AddMetadataConfirmed(AddMetadataConfirmed {
                 key,
                 data,
@@ -312,5 +315,19 @@ impl Session {
     fn send_confirmation(&mut self, command_id: i32, cx: &mut Context<'_>) {
         let confirmed = Packet::PacketsConfirmed(PacketsConfirmed { command_id });
         cx.send(&mut self.channel, &confirmed);
+    }
+}
+
+/// Passes on the reach of a federating Hind. An empty one asks whether this broker takes it; earlier releases do not answer.
+fn take_reach(AddMetadataConfirmed { key, data, .. }: AddMetadataConfirmed, cx: &mut Context<'_>) {
+    if data.is_empty() {
+        send_packet(
+            &Packet::AddMetadata(AddMetadata { key, data }),
+            channel::CONTROL,
+            cx.version,
+            cx.out,
+        );
+    } else {
+        cx.submit(Command::Site(SiteCommand::Reach(data.into())));
     }
 }

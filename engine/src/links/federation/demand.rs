@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, QueueId};
 use hind_model::security::rights::PeerRole;
 use hind_model::site::{Direction, Policy, PolicyKind, Resource, Scope};
 
 use crate::address::divert::Diverts;
 use crate::clients::Clients;
+use crate::cluster::Cluster;
 use crate::cluster::outbound::{is_announced, selector_of};
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
@@ -51,6 +52,8 @@ pub(super) struct Demand<'a> {
     pub store: &'a Store,
     pub clients: &'a Clients,
     pub diverts: &'a Diverts,
+    /// Set if the other site sends each message to only one node of the cluster.
+    pub cluster: Option<&'a Cluster>,
     pub connection: ConnectionId,
     /// The other site's node id.
     pub node: Option<&'a str>,
@@ -70,13 +73,18 @@ impl Demand<'_> {
             }
             (Subject::Queue(id), scope) if let Some(queue) = self.store.queue(id) => {
                 match (scope, follows_demand) {
-                    _ if self.serves_this_site(queue) => {}
+                    _ if self.serves_this_site(queue.name()) => {}
                     (Scope::Address, true) => return self.of_subscription(queue, wanted),
                     (Scope::Address, false) => {}
                     _ if !self.selects(queue.address_name(), Some(queue.name())) => {}
                     (Scope::Queue, true) => return self.of_consumers(queue, wanted),
                     (Scope::Queue, false) => wanted.push(self.of_queue(queue, "".into(), 0)),
                 }
+            }
+            (Subject::Queue(id), Scope::Address)
+                if follows_demand && policy.kind.is_federation() =>
+            {
+                wanted.extend(self.of_remote(id))
             }
             _ => {}
         }
@@ -93,8 +101,7 @@ impl Demand<'_> {
     }
 
     /// Whether the queue collects an address's messages for the other site. As demand, it would keep both directions open.
-    fn serves_this_site(&self, queue: &Queue) -> bool {
-        let name = &**queue.name();
+    fn serves_this_site(&self, name: &str) -> bool {
         let own_bridge = name.strip_prefix("amqp-bridge-");
         let own_bridge = own_bridge.and_then(|it| it.strip_prefix(&*self.policy.group));
         own_bridge.is_some_and(|it| it.starts_with("-policy-"))
@@ -103,9 +110,13 @@ impl Demand<'_> {
 
     fn of_address(&self, name: &Arc<str>) -> Option<Wanted> {
         let address = self.store.addresses().named(name)?;
-        let is_selected = address.has(RoutingType::Multicast) && self.selects(name, None);
+        self.of_topic(name)
+            .filter(|_| address.has(RoutingType::Multicast))
+    }
+
+    fn of_topic(&self, name: &Arc<str>) -> Option<Wanted> {
         let policy = self.policy;
-        is_selected.then(|| Wanted {
+        self.selects(name, None).then(|| Wanted {
             policy: self.index,
             local: Resource {
                 address: Arc::clone(name),
@@ -117,28 +128,59 @@ impl Demand<'_> {
         })
     }
 
+    /// The subscription of a member that federates from the same upstream is demand too. So a link outlasts the move of a subscription,
+    /// and each node can take over from another.
+    fn of_remote(&self, id: QueueId) -> Option<Wanted> {
+        let binding = self.cluster?.bindings.get(id)?;
+        let (member, queue) = (self.cluster?.member_of(binding)?, &binding.announced);
+        if queue.routing != Some(RoutingType::Multicast)
+            || !member.pulls_from(self.cluster?, self.store.settings(), self.node?)
+            || self.serves_this_site(&queue.routing_name)
+        {
+            return None;
+        }
+        self.for_queue(
+            self.of_topic(&queue.address)?,
+            &queue.routing_name,
+            &queue.filter,
+        )
+    }
+
+    /// Makes the link of an address that of one subscription, if that needs its own.
+    fn for_queue(&self, mut link: Wanted, name: &Arc<str>, filter: &Arc<str>) -> Option<Wanted> {
+        let policy = self.policy;
+        // The messages of such a link must not reach the queues that have a link of their own.
+        let has_filter = policy.kind.is_federation() && !policy.tuning.ignores_queue_filters;
+        if has_filter {
+            link.selector = Arc::clone(filter);
+        }
+        // Core federation keeps the addresses of the messages for a wildcard subscription.
+        let is_wildcard = policy.kind != PolicyKind::CoreFederation
+            && self
+                .store
+                .settings()
+                .wildcard
+                .is_wildcard(&link.local.address);
+        if has_filter || is_wildcard {
+            // Each path through a mesh of sites would have a link.
+            let hops = pullers(name).count() as u32;
+            if policy.max_hops.is_some_and(|max| hops >= max.max(2)) {
+                return None;
+            }
+            link.local.queue = Some(Arc::clone(name));
+        }
+        Some(link)
+    }
+
     /// A queue is demand on its address, and on the addresses that are diverted to it.
     fn of_subscription(&self, queue: &Queue, wanted: &mut Vec<Wanted>) -> usize {
         let (policy, address) = (self.policy, queue.address_name());
         if queue.routing() == RoutingType::Multicast
-            && let Some(mut link) = self.of_address(address)
+            && let Some(link) = self.of_address(address)
         {
-            // The messages of such a link must not reach the queues that have a link of their own.
-            let has_filter = policy.kind.is_federation() && !policy.tuning.ignores_queue_filters;
-            if has_filter {
-                link.selector = Arc::clone(&queue.record().filter);
-            }
-            // Core federation keeps the addresses of the messages for a wildcard subscription.
-            let is_wildcard = policy.kind != PolicyKind::CoreFederation
-                && self.store.settings().wildcard.is_wildcard(address);
-            if has_filter || is_wildcard {
-                // Each path through a mesh of sites would have a link.
-                let hops = pullers(queue.name()).count() as u32;
-                if policy.max_hops.is_some_and(|max| hops >= max.max(2)) {
-                    return 1;
-                }
-                link.local.queue = Some(Arc::clone(queue.name()));
-            }
+            let Some(link) = self.for_queue(link, queue.name(), &queue.record().filter) else {
+                return 1;
+            };
             wanted.push(link);
         }
         let mut examined = 1;

@@ -7,12 +7,14 @@
 
 mod demand;
 mod link;
-pub(crate) mod orphans;
+mod orphans;
 mod peer;
+mod statement;
 mod view;
 
 use std::sync::Arc;
 
+use hind_model::address::routing_type::RoutingType;
 use hind_model::id::ConnectionId;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::security::permissions::Permission;
@@ -21,6 +23,7 @@ use hind_model::time::{Instant, Now};
 
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
+use crate::cluster::Cluster;
 use crate::keys::SessionKey;
 use crate::routing::Router;
 use crate::store::Store;
@@ -78,9 +81,10 @@ impl Sites {
     }
 
     /// A connection is gone, and its links with it.
-    pub(crate) fn closed(&mut self, id: ConnectionId) {
+    pub(crate) fn closed(&mut self, cluster: &mut Cluster, id: ConnectionId) {
         if self.peers.remove(&id).is_some() && self.peers.is_empty() {
             self.changed.clear();
+            cluster.upstreams.changed = None;
         }
     }
 
@@ -101,7 +105,11 @@ impl Sites {
     }
 
     /// Notes a change that may start or end a link.
-    pub(crate) fn note(&mut self, fact: &Fact) {
+    pub(crate) fn note(&mut self, cluster: &mut Cluster, fact: &Fact) {
+        if matches!(fact, Fact::QueueCreated { queue, .. } if queue.is_durable && queue.record.routing == RoutingType::Multicast)
+        {
+            cluster.note_subscription();
+        }
         if self.is_in_use() {
             self.changed.extend(fact.subject());
         }
@@ -128,11 +136,17 @@ impl Sites {
     }
 
     /// When [`Sites::review`] has work.
-    pub(crate) fn deadline(&self, now: Now) -> Option<Instant> {
+    pub(crate) fn deadline(&self, cluster: &Cluster, now: Now) -> Option<Instant> {
         if !self.is_in_use() {
             return None;
         }
-        match self.changed.is_empty() {
+        match self.changed.is_empty()
+            && cluster
+                .upstreams
+                .changed
+                .as_ref()
+                .is_none_or(OrderedSet::is_empty)
+        {
             true => self
                 .peers
                 .values()
@@ -145,20 +159,31 @@ impl Sites {
 
     /// Starts and ends links as the demand has changed, and runs their timers.
     pub(crate) fn review(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        for peer in self.peers.values_mut() {
+            peer.state_reach(router, turn);
+        }
         let diverts = &router.own.diverts;
         if std::mem::replace(&mut self.diverts, diverts.generation) != diverts.generation {
             self.peers.values_mut().for_each(Peer::rescan);
         }
         while !router.store.is_exhausted()
-            && let Some(subject) = self.changed.pop_first()
+            && let Some(subject) = self.changed.pop_first().or_else(|| {
+                router
+                    .cluster
+                    .upstreams
+                    .changed
+                    .as_mut()?
+                    .pop_first()
+                    .map(Subject::Queue)
+            })
         {
             for peer in self.peers.values_mut() {
-                peer.review(router.store, router.clients, diverts, subject, turn);
+                peer.review(router, subject, turn);
             }
         }
         for peer in self.peers.values_mut() {
-            peer.expire(router.store, router.clients, diverts, turn);
-            peer.scan(router.store, router.clients, diverts, turn);
+            peer.expire(router, turn);
+            peer.scan(router, turn);
         }
         self.orphans.review(router.store, router.clients, turn);
     }

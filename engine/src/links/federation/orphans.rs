@@ -15,20 +15,12 @@ use crate::bindings::delete_queue;
 use crate::clients::Clients;
 use crate::notice::Notice;
 use crate::notice::site::SiteEvent;
-use crate::queue::Queue;
+use crate::queue::collector::is_for_federation;
 use crate::store::Store;
 use crate::turn::Turn;
 
 /// How long a site has to attach its links.
 const GRACE: Duration = Duration::from_secs(5);
-
-/// Whether the queue collects the messages of a federated address for another site, by Hind's or any Artemis's name for it.
-pub(crate) fn is_for_federation(queue: &Queue) -> bool {
-    let name = queue.name();
-    name.starts_with("federation.") && name.contains(".node.")
-        || name.starts_with("federation-") && name.contains("-address-receiver-")
-        || name.starts_with("federated.") && name.ends_with(".multicast")
-}
 
 /// The sites whose queues are to be looked at, oldest first.
 #[derive(Debug, Default)]

@@ -14,11 +14,13 @@ use hind_model::time::{Instant, Now};
 
 use super::demand::{ConsumerDemand, Demand, Wanted};
 use super::link::{LinkState, Next, Stage};
-use crate::address::divert::Diverts;
+use super::statement::Statement;
 use crate::clients::Clients;
 use crate::clients::federated::Feed;
+use crate::cluster::notification::Announcement;
 use crate::notice::Notice;
 use crate::notice::site::SiteEvent;
+use crate::routing::Router;
 use crate::store::Store;
 use crate::store::facts::Subject;
 use crate::turn::Turn;
@@ -32,7 +34,7 @@ const LINKS_MAX: usize = 10_000;
 /// *Invariants*: the `demand` of a link is the number of its occurrences in `wanted_by`; `timers` has the `due` of each link.
 #[derive(Debug)]
 pub(crate) struct Peer {
-    connection: ConnectionId,
+    pub(super) connection: ConnectionId,
     /// The other site's node id.
     pub node: Option<Arc<str>>,
     /// This broker has made the connection, so the policies are its own.
@@ -48,6 +50,9 @@ pub(crate) struct Peer {
     missing: OrderedSet<Resource>,
     /// The last subject that the policies were applied to, while others are still to come.
     scanned: Option<Subject>,
+    /// The same for the queues of other nodes.
+    pub(super) scanned_remote: Option<QueueId>,
+    pub(super) statement: Option<Statement>,
     count: u64,
     is_limit_logged: bool,
 }
@@ -66,6 +71,8 @@ impl Peer {
             timers: OrderedSet::new(),
             missing: OrderedSet::new(),
             scanned: None,
+            scanned_remote: None,
+            statement: None,
             count: 0,
             is_limit_logged: false,
         }
@@ -85,23 +92,23 @@ impl Peer {
     }
 
     pub(super) fn deadline(&self, now: Now) -> Option<Instant> {
-        match self.scanned {
+        match self.scanned.or(self.scanned_remote.map(Subject::Queue)) {
             Some(_) => Some(now.monotonic),
             None => self.timers.first().map(|(at, _)| *at),
         }
     }
 
-    pub(super) fn scan(
-        &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
-        diverts: &Diverts,
-        turn: &mut Turn<'_>,
-    ) {
-        while let Some(last) = self.scanned.filter(|_| !store.is_exhausted()) {
-            self.scanned = last.next(store.state());
+    pub(super) fn scan(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        while let Some(last) = self.scanned.filter(|_| !router.store.is_exhausted()) {
+            self.scanned = last.next(router.store.state());
             if let Some(next) = self.scanned {
-                self.review(store, clients, diverts, next, turn);
+                self.review(router, next, turn);
+            }
+        }
+        while let Some(last) = self.scanned_remote.filter(|_| !router.store.is_exhausted()) {
+            self.scanned_remote = router.cluster.bindings.next_after(last).map(|it| it.id);
+            if let Some(next) = self.scanned_remote {
+                self.review(router, Subject::Queue(next), turn);
             }
         }
     }
@@ -109,28 +116,30 @@ impl Peer {
     /// Makes the links of one address or queue those that the policies want now.
     pub(super) fn review(
         &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
-        diverts: &Diverts,
+        router: &mut Router<'_>,
         subject: Subject,
         turn: &mut Turn<'_>,
     ) {
-        self.announce(store, clients, subject, turn);
+        self.announce(router.store, router.clients, subject, turn);
+        self.note_namesakes(router, subject);
         let (mut wanted, mut examined) = (Vec::new(), 1);
         for index in 0..self.policies.len() {
-            examined += self
-                .demand(store, clients, diverts, index)
-                .collect(subject, &mut wanted);
+            examined += self.demand(router, index).collect(subject, &mut wanted);
         }
+        let remote = match subject {
+            Subject::Queue(id) => router.cluster.bindings.get(id).map(|it| &it.announced),
+            Subject::Address(_) => None,
+        };
+        let (store, clients) = (&mut *router.store, &mut *router.clients);
         store.spend(examined as u64);
         let wanted = OrderedSet::from_iter(wanted);
         let now = turn.now.monotonic;
         let mut ids = Vec::new();
         for wanted in wanted.iter() {
-            ids.extend(self.link_for(store, clients, wanted, turn));
+            ids.extend(self.link_for(store, clients, wanted, remote, turn));
         }
         if let Subject::Queue(queue) = subject {
-            self.note_subscription(store, clients, queue, &ids);
+            self.note_subscription(store, clients, queue, remote, &ids);
         }
         for id in &ids {
             self.change(store, clients, *id, |it| it.demanded(now), turn);
@@ -171,17 +180,12 @@ impl Peer {
         siblings.map(|(_, id)| *id).filter(is_idle).collect()
     }
 
-    fn demand<'a>(
-        &'a self,
-        store: &'a Store,
-        clients: &'a Clients,
-        diverts: &'a Diverts,
-        index: usize,
-    ) -> Demand<'a> {
+    fn demand<'a>(&'a self, router: &'a Router<'_>, index: usize) -> Demand<'a> {
         Demand {
-            store,
-            clients,
-            diverts,
+            store: router.store,
+            clients: router.clients,
+            diverts: &router.own.diverts,
+            cluster: self.statement.is_some().then_some(&*router.cluster),
             connection: self.connection,
             node: self.node.as_deref(),
             index,
@@ -190,15 +194,19 @@ impl Peer {
     }
 
     /// Tells routing which of these links brings the messages of a subscription's address. A Core federation needs no such care:
-    /// the nodes of a cluster share its links, and the copies of a message have one id.
+    /// each of its links feeds all subscriptions.
     fn note_subscription(
         &self,
         store: &Store,
         clients: &mut Clients,
         queue: QueueId,
+        remote: Option<&Announcement>,
         ids: &[LinkId],
     ) {
-        let address = store.queue(queue).map(|it| it.address_name());
+        let address = store
+            .queue(queue)
+            .map(|it| it.address_name())
+            .or(remote.map(|it| &it.address));
         let mut links = ids
             .iter()
             .filter_map(|id| Some(&self.links.get(id)?.1.link));
@@ -230,6 +238,7 @@ impl Peer {
         store: &mut Store,
         clients: &mut Clients,
         wanted: &Wanted,
+        remote: Option<&Announcement>,
         turn: &mut Turn<'_>,
     ) -> Option<LinkId> {
         if let Some(id) = self.ids.get(wanted) {
@@ -258,13 +267,14 @@ impl Peer {
             routing: wanted.routing,
             selector: Arc::clone(&wanted.selector),
             priority: wanted.priority,
-            is_transient: wanted
-                .local
-                .queue
-                .as_ref()
-                .and_then(|it| store.queues().named(it))
-                .is_some_and(|it| !it.is_durable()),
+            is_transient: wanted.local.queue.as_ref().is_some_and(|name| {
+                match store.queues().named(name) {
+                    Some(queue) => !queue.is_durable(),
+                    None => remote.is_some_and(Announcement::is_volatile),
+                }
+            }),
         };
+        clients.federated.note_link(self.connection, &link, true);
         self.ids.insert(wanted.clone(), id);
         self.links
             .insert(id, (wanted.clone(), LinkState::new(link)));
@@ -298,28 +308,26 @@ impl Peer {
         }
     }
 
-    pub(super) fn expire(
-        &mut self,
-        store: &mut Store,
-        clients: &mut Clients,
-        diverts: &Diverts,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(super) fn expire(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         while let Some(&(at, id)) = self.timers.first()
             && at <= now
-            && !store.is_exhausted()
+            && !router.store.is_exhausted()
         {
-            let demand = |(link, _): &(Wanted, _)| {
-                self.demand(store, clients, diverts, link.policy)
-                    .consumer_demand(link)
-            };
+            let demand =
+                |(link, _): &(Wanted, _)| self.demand(router, link.policy).consumer_demand(link);
             let (demand, examined) = self
                 .links
                 .get(&id)
                 .map_or((ConsumerDemand::Empty, 0), demand);
-            store.spend(BINDING + examined as u64);
-            self.change(store, clients, id, |it| it.expire(demand, now), turn);
+            router.store.spend(BINDING + examined as u64);
+            self.change(
+                router.store,
+                router.clients,
+                id,
+                |it| it.expire(demand, now),
+                turn,
+            );
         }
     }
 
@@ -372,8 +380,8 @@ impl Peer {
                 }
             }
             SiteCommand::Added(resource) => self.retry(store, clients, &resource, turn),
-            // The engine passes it to the bridges.
-            SiteCommand::Downstream(_) => {}
+            // The engine passes them to the bridges and to routing.
+            SiteCommand::Downstream(_) | SiteCommand::TakesReach | SiteCommand::Reach(_) => {}
         }
     }
 
@@ -434,6 +442,9 @@ impl Peer {
             turn.now.wall,
         );
         if let Next::Forget = next {
+            clients
+                .federated
+                .note_link(self.connection, &state.link, false);
             self.ids.remove(wanted);
             self.links.remove(&id);
             return;
@@ -446,7 +457,7 @@ impl Peer {
         }
     }
 
-    fn order(
+    pub(super) fn order(
         &self,
         store: &mut Store,
         clients: &mut Clients,

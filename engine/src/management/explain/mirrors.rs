@@ -12,7 +12,7 @@ use crate::address::registry::Address;
 use crate::clients::replies::Reason;
 use crate::journal::record::Standing;
 use crate::journal::record::sites::PeerSite;
-use crate::links::federation::orphans::is_for_federation;
+use crate::queue::collector::is_for_federation;
 use crate::store::mirrors::{Source, origin_hash};
 
 /// A target that is connected counts as stalled after this many ms without a confirmation.

@@ -10,9 +10,9 @@ use super::report::Report;
 use super::wording::excerpt;
 use super::{Scene, Subject};
 use crate::cluster::outbound::is_announced;
-use crate::links::federation::orphans::is_for_federation;
 use crate::management::broker_connection::Site;
 use crate::queue::Queue;
+use crate::queue::collector::is_for_federation;
 use crate::store::mirrors::Source;
 
 /// The most connections, policies of one connection, and patterns of one policy that are named.

@@ -8,6 +8,7 @@ use hind_model::message::properties::{
     FEDERATED_FROM, MOVED, REDISTRIBUTED_COUNT, ROUTED_ANYCAST, SCHEDULED_DELIVERY, SEND_ID,
 };
 use hind_model::message::{Message, Value};
+use hind_model::ordered::OrderedSet;
 use smallvec::SmallVec;
 
 use super::members::ensure_queue;
@@ -93,26 +94,20 @@ impl Forwards {
             .for_each(|it| it.1.send_id = Some(Box::new(id)));
     }
 
-    /// Returns whether the queue had been selected.
-    pub fn remove(&mut self, binding: &RemoteBinding) -> bool {
-        let (id, was_selected) = (binding.announced.id.to_be_bytes(), self.contains(binding));
-        for (_, it) in self
-            .members
-            .iter_mut()
-            .filter(|it| was_selected && it.0 == binding.member)
-        {
-            it.ids = it
+    /// Removes those of these subscriptions that it has.
+    pub fn remove<'a>(&mut self, bindings: impl Iterator<Item = &'a RemoteBinding>) {
+        let gone =
+            OrderedSet::from_iter(bindings.map(|it| (it.member, it.announced.id.to_be_bytes())));
+        self.members.retain(|(member, remote)| {
+            let kept = remote
                 .ids
                 .as_chunks()
                 .0
                 .iter()
-                .filter(|it| **it != id)
-                .flatten()
-                .copied()
-                .collect();
-        }
-        self.members.retain(|it| !it.1.ids.is_empty());
-        was_selected
+                .filter(|it| !gone.contains(&(*member, **it)));
+            remote.ids = kept.flatten().copied().collect();
+            !remote.ids.is_empty()
+        });
     }
 
     pub fn add(&mut self, binding: &RemoteBinding) {
@@ -147,8 +142,19 @@ pub(crate) fn route_forwards(
     let site = from
         .filter(|_| origin == Origin::Federation)
         .and_then(|it| router.clients.federated.header(it, message, turn.now.wall));
+    let is_carrier =
+        site.is_some() && from.is_some_and(|it| router.clients.federated.takes_reach(it));
     for (member, mut ids) in forwards.members {
-        ids.site.clone_from(&site);
+        // The header lets a member discard the message, in favour of a copy that this upstream will not send.
+        let is_only_copy = is_carrier
+            && router
+                .cluster
+                .members
+                .get(&member)
+                .is_some_and(|it| it.shares_federated(router.cluster, router.store.settings()));
+        if !is_only_copy {
+            ids.site.clone_from(&site);
+        }
         let Some(copy) = route_copy(router, message, member, &ids, scheduled, turn) else {
             continue;
         };

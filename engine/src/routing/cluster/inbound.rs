@@ -175,6 +175,7 @@ fn add_binding(
         generation: of.generation,
     }));
     router.cluster.store_binding(router.store, id, false, turn);
+    router.cluster.upstreams.note_binding(id);
     router.cluster.note_namesake(router.store, id);
     pass_on_path_change(router, &name, former, turn);
     router
@@ -232,6 +233,7 @@ fn update_binding(router: &mut Router<'_>, id: QueueId, new: Announcement, turn:
     let has_moved = former.address != binding.announced.address;
     router.cluster.bindings.insert(binding);
     router.cluster.store_binding(router.store, id, false, turn);
+    router.cluster.upstreams.note_binding(id);
     if has_moved {
         // Artemis takes only the filter from an update.
         pass_on(router, id, BINDING_REMOVED, None, turn);
@@ -259,6 +261,7 @@ fn remove_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
         member.confirmed -= usize::from(binding.generation == member.generation);
     }
     router.cluster.store_binding(router.store, id, false, turn);
+    router.cluster.upstreams.note_binding(id);
     pass_on_path_change(router, &binding.announced.cluster_name, former, turn);
     binding_vanished(router, &binding.announced, turn);
     let name = &binding.announced.cluster_name;

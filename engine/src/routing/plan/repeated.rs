@@ -52,7 +52,8 @@ impl Planner<'_> {
                     .routing
                     .is_some_and(|it| (it == RoutingType::Anycast) == is_anycast)
             }) {
-                hop.is_repeated |= hop.nodes.remove(binding);
+                hop.is_repeated |= hop.nodes.contains(binding);
+                hop.nodes.remove(std::iter::once(binding));
             }
         }
     }

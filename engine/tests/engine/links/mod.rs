@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bridges, mirrors and scale-down.
+//! Bridges, federation, mirrors and scale-down.
 
 mod bridge;
+mod federation;
 pub(crate) mod mirror;
 mod repetitions;
 mod scale_down;

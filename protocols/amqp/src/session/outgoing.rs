@@ -14,7 +14,7 @@ use crate::fault::{Fault, Scope, condition};
 use crate::link::sender::Sender;
 use crate::link::site_outcome;
 use crate::outbox::{Queued, Sent, TransferFields};
-use crate::site::{identity, stamp};
+use crate::site::{identity, own_links, stamp};
 use crate::ticket::Request;
 use crate::{body, delivery, transaction};
 
@@ -47,7 +47,8 @@ impl Session {
             stamp::fix_delivery_time(&mut delivery.message);
         }
         if sender.names_messages {
-            identity::write(&delivery, name, &mut annotations);
+            let marks = own_links::take(&mut delivery.message, cx.remote_open.frame_size_max);
+            identity::write(&delivery, name, marks.as_deref(), &mut annotations);
         }
         // The length of a converted message is checked when it has been measured.
         let tunnel = sender

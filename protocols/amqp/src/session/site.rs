@@ -152,6 +152,7 @@ impl Session {
                 }
             }
             SiteOrder::Close(id) if let Some(handle) = handle(id) => self.quiesce(handle, cx),
+            SiteOrder::Reach(reach) => self.send_reach(&reach, cx),
             SiteOrder::Added(resource) => self.send_event(policy::write_added(&resource), cx),
             SiteOrder::Receipts(receipts) => {
                 let properties = identity::write_receipts(&receipts);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use hind_model::message::Message;
+use hind_model::site::REACH;
 
 use super::names::bare_attach;
 use super::{Entries, capability};
@@ -26,6 +27,11 @@ const CREDIT: u32 = 10;
 const MESSAGE_MAX: usize = 256 * 1024;
 /// The most events that wait for credit. Further ones are dropped: the other site is not reading them.
 const PENDING_MAX: usize = 10_000;
+
+/// Whether the other end of a control link takes a [`REACH`].
+pub(crate) fn takes_reach(attach: &Attach<'_>) -> bool {
+    attach.properties.is_some_and(|it| it.get(REACH).is_some())
+}
 
 /// What the link carries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -99,6 +105,9 @@ impl Purpose {
         }
         let mut properties = Entries::default();
         properties.symbol(VERSION, Value::Int(2));
+        if takes_reach(attach) {
+            properties.symbol(REACH, Value::Int(1));
+        }
         let answer = Attach {
             snd_settle_mode: attach.snd_settle_mode.filter(|mode| *mode <= 2),
             source,

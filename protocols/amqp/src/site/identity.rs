@@ -12,7 +12,7 @@ use hind_model::site::{LinkStamp, SiteCommand, TransferName};
 use hind_model::value::amqp::descriptor::DELIVERY_ANNOTATIONS;
 
 use super::mirror::write_map;
-use super::{capability, stamp};
+use super::{capability, own_links, stamp};
 use crate::codec::{Attach, BodyHead, Flow, Sections, Value};
 use crate::context::Context;
 use crate::convert::integer;
@@ -57,12 +57,19 @@ pub(crate) fn read_receipts(flow: &Flow<'_>, cx: &mut Context<'_>) {
 }
 
 /// Appends the delivery annotations of a message.
-pub(crate) fn write(delivery: &Delivery, name: Option<TransferName>, out: &mut BytesMut) {
+pub(crate) fn write(
+    delivery: &Delivery,
+    name: Option<TransferName>,
+    marks: Option<&[u8]>,
+    out: &mut BytesMut,
+) {
     let id = Some((ID, Value::Long(delivery.message.id.0.cast_signed())));
     let attempts = (delivery.attempts > 0).then_some((ATTEMPTS, Value::Uint(delivery.attempts)));
     let name = name.map(TransferName::to_bytes);
     let name = name.as_ref().map(|it| (NAME, Value::Binary(it)));
-    write_map(DELIVERY_ANNOTATIONS, &[id, attempts, name], out);
+
+    let marks = marks.map(|it| (own_links::ANNOTATION, Value::Binary(it)));
+    write_map(DELIVERY_ANNOTATIONS, &[id, attempts, name, marks], out);
 }
 
 /// What the receiver of a link from another site knows of the arriving message.
@@ -74,6 +81,7 @@ pub(crate) struct Arriving {
     id: i64,
     attempts: u32,
     name: Option<TransferName>,
+    marks: own_links::Marks,
 }
 
 impl Arriving {
@@ -87,6 +95,7 @@ impl Arriving {
             id: 0,
             attempts: 0,
             name: None,
+            marks: own_links::Marks::default(),
         })
     }
 
@@ -94,6 +103,7 @@ impl Arriving {
     pub fn begin(&mut self, payload: &[u8]) {
         let head = BodyHead::find(payload).map_or(payload, |it| &payload[..it.section]);
         let sections = Sections::read(head).unwrap_or_default();
+        self.marks.read(&sections);
         let annotation = |name| integer(&sections.delivery_annotations?.get(name)?);
         let counted = sections.header.as_ref().and_then(|it| it.delivery_count);
         self.id = annotation(ID).unwrap_or(0);
@@ -111,6 +121,7 @@ impl Arriving {
     /// counts together with the hops, because a message may cross the same link again after it has gone back.
     pub fn stamp(&self, message: &mut Arc<Message>, is_counted: bool, cx: &mut Context<'_>) {
         let message = Arc::make_mut(message);
+        self.marks.put(message);
         let (own, mut of_producer) = (self.id.to_be_bytes(), Vec::new());
         match message.carries(DUPLICATE_ID).filter(|_| self.id == 0) {
             None | Some(message::Value::Null) => {}

@@ -13,6 +13,7 @@ use bytes::{BufMut, BytesMut};
 use hind_model::outgoing::Timeouts;
 use hind_model::protocol::Segments;
 use hind_model::security::user::Credentials;
+use hind_model::site::REACH;
 use hind_model::time::Instant;
 
 use crate::codec::connect::{self, Plain};
@@ -75,6 +76,8 @@ pub struct Client {
     sessions: Vec<Session>,
     /// The consumer of the last [`Incoming::ConsumerClosed`], if the broker has named one.
     closed_consumer: Option<i64>,
+    /// The broker has answered that it takes the reach of a federation.
+    pub(crate) takes_reach: bool,
     /// The length of the input after the last call. Longer input means that the broker has sent something.
     unread: usize,
 }
@@ -116,6 +119,7 @@ impl Client {
             limits_frames: false,
             sessions: Vec::new(),
             closed_consumer: None,
+            takes_reach: false,
             unread: 0,
         };
         out.head().put_slice(Dialect::Artemis.handshake());
@@ -298,6 +302,10 @@ impl Client {
             }
             Packet::AddMetadata(metadata) if self.awaits_topology => {
                 self.hind_node_id = greeting::is_greeting(&metadata).then_some(metadata.data);
+                None
+            }
+            Packet::AddMetadata(metadata) if metadata.key == REACH => {
+                self.takes_reach = true;
                 None
             }
             Packet::DisconnectConsumerKill(_) => Some(Incoming::ConsumerClosed),

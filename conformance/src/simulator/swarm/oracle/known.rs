@@ -98,50 +98,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         }),
     },
     KnownFault {
-        name: "old_timestamp_doubles_federated",
-        issue: 89,
-        features: "AddressFederation,Wildcard,ClientClocks",
-        seed: 0,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind.is_far()
-                && (it.address.has(Wildcard) || it.scenario.has(RemoteCluster))
-                && (it.sent.message.timestamp < clock::wall(it.sent.at)
-                    || it.oracle.incidents.clock_offsets(0, at) != (0..=0))
-        }),
-    },
-    KnownFault {
-        name: "federated_cluster_restart_duplicates",
-        issue: 89,
-        features: "AddressFederation,RemoteCluster,Stop",
-        seed: 0,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind.is_far()
-                && it.scenario.has(RemoteCluster)
-                && it
-                    .incidents(at)
-                    .any(|failure| failure.is(&[Restart]) && it.scenario.is_remote(failure.node))
-        }),
-    },
-    KnownFault {
-        name: "federation_links_overlap",
-        issue: 89,
-        features: "AddressFederation,Wildcard,Kill",
-        seed: 0,
-        checks: &["duplicates"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind.is_far()
-                && (it.address.has(Wildcard) || it.scenario.has(RemoteCluster))
-                && (it.scenario.has(CoreFederation)
-                    || it
-                        .oracle
-                        .incidents
-                        .during(0, at)
-                        .any(|lost| lost.is(&[LinkLoss]) && it.scenario.is_remote(lost.node)))
-        }),
-    },
-    KnownFault {
         name: "backup_restarts_fill_disk",
         issue: 90,
         features: "Pair,CrashLoop",

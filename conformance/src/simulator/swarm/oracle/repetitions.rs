@@ -22,6 +22,9 @@ impl Case<'_> {
         if self.may_be_on_two_nodes(again) {
             return Some("excuse.repeated.sent_to_two_nodes");
         }
+        if self.may_have_lost_carrier(again) {
+            return Some("excuse.repeated.upstream_forgot_carrier");
+        }
         let ways = self.ways(again);
         self.incidents(again)
             .find_map(|incident| match incident.event {
@@ -102,6 +105,28 @@ impl Case<'_> {
                         .iter()
                         .any(|it| (first..=again).contains(&it.at))
                     && is_ahead(it)
+            })
+    }
+
+    /// An upstream that restarts forgets which node it has sent a federated message, and gives it to the first one that is there. That
+    /// is another node only if a node has failed too, or had lost its link before.
+    fn may_have_lost_carrier(self, again: u64) -> bool {
+        let is_remote = |it: &Incident| self.scenario.is_remote(it.node);
+        let mut restarts = self
+            .incidents(again)
+            .filter(|it| it.is(&[Failure::Restart]) && !is_remote(it));
+        self.place.kind.is_far()
+            && self.scenario.has(RemoteCluster)
+            && restarts.any(|restart| {
+                let mut others = self
+                    .oracle
+                    .incidents
+                    .during(restart.settled, again)
+                    .filter(|it| is_remote(it));
+                others.any(|it| {
+                    it.is(&[Failure::Restart])
+                        || it.is(&[Failure::LinkLoss]) && it.from < restart.from
+                })
             })
     }
 

@@ -4,25 +4,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hind_model::command::Command;
 use hind_model::event::Delivery;
 use hind_model::id::{DeliveryId, MessageId};
 use hind_model::message::Message;
 use hind_model::outgoing::Report;
 use hind_model::security::rights::PeerRole;
-use hind_model::site::{FEDERATION_NAME, PolicyKind, SiteCommand};
+use hind_model::site::{FEDERATION_NAME, PolicyKind, REACH, SiteCommand};
 
 use super::opening::What;
 use super::{Link, Opening, Session};
-use crate::codec::{Attach, DeliveryState, Outcome, Transfer, Value};
+use crate::codec::{Attach, DeliveryState, Flow, Outcome, Transfer, Value};
 use crate::context::Context;
 use crate::convert::integer;
 use crate::disposition::send_outcome;
 use crate::fault::{Fault, Scope, condition};
 use crate::link::attach::{self, read};
 use crate::outbox::TransferFields;
-use crate::site::control::{CONTROL_ADDRESS, Control, Purpose, VERSION};
+use crate::site::control::{CONTROL_ADDRESS, Control, Purpose, VERSION, takes_reach};
+use crate::site::mirror::reply;
 use crate::site::served::Served;
 use crate::site::{Entries, policy};
 
@@ -46,6 +47,8 @@ pub(super) struct Federation {
     /// The event links that this broker has begun, and the other site has not answered.
     awaited: Vec<u32>,
     policies: usize,
+    /// The parts so far of the other site's next reach.
+    reach: BytesMut,
 }
 
 impl Federation {
@@ -58,6 +61,7 @@ impl Federation {
             events: None,
             awaited: Vec::new(),
             policies: 0,
+            reach: BytesMut::new(),
         }
     }
 
@@ -106,6 +110,7 @@ impl Session {
             Entries::of_texts(&federation.properties),
         );
         properties.symbol(VERSION, Value::Int(2));
+        properties.symbol(REACH, Value::Int(1));
         properties.symbol(CONFIGURATION, Value::Map(configuration.map()));
         properties.symbol(NAME, Value::String(&federation.name));
 
@@ -232,6 +237,9 @@ impl Session {
         attach: &Attach<'_>,
         cx: &mut Context<'_>,
     ) {
+        if purpose == Purpose::Policies && takes_reach(attach) {
+            cx.submit(Command::Site(SiteCommand::TakesReach));
+        }
         let control = Control::new(purpose, attach);
         if !control.is_sender {
             self.send_flow(&control.state(handle), cx);
@@ -390,6 +398,29 @@ impl Session {
         }
         self.send_flow(&state, cx);
         Ok(())
+    }
+
+    /// Sends this node's reach in flow frames of the session. Those need no credit, so no later link overtakes them.
+    pub(super) fn send_reach(&self, reach: &str, cx: &mut Context<'_>) {
+        for properties in reply::parts(reach.as_bytes(), REACH, cx.remote_open.frame_size_max) {
+            self.send_flow(
+                &Flow {
+                    properties: properties.filled(),
+                    ..Flow::default()
+                },
+                cx,
+            );
+        }
+    }
+
+    /// Passes on the other site's reach, if this flow frame of the session completes one.
+    pub(in crate::session) fn read_reach(&mut self, flow: &Flow<'_>, cx: &mut Context<'_>) {
+        if let Some(federation) = self.federation()
+            && let Some((REACH, reach)) = reply::collect(flow, &mut federation.reach)
+            && let Ok(reach) = str::from_utf8(&reach)
+        {
+            cx.submit(Command::Site(SiteCommand::Reach(reach.into())));
+        }
     }
 
     pub(super) fn send_event(&mut self, message: Arc<Message>, cx: &mut Context<'_>) {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What the ends of a mirror exchange beside its events: the target's replies to a comparison, and the status of both sites. Each is
-//! in the properties of flow frames [AMQP 2.7.4], in as many parts as the frame size requires.
+//! in the properties of flow frames [AMQP 2.7.4], in as many parts as the frame size requires. A federation's [`REACH`] travels alike.
 
 use bytes::{Bytes, BytesMut};
 use hind_model::command::Command;
+use hind_model::site::REACH;
 use hind_model::site::SiteCommand;
 
 use super::{Incoming, Outgoing};
@@ -39,15 +40,15 @@ pub(crate) fn parts(
 }
 
 /// Appends the part that a flow frame may have to `received`. Returns all parts, with the name of the last, when that has come.
-fn collect(flow: &Flow<'_>, received: &mut BytesMut) -> Option<(&'static str, Bytes)> {
+pub(crate) fn collect(flow: &Flow<'_>, received: &mut BytesMut) -> Option<(&'static str, Bytes)> {
     let properties = flow.properties?;
     let (name, part) =
-        [PART, REPLY, STATUS]
-            .into_iter()
-            .find_map(|name| match properties.get(name)? {
+        [PART, REPLY, STATUS, REACH].into_iter().find_map(|name| {
+            match properties.get(name)? {
                 Value::Binary(part) => Some((name, part)),
                 _ => None,
-            })?;
+            }
+        })?;
     received.extend_from_slice(&part[..part.len().min(REPLY_MAX - received.len())]);
     (name != PART).then(|| (name, std::mem::take(received).freeze()))
 }

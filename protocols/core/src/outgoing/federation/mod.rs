@@ -23,7 +23,9 @@ use hind_model::id::{SessionId, Ticket};
 use hind_model::outgoing::{Dial, Order, Report};
 use hind_model::protocol::Close;
 use hind_model::security::user::Identity;
-use hind_model::site::{CoreStream, FEDERATION_NAME, LinkId, SiteCommand, SiteOrder, SiteTask};
+use hind_model::site::{
+    CoreStream, FEDERATION_NAME, LinkId, REACH, Scope, SiteCommand, SiteOrder, SiteTask,
+};
 use hind_model::time::Now;
 
 use super::forward::Identification;
@@ -86,6 +88,15 @@ impl Upstream {
         (cx.client).request(self.session, packet, cx.now.monotonic, &mut cx.out.bytes);
     }
 
+    fn send_reach(&self, reach: &str, cx: &mut Context<'_>) {
+        let metadata = AddMetadataConfirmed {
+            key: REACH.to_owned(),
+            data: reach.to_owned(),
+            requires_confirmation: false,
+        };
+        self.send(&Packet::AddMetadataConfirmed(metadata), cx);
+    }
+
     fn send(&self, packet: &Packet, cx: &mut Context<'_>) {
         (cx.client).send_packet(self.session, packet, &mut cx.out.bytes);
     }
@@ -146,6 +157,11 @@ impl Federation {
             node: stated.or_else(|| self.identification.node_id()),
             requests: VecDeque::new(),
         });
+        let mut policies = self.task.connection.policies.iter();
+        if cx.client.hind_node_id().is_some() && policies.any(|it| it.scope == Scope::Address) {
+            // An answer precedes the replies to the requests below.
+            upstream.send_reach("", cx);
+        }
         let role = match self.stream.downstream {
             None => "federation-upstream-name",
             Some(_) => "federation-downstream-name",
@@ -207,6 +223,9 @@ impl Federation {
                 client_id,
             };
             cx.out.commands.push(Command::Session(SESSION, open));
+            if cx.client.takes_reach {
+                cx.out.commands.push(Command::Site(SiteCommand::TakesReach));
+            }
         }
         cx.name_transfers();
         let (node_id, is_hind) = (upstream.node.clone(), cx.client.hind_node_id().is_some());
@@ -271,6 +290,11 @@ impl Federation {
                 if let Some(upstream) = &self.upstream {
                     let data = bytes.iter().copied().map(char::from).collect();
                     upstream.send(&greeting::session_metadata(greeting::RECEIPTS, data), cx);
+                }
+            }
+            SiteOrder::Reach(reach) => {
+                if let Some(upstream) = &self.upstream {
+                    upstream.send_reach(&reach, cx);
                 }
             }
             SiteOrder::Added(_) | SiteOrder::MirrorReply(_) | SiteOrder::MirrorStatus(_) => {}

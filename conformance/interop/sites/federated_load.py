@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A publisher at one site, MQTT subscribers at the nodes of another, and the ledger of what each subscription has got."""
+
+import itertools
+import math
+import threading
+import time
+from collections import defaultdict
+from functools import partial
+from pathlib import Path
+
+from ha.ledger import Ledger
+from ha.link import Broken, Route
+from ha.load import produce
+from ha.mqtt_link import MqttLink
+from ha.records import Records
+from support.broker import Broker, wait_until
+
+TOPIC = "news.tea"
+SECONDS = 120
+# The time from a delivery until the broker has stored its acknowledgement.
+SETTLE_SECONDS = 2
+# Several publishers keep several messages in flight at each kill.
+PUBLISHERS = 4
+
+
+class SubscriptionLedger(Ledger):
+    """Its `got` records name a subscription and a connection."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__([path])
+        self.deliveries: dict[tuple[str, int], list[tuple[float, str]]] = defaultdict(list)
+        self.cuts: dict[str, float] = {}  # connection → when it ended
+
+    def enter(self, kind: str, stream: str, number: str, *rest: str) -> None:
+        super().enter(kind, stream, number, *rest)
+        if kind == "got":
+            self.deliveries[stream, int(number)].append((float(rest[0]), rest[1]))
+
+    def missing(self, subscription: str, since: float, until: float) -> list[int]:
+        return [number for number, it in self.acked[TOPIC].items() if since <= it.sent_at < until and (subscription, number) not in self.got]
+
+    def doubled(self) -> dict[tuple[str, int], list[tuple[float, str]]]:
+        """The messages that came again although their client had not been cut off."""
+        return {key: all_of for key, all_of in self.deliveries.items()
+                if any(first == second or self.cuts.get(first, math.inf) > at + SETTLE_SECONDS
+                       for (at, first), (_, second) in itertools.pairwise(all_of))}
+
+
+class Load:
+    def __init__(self, folder: Path, resubscribes: bool = False) -> None:
+        self.resubscribes = resubscribes
+        self.records, self.ledger = Records(str(folder / "records")), SubscriptionLedger(folder / "records")
+        self.ended, self.threads = threading.Event(), list[threading.Thread]()
+        self.places: dict[str, Broker] = {}  # client → the node that it is to use
+        self.subscriptions: set[str] = set()
+        self.subscribed: set[str] = set()
+        self.since = math.inf
+
+    def start(self, work: partial[None]) -> None:
+        self.threads.append(threading.Thread(target=work, daemon=True))
+        self.threads[-1].start()
+
+    def publish(self, site: Broker, rate: float) -> None:
+        """A subscription takes effect at the other site a little later, so the ledger begins when each has had a message."""
+        wait_until(lambda: self.subscribed == set(self.places), SECONDS, "all subscriptions")
+        for first in range(PUBLISHERS):
+            route = Route(partial(MqttLink, port=site.port("mqtt")), [site.host], self.ended)
+            self.start(partial(produce, route, TOPIC, self.records, rate / PUBLISHERS, first, PUBLISHERS))
+        self.await_flow()
+        self.since = time.monotonic()
+
+    def subscribe(self, client: str, subscription: str, topic: str, node: Broker, is_durable: bool = True) -> None:
+        self.places[client] = node
+        self.subscriptions.add(subscription)
+        self.start(partial(self.consume, client, subscription, topic, is_durable))
+
+    def consume(self, client: str, subscription: str, topic: str, is_durable: bool) -> None:
+        """Without `resubscribes` a durable client subscribes only once, so a session that the cluster has lost stays lost."""
+        def record(connection: str, _host: str, body: str) -> None:
+            self.records.got(subscription, int(body.split(" ")[1]), connection)
+
+        connections = (f"{client}/{it}" for it in itertools.count())
+        while not self.ended.wait(0.1):
+            node, connection, link = self.places[client], next(connections), None
+            try:
+                link = MqttLink(node.host, client, is_durable, partial(record, connection), node.port("mqtt"))
+                if self.resubscribes or not is_durable or client not in self.subscribed:
+                    link.subscribe(topic)
+                    self.subscribed.add(client)
+                while self.places[client] is node and not self.ended.is_set():
+                    link.wait_for_end(0.1)
+            except Broken:
+                pass
+            self.ledger.cuts[connection] = time.monotonic()
+            if link:
+                link.close()
+
+    def await_flow(self, *subscriptions: str) -> None:
+        """Waits until these subscriptions, or all, have got several messages that were sent from now on."""
+        now = time.monotonic()
+
+        def flows() -> bool:
+            new = [number for number, it in self.ledger.read().acked[TOPIC].items() if it.sent_at >= now]
+            return all(sum((name, it) in self.ledger.got for it in new) >= 20 for name in subscriptions or self.subscriptions)
+
+        wait_until(flows, SECONDS, f"new messages for {subscriptions or 'all subscriptions'}", pause=0.2)
+
+    def await_all(self) -> None:
+        """Waits until each subscription has every message that has been confirmed so far."""
+        now = time.monotonic()
+
+        def lost() -> dict[str, list[int]]:
+            return {name: numbers for name in self.subscriptions if (numbers := self.ledger.read().missing(name, self.since, now))}
+
+        try:
+            wait_until(lambda: not lost(), SECONDS, pause=0.2)
+        except AssertionError:
+            raise AssertionError(f"lost: {({name: (len(it), it[:10]) for name, it in lost().items()})}") from None
+
+    def end(self) -> None:
+        self.ended.set()
+        for thread in self.threads:
+            thread.join(SECONDS)
+        self.records.file.close()
