@@ -252,6 +252,7 @@ impl Engine {
             }
         }
         rename_duplicates(&mut self.store, turn);
+        self.cluster.restore_shared(&mut self.store, turn);
         self.mirrors.restore(&mut self.store, turn);
         if is_empty {
             note_empty_start(&mut self.store, &self.sites.settings, turn);

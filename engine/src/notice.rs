@@ -68,6 +68,12 @@ pub enum Notice {
         /// The reason.
         why: String,
     },
+    /// The publications that are kept while the pair may be split have reached their limit.
+    #[doc(hidden)]
+    KeptPublicationsFull {
+        /// Their number.
+        messages: u64,
+    },
     /// A message used up its delivery attempts and is dropped; logged once per address.
     DroppedAfterAttempts {
         /// The queue it was on.

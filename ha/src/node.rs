@@ -229,6 +229,9 @@ impl Node {
         self.engine.begin_turn(self.work_budget);
         if let Some(replication) = &self.replication {
             self.engine.set_pair_level(replication.pair().level());
+            let identity = self.identity.as_ref();
+            self.engine
+                .set_may_be_split(identity.is_some_and(|it| replication.pair().may_be_split(it)));
         }
     }
 

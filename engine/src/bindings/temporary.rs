@@ -29,6 +29,8 @@ pub(crate) fn delete_temporary(
         }
         of.temporary.remove(&id);
         match store.queue_mut(id) {
+            // It drains to the members on other nodes.
+            Some(queue) if queue.owner().is_none() => {}
             Some(queue) if queue.is_temporary() && !queue.has_no_consumers() => {
                 queue.outlive_owner()
             }

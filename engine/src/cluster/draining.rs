@@ -12,9 +12,11 @@ use hind_model::time::{Instant, Now};
 
 use super::Cluster;
 use super::destination::Destination;
+use super::member::{GRACE, Member};
 use super::precedence::{STAND_IN, may_pass, retired};
 use crate::journal::Level;
 use crate::journal::record::{DrainedRecord, Record};
+use crate::queue::Queue;
 use crate::state::State;
 use crate::store::Store;
 use crate::store::facts::Fact;
@@ -22,6 +24,8 @@ use crate::turn::Turn;
 
 /// How often a draining queue is checked. It lasts at least this long, for the messages that other nodes have forwarded to it.
 const CHECK_PERIOD: Duration = Duration::from_secs(2);
+/// How long a subscription without a known member stays while a pair may be split. The peer may never return.
+const SPLIT_WAIT: Duration = Duration::from_secs(600);
 
 /// The draining queues. Their precedence is below that of their namesakes, so they get no new messages, and two of them never
 /// pass a message back and forth.
@@ -77,13 +81,66 @@ impl Cluster {
     /// Begins to drain a queue whose subscription has no local member left. Returns false if no other node can take its messages.
     pub(crate) fn begin_drain(&mut self, store: &mut Store, id: QueueId, now: Now) -> bool {
         let precedence = retired(now.wall);
-        let is_continued = self.is_continued_elsewhere(store.state(), id, precedence);
+        let is_continued = self.is_continued_elsewhere(store.state(), id, precedence)
+            || self.may_have_unknown_member(store, id, now);
         if is_continued {
+            store
+                .queue_mut(id)
+                .into_iter()
+                .for_each(Queue::outlive_owner);
             self.draining
                 .schedule(id, precedence, now.monotonic.after(CHECK_PERIOD));
             store.note(Fact::QueueChanged(id));
         }
         is_continued
+    }
+
+    /// Drains a queue that a restart or a merge has brought without its members. The first check waits for the other nodes.
+    pub(crate) fn drain_recovered(&mut self, id: QueueId, now: Now) {
+        self.draining
+            .schedule(id, retired(now.wall), now.monotonic.after(GRACE));
+        self.redistribution.changed.insert(id);
+    }
+
+    /// Whether a shared subscription must stay for a member that this broker cannot see: on a node that has not sent its list, or on
+    /// the other broker of a split pair.
+    fn may_have_unknown_member(&self, store: &Store, id: QueueId, now: Now) -> bool {
+        // A draining queue's precedence is the time at which it began.
+        let drained_ms = self
+            .draining
+            .precedence(id)
+            .map(|it| it.abs_diff(retired(now.wall)));
+        let is_recent = drained_ms.is_none_or(|it| Duration::from_millis(it) < SPLIT_WAIT);
+        let may_be_split =
+            self.split.is_possible() || self.members.values().any(|it| it.may_be_split);
+        let stays = is_recent && may_be_split
+            || store.message_count(id) > 0 && self.members.values().any(Member::is_awaited);
+        stays
+            && store
+                .queue(id)
+                .is_some_and(|it| it.is_stored() && it.is_shared_subscription())
+    }
+
+    /// Whether a queue must drain during a scale-down, which does not hand non-durable subscriptions over.
+    pub(crate) fn drains_before_leaving(&self, state: &State, id: QueueId) -> bool {
+        self.redistribution.is_suspended
+            && self.draining.precedence(id).is_some()
+            && state.queues().get(id).is_some_and(Queue::is_temporary)
+    }
+
+    /// The messages of such queues that another node can take. Resumes their redistribution.
+    pub(crate) fn drain_before_leaving(&mut self, state: &State) -> u64 {
+        let mut left = 0;
+        for (&id, drain) in &self.draining.queues {
+            if self.drains_before_leaving(state, id)
+                && state.message_count(id) > 0
+                && self.is_continued_elsewhere(state, id, drain.precedence)
+            {
+                left += state.message_count(id);
+                self.redistribution.changed.insert(id);
+            }
+        }
+        left
     }
 
     /// Makes a draining queue an ordinary one again, because its subscription has a new local member.
@@ -129,13 +186,15 @@ impl Cluster {
                 self.cancel_drain(store, id, turn);
             } else if drain.precedence == STAND_IN && !is_continued {
                 self.draining.wait(id, STAND_IN);
-            } else if state.message_count(id) > 0 && is_continued {
+            } else if state.message_count(id) > 0 && is_continued
+                || self.may_have_unknown_member(store, id, turn.now)
+            {
                 self.draining
                     .schedule(id, drain.precedence, now.after(CHECK_PERIOD));
                 self.note_local_change(id, false);
             } else {
                 self.draining.remove(id);
-                if is_continued {
+                if is_continued || self.members.values().any(Member::is_awaited) {
                     remember_drained(store, id, turn);
                 }
                 return Some(id);
@@ -189,7 +248,7 @@ impl Cluster {
 }
 
 /// Stores which subscription a queue belongs to, for the messages that arrive after its deletion.
-fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
+pub(crate) fn remember_drained(store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
     let id = SettingId(store.new_id(turn));
     let Some(drained) = store.queue(queue) else {
         return;

@@ -4,13 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::address::routing_type::RoutingType;
 use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
 use hind_model::message::Properties;
 use hind_model::message::properties::ROUTE_TO;
 use hind_model::time::Instant;
 
-use super::notification::{Announcement, CHECKS_OWNERS, COMPLETENESS, MOVES_SESSIONS};
+use super::notification::{
+    Announcement, CHECKS_OWNERS, COMPLETENESS, MAY_BE_SPLIT, MOVES_SESSIONS,
+};
 use super::reach::MemberUpstreams;
 use crate::store::mirrors::subscriptions::Completeness;
 
@@ -51,6 +54,8 @@ pub(crate) struct Member {
     pub checks_owners: bool,
     /// Whether it has the subscriptions of its mirror's target.
     pub completeness: Completeness,
+    /// Whether its pair [may be split](super::split), as of its last list.
+    pub may_be_split: bool,
     /// Whether it runs Hind, as of its last connection.
     pub is_hind: bool,
     /// Whether its list has begun on the current link. Earlier notifications are covered by the list.
@@ -93,6 +98,7 @@ impl Member {
             moves_sessions: true,
             checks_owners: false,
             completeness: Completeness::Complete,
+            may_be_split: false,
             is_hind: false,
             is_listening: false,
             generation: 0,
@@ -119,6 +125,7 @@ impl Member {
     pub fn end_list(&mut self, last: &Properties) {
         self.complete = self.generation;
         self.upstreams.read(last);
+        self.may_be_split = last.get(MAY_BE_SPLIT).is_some();
         let stated = last.get(COMPLETENESS).and_then(|it| it.as_integer());
         self.completeness = match Completeness::from_number(stated.unwrap_or(0)) {
             // A restored node does not know of its loss before it has reached its target.
@@ -131,8 +138,19 @@ impl Member {
     pub fn has_dropped(&self, announced: &Announcement, generation: u64) -> bool {
         // The queues behind it outlast its restart.
         let is_gone = announced.distance == 0 || self.is_overdue;
-        generation < self.complete
-            || is_gone && announced.is_volatile() && Some(generation) <= self.stopped
+        // Right after this node's start, a member that runs is not in the topology either.
+        let is_unheard = generation == 0 && announced.is_shared && self.is_awaited();
+        let may_be_at_peer = self.may_be_split
+            && announced.routing == Some(RoutingType::Multicast)
+            && (announced.is_shared || !announced.is_volatile());
+        generation < self.complete && !may_be_at_peer
+            || is_gone && !is_unheard && announced.is_volatile() && Some(generation) <= self.stopped
+    }
+
+    /// Whether its list is missing, and it has neither stopped nor been unreachable for `connection-ttl`.
+    pub fn is_awaited(&self) -> bool {
+        let has_stopped = self.generation > 0 && self.stopped == Some(self.generation);
+        !self.is_listed() && (self.is_connected || self.down_since.is_some() && !has_stopped)
     }
 
     /// Whether its link is up, and has brought the complete list of its bindings.

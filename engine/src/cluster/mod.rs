@@ -7,7 +7,7 @@
 pub(crate) mod binding;
 pub(crate) mod client_ids;
 pub(crate) mod destination;
-mod draining;
+pub(crate) mod draining;
 mod dropping;
 pub(crate) mod feed;
 pub(crate) mod grouping;
@@ -23,6 +23,8 @@ pub(crate) mod reach;
 pub(crate) mod redistribution;
 pub(crate) mod registry;
 pub(crate) mod retained;
+pub(crate) mod shared;
+pub(crate) mod split;
 mod stand_in;
 mod stored;
 
@@ -54,6 +56,7 @@ pub(crate) struct Cluster {
     pub redistribution: Redistribution,
     pub draining: draining::Draining,
     pub grouping: Grouping,
+    pub split: split::Split,
     pub mqtt: SharedMqtt,
     /// Messages for members that are no store-and-forward traffic, each with the member's node id. The bridges send them.
     pub outbox: Vec<(Arc<str>, Arc<Message>)>,
@@ -90,6 +93,7 @@ impl Cluster {
             redistribution: Redistribution::default(),
             draining: draining::Draining::default(),
             grouping: Grouping::default(),
+            split: split::Split::default(),
             mqtt: SharedMqtt::default(),
             outbox: Vec::new(),
             dropping: OrderedMap::new(),

@@ -29,6 +29,9 @@ pub(crate) const MOVES_SESSIONS: &str = "_HIND_MovesSessions";
 pub(crate) const CHECKS_OWNERS: &str = "_HIND_ChecksOwners";
 /// On the message that ends a list: the node's [`Completeness`](crate::store::mirrors::subscriptions::Completeness), unless it is complete.
 pub(crate) const COMPLETENESS: &str = "_HIND_Completeness";
+/// On the message that ends a list: the node's pair [may be split](super::split), so the list may lack subscriptions.
+pub(crate) const MAY_BE_SPLIT: &str = "_HIND_MayBeSplit";
+const SHARED: &str = "_HIND_Shared";
 const DROPPING: &str = "_HIND_Dropping";
 const FROM_MIRROR: &str = "_HIND_FromMirror";
 
@@ -77,6 +80,8 @@ pub(crate) struct Announcement {
     pub is_dropping: bool,
     /// A mirror has created it since its node's start.
     pub is_from_mirror: bool,
+    /// It is a non-durable shared subscription that its node stores.
+    pub is_shared: bool,
     /// Its [precedence](super::precedence) over other queues of the same routing name.
     pub precedence: i64,
 }
@@ -102,6 +107,7 @@ impl Announcement {
             routing: None,
             lifetime: lifetime.copied(),
             is_dropping: properties.get(DROPPING).is_some(),
+            is_shared: properties.get(SHARED).is_some(),
             is_from_mirror: properties.get(FROM_MIRROR).is_some(),
             precedence: number(PRECEDENCE).unwrap_or(0),
         };
@@ -163,6 +169,9 @@ impl Announcement {
         }
         if self.precedence != 0 {
             properties.push(PRECEDENCE, Value::Long(self.precedence));
+        }
+        if self.is_shared {
+            properties.push(SHARED, Value::Boolean(true));
         }
         if self.is_from_mirror {
             properties.push(FROM_MIRROR, Value::Boolean(true));

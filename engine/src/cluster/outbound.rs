@@ -19,10 +19,10 @@ use super::Cluster;
 use super::feed::{Feed, ListPosition};
 use super::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, CHECKS_OWNERS, COMPLETENESS, CONSUMER_CREATED,
-    Lifetime, MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
+    Lifetime, MAY_BE_SPLIT, MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::allows_moves;
-use super::reach::{UPSTREAMS, Upstreams};
+use super::reach::UPSTREAMS;
 use crate::clients::Clients;
 use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
@@ -86,6 +86,9 @@ impl Cluster {
             routing: Some(record.routing),
             lifetime: Some(lifetime),
             precedence: self.precedence_of(record),
+            is_shared: store
+                .queue(record.id)
+                .is_some_and(|it| it.is_stored() && !it.is_durable()),
             is_from_mirror: store.queue(record.id).is_some_and(Queue::is_from_mirror),
             is_dropping: (self.dropping.get(&record.address))
                 .is_some_and(|it| it.contains(&record.id)),
@@ -171,14 +174,7 @@ impl Cluster {
         let feed = Feed::new(id, &queue.record().filter, queue.is_unroutable());
         self.feeds.retain(|feed| feed.queue != id);
         self.feeds.push(feed);
-        send_mark(
-            store,
-            id,
-            RESET,
-            Completeness::Complete,
-            &self.upstreams,
-            turn,
-        );
+        send_mark(store, id, RESET, self, turn);
     }
 
     /// Tells the members of a change, behind the queues that have caused it. Other brokers ignore a repeated end of the list.
@@ -189,7 +185,7 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) {
         if std::mem::replace(&mut self.completeness, completeness) != completeness {
-            self.repeat_end(store, turn);
+            self.repeat_list_ends(store, turn);
         }
     }
 
@@ -201,24 +197,18 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) {
         if self.upstreams.add(node) {
-            self.repeat_end(store, turn);
+            self.repeat_list_ends(store, turn);
         }
     }
 
-    fn repeat_end(&self, store: &mut Store, turn: &mut Turn<'_>) {
+    /// Sends the message that ends a list again, with what it now states.
+    pub(crate) fn repeat_list_ends(&self, store: &mut Store, turn: &mut Turn<'_>) {
         for feed in self
             .feeds
             .iter()
             .filter(|it| it.position == ListPosition::End)
         {
-            send_mark(
-                store,
-                feed.queue,
-                RESET_COMPLETE,
-                self.completeness,
-                &self.upstreams,
-                turn,
-            );
+            send_mark(store, feed.queue, RESET_COMPLETE, self, turn);
         }
     }
 
@@ -265,14 +255,7 @@ impl Cluster {
                     self.send_to_feeds(store, &to, CONSUMER_CREATED, properties, turn);
                 }
             } else if position == ListPosition::End {
-                send_mark(
-                    store,
-                    queue,
-                    RESET_COMPLETE,
-                    self.completeness,
-                    &self.upstreams,
-                    turn,
-                );
+                send_mark(store, queue, RESET_COMPLETE, self, turn);
                 if !follows_changes {
                     self.feeds.retain(|feed| feed.queue != queue);
                 }
@@ -385,17 +368,19 @@ fn send_mark(
     store: &mut Store,
     queue: QueueId,
     mark: &str,
-    completeness: Completeness,
-    upstreams: &Upstreams,
+    cluster: &Cluster,
     turn: &mut Turn<'_>,
 ) {
     let mut properties = PropertiesBuilder::default();
     properties.push(mark, Value::Boolean(true));
-    if completeness > Completeness::Complete {
-        properties.push(COMPLETENESS, Value::Byte(completeness as i8));
+    if cluster.completeness > Completeness::Complete {
+        properties.push(COMPLETENESS, Value::Byte(cluster.completeness as i8));
+    }
+    if cluster.split.is_keeping() {
+        properties.push(MAY_BE_SPLIT, Value::Boolean(true));
     }
     if allows_moves(store.settings()) {
-        properties.push(UPSTREAMS, Value::Text(&upstreams.text()));
+        properties.push(UPSTREAMS, Value::Text(&cluster.upstreams.text()));
         properties.push(MOVES_SESSIONS, Value::Boolean(true));
         properties.push(CHECKS_OWNERS, Value::Boolean(true));
     }

@@ -76,7 +76,12 @@ impl Cluster {
     /// A node that went down while a session arrived must not draw the messages from the queue that the client uses by now.
     pub(crate) fn remote_precedence(&self, binding: &RemoteBinding) -> i64 {
         match binding.announced.precedence {
-            1.. if self.member_of(binding).is_none_or(|it| it.is_overdue) => 0,
+            1.. if self
+                .member_of(binding)
+                .is_none_or(|it| it.is_overdue || binding.generation < it.complete) =>
+            {
+                0
+            }
             precedence => precedence,
         }
     }

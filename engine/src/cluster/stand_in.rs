@@ -77,12 +77,14 @@ impl Cluster {
         store.note(Fact::QueueChanged(queue));
     }
 
-    /// Notes that a remote queue is new or changes, which a stand-in of its name may be waiting for.
+    /// Notes that a remote queue is new or changes, which a draining queue of its name may be waiting for.
     pub(crate) fn note_namesake(&mut self, store: &Store, binding: QueueId) {
         let binding = self.bindings.get(binding);
         let local = binding.and_then(|it| store.queues().named(&it.announced.routing_name));
         let stand_in = local
-            .filter(|it| self.is_stand_in(it.id()) || self.lacks_session(store, it))
+            .filter(|it| {
+                self.draining.precedence(it.id()).is_some() || self.lacks_session(store, it)
+            })
             .map(Queue::id);
         self.redistribution.changed.extend(stand_in);
     }

@@ -9,6 +9,8 @@ use hind_model::selector::Selector;
 use super::Cluster;
 use super::binding::{RemoteBinding, RemoteConsumers};
 use super::notification::{Announcement, Lifetime};
+use super::shared::{has_shared_mark, set_shared_mark};
+use crate::journal::Level;
 use crate::journal::record::{Record, RemoteBindingRecord};
 use crate::settings::ClusteredSettings;
 use crate::store::Store;
@@ -42,6 +44,7 @@ impl Announcement {
             lifetime: record.is_durable.then_some(Lifetime::Durable),
             is_dropping: false,
             is_from_mirror: false,
+            is_shared: false,
             precedence: record.precedence,
         }
     }
@@ -58,7 +61,12 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) {
         let binding = self.bindings.get(id);
-        let binding = binding.filter(|it| must_be_stored(store.settings(), &it.announced));
+        let binding = binding.filter(|it| {
+            must_be_stored(store.settings(), &it.announced)
+                || it.announced.is_shared && turn.storage.allows(Level::FIFTH)
+        });
+        let is_shared = binding.is_some_and(|it| it.announced.is_shared);
+        set_shared_mark(store, id, is_shared.then_some(false), turn);
         let wanted = binding.and_then(|binding| {
             let (member, announced) = (self.member_of(binding)?, binding.announced.clone());
             Some(RemoteBindingRecord {
@@ -87,21 +95,20 @@ impl Cluster {
     pub(crate) fn restore_bindings(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         for record in Vec::from_iter(store.state().remote_bindings().iter().cloned()) {
             let id = record.id;
-            if self.restore_binding(store.settings(), &record).is_none() {
+            if self.restore_binding(store, &record).is_none() {
                 self.store_binding(store, id, false, turn);
             }
         }
     }
 
-    fn restore_binding(
-        &mut self,
-        settings: &ClusteredSettings,
-        record: &RemoteBindingRecord,
-    ) -> Option<()> {
-        let announced = Announcement::stored(record);
+    fn restore_binding(&mut self, store: &Store, record: &RemoteBindingRecord) -> Option<()> {
+        let mut announced = Announcement::stored(record);
+        if has_shared_mark(store, record.id) {
+            (announced.is_shared, announced.lifetime) = (true, Some(Lifetime::NonDurable));
+        }
         let mut members = self.members.iter_mut();
         let (member_id, member) = members.find(|(_, it)| it.queue_name == record.member)?;
-        let connections = &settings.cluster.connections;
+        let connections = &store.settings().cluster.connections;
         let bindings = &mut self.bindings;
         if announced.distance >= connections.get(member.connection)?.max_hops
             || bindings.find(*member_id, &announced.cluster_name).is_some()

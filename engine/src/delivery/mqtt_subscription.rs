@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use hind_model::command::{ConsumerOpen, Settling, Subscription};
 use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
+use hind_model::id::{ConnectionId, QueueId, SubscriptionId};
 use hind_model::security::permissions::Permission;
 
 use crate::clients::Clients;
+use crate::cluster::shared::set_shared_mark;
 use crate::journal::record::{Record, SubscriptionRecord};
 use crate::keys::SessionKey;
+use crate::queue::Queue;
 use crate::routing::Router;
 use crate::store::Store;
 use crate::store::facts::Fact;
@@ -114,22 +116,14 @@ pub(crate) fn make_queue_durable(
     id: QueueId,
     turn: &mut Turn<'_>,
 ) {
-    let logged_from = MessageId(router.store.new_id(turn));
-    let queue = router.store.queue_mut(id);
-    let Some(queue) = queue.filter(|queue| queue.is_temporary()) else {
-        return;
-    };
-    if !queue.make_durable(logged_from) {
+    set_shared_mark(router.store, id, None, turn);
+    if !router.store.queue(id).is_some_and(Queue::is_temporary) {
         return;
     }
-    let record = Record::Queue(queue.record().clone());
-    let address = queue.address_id();
-    let address = router.store.address(address);
-    if let Some(open) = address.and_then(|address| address.paging.open) {
-        router.pages.close_page(router.store, open);
+    router.store_queue(Some(from), id, false, turn);
+    if let Some(queue) = router.store.queue_mut(id) {
+        queue.set_durable(true);
     }
-    router.own.fan_outs.rematch(id);
-    router.store.write(Some(from), &[record], true, turn);
     router.store.note(Fact::QueueChanged(id));
 }
 

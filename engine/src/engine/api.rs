@@ -155,6 +155,12 @@ impl Engine {
         self.pages.set_pair_level(level);
     }
 
+    /// Sets whether the other broker of the pair may serve, or may have served, without this one.
+    #[doc(hidden)]
+    pub fn set_may_be_split(&mut self, may_be_split: bool) {
+        self.cluster.split.set_possible(may_be_split);
+    }
+
     /// Takes the pending requests that the node or the host must carry out.
     pub fn take_node_requests(&mut self) -> Vec<NodeRequest> {
         let mut requests = self.management.take_node_requests();
@@ -183,6 +189,7 @@ impl Engine {
     #[doc(hidden)]
     pub fn finish_merging(&mut self, target: &MergeTarget, turn: &mut Turn<'_>) {
         target.finish(&mut self.store, turn);
+        self.cluster.split.end_merge();
     }
 
     /// Allocates an id for the body of a large message that is being merged.

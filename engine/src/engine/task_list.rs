@@ -8,6 +8,7 @@ use super::tasks::{Task, Timer, Turns};
 use crate::bindings::delete_queue;
 use crate::large_message::delete_unreferenced;
 use crate::links::inquiry;
+use crate::merge::missed::follow_split;
 use crate::mqtt::attach::expire_client_sessions;
 use crate::routing::cluster::inbound::continue_review;
 use crate::routing::fan_out::continue_enqueuing;
@@ -115,6 +116,11 @@ pub(super) const TIMERS: &[Timer] = &[
                 .cluster
                 .review_queues(&mut engine.store, &engine.deployment, turn)
         },
+    },
+    // The publications that are kept while the pair may be split.
+    Timer {
+        deadline: |engine, now| engine.cluster.split.deadline(now.monotonic),
+        step: |engine, turn| follow_split(&mut router!(engine), turn),
     },
     // Shared subscriptions without a local member.
     Timer {

@@ -4,12 +4,14 @@
 //! A stream's queue ends with the connection, but the packets in flight must be sent again under their ids, or a QoS 2 client
 //! would get their messages twice [MQTT-4.4.0-1]. Each such packet therefore stores the place of its message in the history.
 
+use std::sync::Arc;
+
 use hind_model::history::stream::{Start, StreamOptions};
 use hind_model::id::{ClientSessionId, PacketId};
 use hind_model::ordered::OrderedMap;
 
 use super::cursor::Cursor;
-use super::offsets::{change_owner, store_offset};
+use super::offsets::{change_owner, reader_of, store_offset};
 use super::streams::Streams;
 use crate::journal::file::is_history;
 use crate::journal::record::{
@@ -118,6 +120,28 @@ pub(crate) fn offset_removal(state: &State, record: &SubscriptionRecord) -> Opti
     Some(Record::History(HistoryRecord::Removed(stored.id)))
 }
 
+/// The client id of a subscription that reads a stream under that name.
+pub(crate) fn own_reader(state: &State, record: &SubscriptionRecord) -> Option<Arc<str>> {
+    let name = StreamOptions::parse(state.stream_in(&record.queue)?.1)
+        .ok()?
+        .consumer?;
+    let client_id = &state.client_sessions().get(record.session)?.client_id;
+    (**client_id == name).then(|| Arc::clone(client_id))
+}
+
+/// Removes the offset that a session has left here, because its subscription has ended on another node. Until then the offset
+/// stays: each node has its own history, and the session continues in this one when it returns.
+pub(crate) fn remove_left_offset(store: &mut Store, stream: &str, turn: &mut Turn<'_>) {
+    let state = store.state();
+    let left = offset_in(state, stream).filter(|it| {
+        state.histories().owners.of(it.id).is_of_session
+            && !is_subscribed(state, it)
+            && reader_of(store, it.id).is_none()
+    });
+    let removal = left.map(|it| Record::History(HistoryRecord::Removed(it.id)));
+    store.write(None, removal.as_slice(), true, turn);
+}
+
 /// Gives the stream subscription of a session that arrives from another node its first offset here. It gets what was sent to this
 /// node since its client left, at `left` ms since 1970.
 pub(crate) fn begin_after_move(
@@ -169,7 +193,11 @@ pub(crate) fn is_subscribed(state: &State, stored: &StoredOffset) -> bool {
 }
 
 fn offset_of<'a>(state: &'a State, record: &SubscriptionRecord) -> Option<&'a StoredOffset> {
-    let (address, options) = state.stream_in(&record.queue)?;
+    offset_in(state, &record.queue)
+}
+
+fn offset_in<'a>(state: &'a State, stream: &str) -> Option<&'a StoredOffset> {
+    let (address, options) = state.stream_in(stream)?;
     let name = StreamOptions::parse(options).ok()?.consumer?;
     (state.histories()).offset(state.histories().named(address)?, &name)
 }

@@ -8,6 +8,7 @@
 
 mod branches;
 mod duplicates;
+pub(crate) mod missed;
 mod moved;
 mod sessions;
 mod source;
@@ -21,6 +22,7 @@ use crate::journal::index_set::IndexSet;
 use crate::journal::layout::{Reader, Sink};
 use crate::journal::record::{MergedRecord, Neighbours, Record, kind, level_2};
 use crate::journal::{Branch, Level, Position};
+use crate::settings::store_and_forward::KEPT;
 
 #[doc(hidden)]
 pub use crate::compat::merge::*;
@@ -92,6 +94,12 @@ impl Item {
             _ => return None,
         };
         message.body.large()
+    }
+
+    /// Whether it is the queue of kept publications. A target that does not get it ignores its messages.
+    #[doc(hidden)]
+    pub fn is_kept_queue(&self) -> bool {
+        matches!(self, Self::Record(Record::Queue(it)) if *it.name == *KEPT)
     }
 
     /// Encodes the item for [`Item::decode`] at any format level.

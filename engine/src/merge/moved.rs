@@ -9,13 +9,13 @@ use std::sync::Arc;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
 use hind_model::message::Message;
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::Item;
 use super::target::MergeTarget;
 use crate::cluster::destination::{Destination, remote_ids};
 use crate::cluster::notification::Announcement;
-use crate::journal::record::{QueueRecord, Record, RemoteBindingRecord};
+use crate::journal::record::{QueueRecord, Record, RemoteBindingRecord, Table};
 use crate::mqtt::roaming::unwrap_message;
 use crate::mqtt_state::STAGING;
 use crate::routing::Router;
@@ -27,12 +27,18 @@ use crate::turn::Turn;
 
 /// The source's remote bindings, by the name of the member's store-and-forward queue and the member's id.
 #[derive(Debug, Default)]
-pub(super) struct SourceBindings(OrderedMap<(Arc<str>, u64), Announcement>);
+pub(super) struct SourceBindings {
+    by_id: OrderedMap<(Arc<str>, u64), Announcement>,
+    /// The names of those that no session has left.
+    staying: OrderedSet<Arc<str>>,
+}
 
 impl SourceBindings {
     pub fn add(&mut self, record: &RemoteBindingRecord) {
         let key = (Arc::clone(&record.member), record.remote_id);
-        self.0.insert(key, Announcement::stored(record));
+        self.staying
+            .extend((record.precedence >= 0).then(|| Arc::clone(&record.routing_name)));
+        self.by_id.insert(key, Announcement::stored(record));
     }
 
     /// `None` for the cluster's own traffic.
@@ -40,15 +46,23 @@ impl SourceBindings {
         let ids = remote_ids(queue, message)?;
         let known = ids
             .iter()
-            .filter_map(|id| self.0.get(&(Arc::clone(queue), *id)));
+            .filter_map(|id| self.by_id.get(&(Arc::clone(queue), *id)));
         Some(Destination::all(message, ids.len(), known))
     }
 }
 
-/// The items for the source's remote bindings.
+/// The items for the source's remote bindings, and for the marks of its shared subscriptions.
 pub(super) fn binding_items(state: &State) -> impl Iterator<Item = Item> + '_ {
     let records = state.remote_bindings().iter().cloned();
-    records.map(|it| Item::Record(Record::RemoteBinding(it)))
+    let marks = state
+        .cluster_entries()
+        .of(Table::SubscriptionMarks)
+        .after(0)
+        .cloned();
+    records
+        .map(Record::RemoteBinding)
+        .chain(marks.map(Record::ClusterEntry))
+        .map(Item::Record)
 }
 
 impl MergeTarget {
@@ -60,6 +74,22 @@ impl MergeTarget {
             Some(Ok(subscription)) => self.queues.get(&QueueId(subscription)),
             _ => Some(queue),
         }
+    }
+
+    /// Whether a session has left this queue here, and neither broker sees it on another node. The session has then moved on to the
+    /// source, which has merged it into its own.
+    pub(super) fn has_returned(&self, router: &Router<'_>, queue: &QueueRecord) -> bool {
+        let (state, cluster) = (router.store.state(), &*router.cluster);
+        let has_left =
+            state.drained().of(queue.id).is_some() || cluster.mqtt.retired.contains_key(&queue.id);
+        let namesakes = self
+            .addresses
+            .get(&queue.address)
+            .and_then(|it| cluster.bindings.namesakes(&it.name, &queue.name));
+        let mut remote = namesakes.into_iter().flat_map(|it| cluster.bindings.of(it));
+        has_left
+            && !self.bindings.staying.contains(&queue.name)
+            && !remote.any(|it| cluster.is_reachable(it) && it.announced.precedence >= 0)
     }
 
     /// Adds the copies that replace a message on this queue of the source; `None` unless its destinations have moved.

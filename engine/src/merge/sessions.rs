@@ -10,16 +10,19 @@ use super::Item;
 use super::target::MergeTarget;
 use crate::journal::record::{ClientSessionRecord, OwnerRecord, Record, SubscriptionRecord};
 use crate::mqtt::attach::{exclude_publishers, set_session_timers};
+use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
 
 impl MergeTarget {
-    /// Merges a session. A local session of the same client wins, and a session that has ended here stays ended.
+    /// Merges a session. A local session of the same client wins, and a session that has ended here stays ended unless it
+    /// `has_returned`.
     pub(super) fn merge_client_session(
         &mut self,
         store: &mut Store,
         record: ClientSessionRecord,
+        has_returned: bool,
         turn: &mut Turn<'_>,
     ) {
         let there = record.id;
@@ -27,7 +30,9 @@ impl MergeTarget {
         let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
         let here = match here {
             Some(session) => session.kept.then_some(session.id),
-            None if self.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
+            None if (self.is_new(there.0) || has_returned)
+                && (outlives_connection || record.will.is_some()) =>
+            {
                 let id = ClientSessionId(store.new_id(turn));
                 let left = match record.left {
                     0 => turn.now.wall.max(1),
@@ -39,7 +44,10 @@ impl MergeTarget {
                 // Otherwise it ends as soon as its will is published, and needs no subscriptions.
                 outlives_connection.then_some(id)
             }
-            None => None,
+            None => {
+                self.ended = Some((record, None));
+                None
+            }
         };
         if let Some(here) = here {
             self.sessions.insert(there, here);
@@ -55,6 +63,9 @@ impl MergeTarget {
     ) {
         let there = ClientSessionId(record.of);
         let Some(here) = self.sessions.get(&there).copied() else {
+            if let Some((_, owner)) = self.ended.as_mut().filter(|it| it.0.id == there) {
+                *owner = Some(record);
+            }
             return;
         };
         match store.owner(here.0) {
@@ -67,18 +78,31 @@ impl MergeTarget {
 
     /// Merges a subscription, unless the local session has one with that filter. Creates its queue if necessary.
     pub(super) fn merge_subscription(
-        &self,
+        &mut self,
         store: &mut Store,
         record: SubscriptionRecord,
         turn: &mut Turn<'_>,
     ) {
+        let queue = self.queue_named(&record.queue);
+        let has_returned = queue.is_some_and(|it| self.returned.contains(&it));
+        if !has_returned && !self.is_new(record.id.0) {
+            return;
+        }
+        if let Some((session, owner)) = self
+            .ended
+            .take_if(|it| has_returned && it.0.id == record.session)
+        {
+            self.merge_client_session(store, session, true, turn);
+            if let Some(owner) = owner {
+                self.merge_owner(store, owner, turn);
+            }
+        }
         let Some(session) = self.sessions.get(&record.session).copied() else {
             return;
         };
         let filter = &record.subscription.filter;
         let sessions = store.client_sessions();
         let is_here = sessions.subscription(session, filter).is_some();
-        let queue = self.queue_named(&record.queue);
         if is_here || queue.is_some_and(|queue| self.queue_to_merge(store, queue, turn).is_none()) {
             return;
         }
@@ -97,13 +121,20 @@ impl MergeTarget {
     }
 }
 
-/// The items for sessions and subscriptions that are not in the common part.
+/// The items for sessions and subscriptions that are not in the common part. In a cluster, a common one may have left the target, and
+/// have come back here.
 pub(super) fn diverged_items(state: &State, highest_id: u64) -> Vec<Item> {
     let sessions = state.client_sessions();
     let mut items = Vec::new();
+    let is_clustered = state
+        .queues()
+        .by_id()
+        .any(|it| is_store_and_forward(state.settings(), it.name()));
     for session in sessions.iter().filter(|session| session.logged) {
         let subscriptions = sessions.subscriptions_of(session.id);
-        let new = subscriptions.into_iter().filter(|it| it.id.0 > highest_id);
+        let new = subscriptions.into_iter().filter(|it| {
+            it.id.0 > highest_id || is_clustered && state.queues().named(&it.queue).is_some()
+        });
         let new: Vec<_> = new.cloned().map(Record::Subscription).collect();
         if session.id.0 > highest_id || !new.is_empty() {
             items.push(Record::ClientSession(ClientSessionRecord {

@@ -124,7 +124,7 @@ pub enum MergeAction {
 impl MergeSource {
     /// A merge to a target that has the ids up to `highest_id` and has already merged as far as `known`.
     pub fn new(state: &State, highest_id: u64, known: Progress) -> Self {
-        let durable = state.queues().iter().filter(|queue| queue.is_durable());
+        let durable = state.queues().iter().filter(|queue| queue.is_stored());
         let logged = state.logged_ids().filter(|id| id.0 > highest_id);
         let branches = branches::diverged_ids(state, highest_id);
         let messages = logged.chain(branches).filter(|id| *id > known.message);

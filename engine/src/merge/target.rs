@@ -8,19 +8,21 @@ use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, QueueId};
 use hind_model::message::{Body, LargeBody, Message};
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::branches::Branches;
 use super::moved::SourceBindings;
 use super::{Item, Tail};
 use crate::bindings::{NewQueue, create_queue, ensure_address, ensure_own_queue};
 use crate::cluster::Cluster;
+use crate::cluster::shared::set_shared_mark;
 use crate::fate::Fate;
 use crate::journal::index_set::IndexSet;
 use crate::journal::record::merged::Progress;
 use crate::journal::record::{
-    AddressRecord, DuplicateIdRecord, EntryContent, HistoryEntry, HistoryRecord, MergedRecord,
-    MessageRecord, PagePlace, QueueRecord, Record, Route,
+    AddressRecord, ClientSessionRecord, DuplicateIdRecord, EntryContent, HistoryEntry,
+    HistoryRecord, MergedRecord, MessageRecord, OwnerRecord, PagePlace, QueueRecord, Record, Route,
+    RowKey,
 };
 use crate::keys::QueuedMessage;
 use crate::queue::Place;
@@ -28,13 +30,14 @@ use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, Given, InHistory, Outcome, Plan};
 use crate::routing::retain::retain;
 use crate::routing::{Router, Target};
-use crate::settings::store_and_forward::is_store_and_forward;
+use crate::settings::store_and_forward::{KEPT, is_store_and_forward};
 use crate::state::State;
 use crate::state::bridge_id_cache::is_bridge_cache;
 use crate::store::Store;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
 use crate::store::duplicate_id::address_of;
+use crate::store::facts::Fact;
 use crate::turn::{Turn, Unit};
 
 /// The name prefix of queues whose merged messages wait for an operator. The name of the original queue follows.
@@ -55,8 +58,17 @@ pub struct MergeTarget {
     pub(super) forwarded: Option<MessageId>,
     pub(super) addresses: OrderedMap<AddressId, AddressRecord>,
     pub(super) queues: OrderedMap<QueueId, QueueRecord>,
+    queue_ids: OrderedMap<Arc<str>, QueueId>,
     /// The local session for each of the source's MQTT sessions.
     pub(super) sessions: OrderedMap<ClientSessionId, ClientSessionId>,
+    /// The source's queues that end with the last member of their shared subscription.
+    shared: OrderedSet<QueueId>,
+    /// The common queues that a session has left here, and that now exist only at the source.
+    pub(super) returned: OrderedSet<QueueId>,
+    /// The last session, with its owner, if it has ended here. It comes back with a returned queue.
+    pub(super) ended: Option<(ClientSessionRecord, Option<OwnerRecord>)>,
+    /// The highest local id when the merge began.
+    pub(super) own_highest_id: u64,
     pub(super) counts: MergeCounts,
 }
 
@@ -86,6 +98,10 @@ impl MergeTarget {
         id > self.tail.highest_id
     }
 
+    pub(super) fn is_only_at_source(&self, queue: QueueId) -> bool {
+        self.is_new(queue.0) || self.returned.contains(&queue)
+    }
+
     /// The record that stores the progress of the merge.
     pub(super) fn progress(&self) -> Record {
         Record::Merged(MergedRecord {
@@ -97,8 +113,7 @@ impl MergeTarget {
 
     /// The source's id of the queue with this name.
     pub(super) fn queue_named(&self, name: &str) -> Option<QueueId> {
-        let found = self.queues.values().find(|queue| *queue.name == *name);
-        found.map(|queue| queue.id)
+        self.queue_ids.get(name).copied()
     }
 
     /// Counts a message that is skipped because the source no longer has its large body.
@@ -142,18 +157,16 @@ impl MergeTarget {
             Item::Record(Record::Address(record)) => {
                 self.addresses.insert(record.id, record);
             }
-            Item::Record(Record::RemoteBinding(record)) => self.bindings.add(&record),
-            Item::Record(Record::Queue(record)) => {
-                let id = record.id;
-                let is_made = !record.auto_created
-                    && self.is_new(id.0)
-                    && !is_store_and_forward(router.store.settings(), &record.name);
-                self.queues.insert(id, record);
-                // Its subscribers rely on it, even if it has no messages yet.
-                if is_made && !self.parks {
-                    self.queue_to_merge(router.store, id, turn);
-                }
+            Item::Record(Record::RemoteBinding(record)) => {
+                self.mark_subscription(router.store, record.id, &record.routing_name, turn);
+                self.bindings.add(&record);
             }
+            Item::Record(Record::ClusterEntry(entry))
+                if let RowKey::Shared(id) = entry.row.key() =>
+            {
+                _ = self.shared.insert(id)
+            }
+            Item::Record(Record::Queue(record)) => self.merge_queue(router, record, turn),
             Item::Record(Record::Message(record)) => {
                 self.progress.message = record.message.id;
                 self.merge_message(router, &record, false, body, turn);
@@ -180,7 +193,7 @@ impl MergeTarget {
             }
             Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if self.parks => {}
             Item::Record(Record::ClientSession(record)) => {
-                self.merge_client_session(router.store, record, turn);
+                self.merge_client_session(router.store, record, false, turn);
             }
             Item::Record(Record::Owner(record)) => self.merge_owner(router.store, record, turn),
             Item::Record(Record::Subscription(record)) => {
@@ -199,6 +212,46 @@ impl MergeTarget {
             }
             Item::Record(_) => {}
         }
+    }
+
+    fn merge_queue(&mut self, router: &mut Router<'_>, record: QueueRecord, turn: &mut Turn<'_>) {
+        let id = record.id;
+        let is_own =
+            is_store_and_forward(router.store.settings(), &record.name) || *record.name == *KEPT;
+        if !self.shared.contains(&id) && self.has_returned(router, &record) {
+            self.returned.insert(id);
+        }
+        let is_made = !record.auto_created
+            && self.is_only_at_source(id)
+            && !is_own
+            && !self.shared.contains(&id);
+        if record.routing == RoutingType::Multicast && !is_own {
+            self.note_subscription(router, &record, turn);
+        }
+        self.queue_ids.insert(Arc::clone(&record.name), id);
+        self.queues.insert(id, record);
+        // Its subscribers rely on it, even if it has no messages yet.
+        if is_made && !self.parks {
+            self.queue_to_merge(router.store, id, turn);
+        }
+    }
+
+    /// [`MergeTarget::queue_to_merge`] for a message. A shared subscription comes without its members, so it drains.
+    fn queue_for_message(
+        &self,
+        router: &mut Router<'_>,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Option<QueueId> {
+        let last = router.store.last_id();
+        let here = self.queue_to_merge(router.store, id, turn)?;
+        if here.0 > last.0 && !self.parks && self.shared.contains(&id) {
+            router.store.queue_mut(here)?.set_durable(false);
+            set_shared_mark(router.store, here, Some(false), turn);
+            router.cluster.drain_recovered(here, turn.now);
+            router.store.note(Fact::QueueChanged(here));
+        }
+        Some(here)
     }
 
     /// Merges a message that only a history of the source has. It is parked only if no queue could have consumed it.
@@ -271,9 +324,15 @@ impl MergeTarget {
         let (mut routes, mut change) = (Vec::new(), Change::new(None, true));
         for route in record.routes.iter().filter(|_| !is_duplicate) {
             if self
+                .queues
+                .get(&route.queue)
+                .is_some_and(|it| *it.name == *KEPT)
+            {
+                self.give_kept(router, &message, &mut change, turn);
+            } else if self
                 .follow_move(router, route.queue, &message, &mut change, turn)
                 .is_none()
-                && let Some(queue) = self.queue_to_merge(router.store, route.queue, turn)
+                && let Some(queue) = self.queue_for_message(router, route.queue, turn)
             {
                 routes.push(Route { queue, ..*route });
             }
@@ -337,7 +396,7 @@ impl MergeTarget {
         if let Some(queue) = common.or_else(|| store.queues().named(&record.name)) {
             return Some(queue.id());
         }
-        if !is_new && record.routing == RoutingType::Multicast {
+        if !self.is_only_at_source(record.id) && record.routing == RoutingType::Multicast {
             return None;
         }
         let of = self.addresses.get(&record.address)?;
@@ -375,7 +434,12 @@ pub(crate) fn begin_merging(state: &State, tail: Tail, parks: bool) -> (MergeTar
         forwarded: None,
         addresses: OrderedMap::new(),
         queues: OrderedMap::new(),
+        queue_ids: OrderedMap::new(),
         sessions: OrderedMap::new(),
+        shared: OrderedSet::new(),
+        returned: OrderedSet::new(),
+        ended: None,
+        own_highest_id: state.highest_id(),
         counts: MergeCounts::default(),
     };
     (target, progress)

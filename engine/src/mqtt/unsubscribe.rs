@@ -4,6 +4,7 @@
 use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId};
 
+use super::roaming::unsubscribe_elsewhere;
 use crate::bindings::delete_queue;
 use crate::delivery::consumer::close_consumer;
 use crate::history::sessions::offset_removal;
@@ -11,6 +12,7 @@ use crate::journal::record::{Record, SubscriptionRecord};
 use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::store::causes::Cause;
+use crate::store::facts::Fact;
 use crate::turn::{Turn, Unit};
 
 /// Closes a consumer, and removes its stored subscription.
@@ -51,10 +53,12 @@ pub(crate) fn drop_subscription<'a>(
         if let Some(queue) = queue.filter(|it| record.shared && !it.consumers().is_empty()) {
             // The remaining consumers have transient sessions, so the queue is deleted with the last of them.
             queue.end_with_last_consumer();
+            router.store.note(Fact::QueueChanged(id));
         } else if !(record.shared && router.cluster.begin_drain(router.store, id, turn.now)) {
             delete_queue(router.store, router.clients, cause, id, turn);
         }
     }
+    unsubscribe_elsewhere(router, record, turn);
     let mut unit = Unit::from_iter(offset_removal(router.store.state(), record));
     unit.push(Record::SubscriptionRemoved(record.id));
     router.store.write(cause, &unit, true, turn);

@@ -19,6 +19,8 @@ pub struct Packets {
     received: FxHashMap<PacketId, Received>,
     /// Each with whether its message has come since the ids were restored, as they are for each connection.
     inbound: OrderedMap<PacketId, bool>,
+    /// In a cluster, the checksums of the inbound messages that this broker has taken since its start.
+    checksums: OrderedMap<PacketId, u32>,
     /// The last id assigned.
     last: u16,
     /// The number of PUBRECs so far, which orders `received`.
@@ -56,6 +58,7 @@ impl Packets {
         *self = Self {
             window,
             last: self.last,
+            checksums: std::mem::take(&mut self.checksums),
             ..Self::default()
         };
         for (packet, flight) in sent {
@@ -214,9 +217,26 @@ impl Packets {
         self.inbound.insert(packet, true);
     }
 
+    /// Notes the checksum of an inbound message. Returns whether an earlier connection has sent another message under its id.
+    pub(crate) fn replace_checksum(&mut self, packet: PacketId, checksum: u32) -> bool {
+        self.checksums
+            .insert(packet, checksum)
+            .is_some_and(|it| it != checksum)
+            && self.inbound.get(&packet) == Some(&false)
+    }
+
+    /// The inbound ids whose messages have no known checksum.
+    pub(crate) fn without_checksum(&self) -> impl Iterator<Item = PacketId> {
+        self.inbound
+            .keys()
+            .copied()
+            .filter(|it| !self.checksums.contains_key(it))
+    }
+
     /// Records the PUBREL of an inbound message.
     pub fn released(&mut self, packet: PacketId) {
         self.inbound.remove(&packet);
+        self.checksums.remove(&packet);
     }
 
     /// Checks the invariants.

@@ -108,8 +108,13 @@ impl Queue {
     }
 
     /// Whether it and its durable messages are in the journal.
-    pub(crate) fn is_durable(&self) -> bool {
+    pub(crate) fn is_stored(&self) -> bool {
         self.durable
+    }
+
+    /// Whether it is durable for clients, operators and other brokers. A cluster also stores non-durable shared subscriptions.
+    pub(crate) fn is_durable(&self) -> bool {
+        self.durable && !self.is_stored_for_others
     }
 
     /// Whether it is deleted with its last consumer.

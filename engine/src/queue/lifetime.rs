@@ -33,15 +33,14 @@ impl Queue {
         self.owner = None;
     }
 
-    /// Keeps it after its last consumer, and journals its messages from `logged_from` on. Returns false if it was durable.
-    pub(crate) fn make_durable(&mut self, logged_from: MessageId) -> bool {
-        self.temporary = false;
-        if self.durable {
-            return false;
-        }
-        self.durable = true;
-        self.logged_from = logged_from;
-        true
+    /// Journals its messages from `logged_from` on.
+    pub(crate) fn begin_storing(&mut self, logged_from: MessageId) {
+        (self.durable, self.logged_from) = (true, logged_from);
+    }
+
+    /// Decides whether a stored queue is durable, or ends with the last member of its shared subscription.
+    pub(crate) fn set_durable(&mut self, is_durable: bool) {
+        (self.temporary, self.is_stored_for_others) = (!is_durable, !is_durable);
     }
 
     /// Records whether the configuration names it.

@@ -157,6 +157,8 @@ with_released_fields! {
         /// The first message in the journal, if the queue became durable when it already had messages. No page begun before
         /// it holds a later message.
         logged_from: MessageId,
+        /// Whether it is in the journal only for the members of its shared subscription on other nodes.
+        is_stored_for_others: bool,
         /// Whether management shows it as internal, until the broker stops.
         internal: bool,
         /// Whether only the broker puts messages on it: a store-and-forward queue, or a member's queue for notifications.
@@ -219,6 +221,7 @@ impl Queue {
             address,
             durable,
             logged_from: MessageId(0),
+            is_stored_for_others: false,
             temporary: false,
             owner: None,
             configured: false,

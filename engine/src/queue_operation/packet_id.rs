@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! MQTT packet ids of sends and deliveries: duplicate detection for QoS 2, and redelivery under the same id.
 
+use crc32c::{crc32c, crc32c_append};
 use hind_model::event::{Delivery, Event, Packet, Refusal};
 use hind_model::id::{ConnectionId, MessageId, PacketId, QueueId};
-use hind_model::message::Qos;
+use hind_model::message::{Message, Qos};
 
 use crate::clients::Clients;
 use crate::gate::Held;
@@ -31,6 +32,41 @@ pub(crate) fn is_duplicate_packet(
         store.wait_for_everything(from, turn);
     }
     Ok(is_known)
+}
+
+/// Frees a packet id under which a persistent session has taken another message. In a cluster, the client may have released the
+/// id in a second session.
+pub(crate) fn free_reused_packet(
+    store: &mut Store,
+    clients: &Clients,
+    from: ConnectionId,
+    packet: PacketId,
+    message: &Message,
+    turn: &mut Turn<'_>,
+) {
+    let session = clients
+        .client_session_of(from)
+        .and_then(|id| store.client_sessions_mut().get_mut(id));
+    let Some(session) = session.filter(|it| it.kept) else {
+        return;
+    };
+    let of_length = crc32c_append(
+        crc32c(message.address.as_bytes()),
+        &message.body.len().to_be_bytes(),
+    );
+    let checksum = message
+        .body
+        .inline()
+        .map_or(of_length, |it| crc32c_append(of_length, it));
+    if session.packets.replace_checksum(packet, checksum) {
+        let session = session.id;
+        store.write(
+            Some(from),
+            &[Record::PacketReleased { session, packet }],
+            false,
+            turn,
+        );
+    }
 }
 
 /// Records the packet id of a received message: in `unit` if the session is persistent, or else in memory.

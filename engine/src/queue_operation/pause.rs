@@ -28,7 +28,7 @@ pub(crate) fn resume_queue(store: &mut Store, id: QueueId, turn: &mut Turn<'_>) 
 
 fn record_pause_of_queue(store: &mut Store, id: QueueId, paused: bool, turn: &mut Turn<'_>) {
     let queue = store.queue(id);
-    let changes = queue.filter(|queue| queue.is_durable() && queue.record().paused != paused);
+    let changes = queue.filter(|queue| queue.is_stored() && queue.record().paused != paused);
     if let Some(queue) = changes {
         let mut record = queue.record().clone();
         record.paused = paused;

@@ -56,7 +56,7 @@ pub(crate) fn update_queue(
     }
     record.options = options.to_record();
     record.user = update.user.unwrap_or(record.user);
-    let durable = queue.is_durable();
+    let durable = queue.is_stored();
     if record == *queue.record() {
         return Ok(());
     }

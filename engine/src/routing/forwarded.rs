@@ -293,10 +293,16 @@ fn resolve(
                 });
             }
             let all = ids_in(message, ROUTE_TO).into_iter().flatten();
-            let state = router.store.state();
-            named.extend(
-                all.filter_map(|id| router.cluster.substitute_for_drained(state, id, message)),
-            );
+            let (state, mut unknown) = (router.store.state(), Vec::new());
+            for id in all.filter(|id| {
+                state.queues().get(*id).is_none() && router.cluster.bindings.get(*id).is_none()
+            }) {
+                match router.cluster.substitute_for_drained(state, id, message) {
+                    Some(other) => named.push(other),
+                    None => unknown.push(id),
+                }
+            }
+            router.keep_forwarded(from, message, unknown, turn);
             (named, false)
         }
         None => bindings_of_third_node(router.cluster, message, &ids_in(message, SCALE_DOWN_TO)?),

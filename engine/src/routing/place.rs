@@ -13,6 +13,7 @@ use super::cluster::forward::route_forwards;
 use super::origin::{Origin, Recorded, WhenFull};
 use super::plan::{Advances, Arrival, Hop, InHistory, NotCopied, Outcome, Plan, is_read_as_stream};
 use crate::address::full_policy::Admission;
+use crate::cluster::split::Recipients;
 use crate::flow_control::address_full::note_dropped;
 use crate::incident::Incident;
 use crate::notice::Notice;
@@ -234,6 +235,11 @@ impl Router<'_> {
             (placement.duplicate, placement.history) = (duplicate, history);
             placement.may_be_staged = true;
             change.place(placement);
+            if self.cluster.split.is_keeping()
+                && let Some(known) = self.known_subscriptions(hop)
+            {
+                change.place_all(self.keep(&hop.message, &Recipients::AllBut(known), turn));
+            }
         }
         for copy in &mut hop.copies {
             match &mut copy.hop {

@@ -9,6 +9,7 @@ use super::retroactive::{create_retroactive, start_copy, undeploy_retroactive};
 use crate::cluster::notification::{
     BINDING_ADDED, BINDING_UPDATED, CONSUMER_CLOSED, CONSUMER_CREATED,
 };
+use crate::cluster::shared::set_shared_mark;
 use crate::queue::consumer::ConsumerKey;
 use crate::store::facts::{Fact, Subscriber};
 use crate::turn::Turn;
@@ -68,6 +69,7 @@ impl Router<'_> {
                     .advise_of_address(self.store, from, &record, true, turn);
             }
             Fact::QueueCreated { queue, from, .. } => {
+                self.store_if_shared(queue.record.id, true, turn);
                 self.notify_of_binding(&queue, true, turn);
                 self.cluster
                     .announce_binding(self.store, &queue, BINDING_ADDED, turn);
@@ -77,6 +79,7 @@ impl Router<'_> {
                     .advise_of_queue(self.store, from, &queue, false, turn);
             }
             Fact::QueueChanged(id) => {
+                self.store_if_shared(id, false, turn);
                 self.cluster.note_local_change(id, false);
                 self.cluster
                     .announce_queue(self.store, id, BINDING_UPDATED, turn);
@@ -90,6 +93,7 @@ impl Router<'_> {
                 self.cluster
                     .note_deleted_local_queue(self.store, &queue.record.name);
                 self.cluster.end_drain(self.store, queue.record.id, turn);
+                set_shared_mark(self.store, queue.record.id, None, turn);
                 self.cluster.forget_member_of(queue.record.id);
             }
             Fact::ConsumerOpened(key, queue, subscriber) => {

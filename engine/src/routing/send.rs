@@ -17,7 +17,7 @@ use super::{Router, Target};
 use crate::address::full_policy::Admission;
 use crate::audit_log::messages::audit_sent;
 use crate::queue::naming::with_former_name;
-use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
+use crate::queue_operation::packet_id::{free_reused_packet, is_duplicate_packet, record_packet};
 use crate::store::commit::Change;
 use crate::turn::{Turn, Unit};
 
@@ -33,6 +33,16 @@ impl Router<'_> {
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
+        if let Some(packet) = send.packet.filter(|_| !self.cluster.members.is_empty()) {
+            free_reused_packet(
+                self.store,
+                self.clients,
+                sender.from,
+                packet,
+                &send.message,
+                turn,
+            );
+        }
         if let Some(packet) = send.packet
             && is_duplicate_packet(self.store, self.clients, sender.from, packet, turn)?
         {

@@ -57,3 +57,6 @@ pub(crate) fn of_held_events(settings: AddressSettings) -> AddressSettings {
         ..make_lossless(settings)
     }
 }
+
+/// The queue of the publications that a broker keeps while its pair may be split, and its address.
+pub(crate) const KEPT: &str = "$.artemis.internal.split-brain";

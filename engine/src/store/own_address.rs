@@ -6,11 +6,13 @@ use hind_model::site::mirror::QUEUE_PREFIX;
 
 use crate::mqtt_state::retained::RESERVED;
 use crate::settings::ClusteredSettings;
+use crate::settings::store_and_forward::KEPT;
 
 /// Whether other brokers learn of an address and its queues. They do not if it is one of the broker's own.
 pub(crate) fn is_announced(settings: &ClusteredSettings, address: &str) -> bool {
     let management = &settings.management;
-    let own: [&str; 6] = [
+    let own: [&str; 7] = [
+        KEPT,
         &settings.cluster.internal_prefix,
         &management.address,
         &management.notification_address,

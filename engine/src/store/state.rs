@@ -54,7 +54,7 @@ use crate::mqtt_state::retained::Retained;
 use crate::queue::Queue;
 use crate::settings::runtime::RuntimeSettings;
 use crate::settings::store_and_forward::{
-    HELD_EVENTS, is_store_and_forward, make_lossless, of_held_events, of_mirror,
+    HELD_EVENTS, KEPT, is_store_and_forward, make_lossless, of_held_events, of_mirror,
 };
 use crate::settings::{ClusteredSettings, Settings};
 use crate::work::{BINDING, Work};
@@ -222,7 +222,7 @@ impl State {
         Arc::new(match is_store_and_forward(settings, address) {
             true => make_lossless(merged),
             false if address == HELD_EVENTS => of_held_events(merged),
-            false if is_mirror_queue(address) => of_mirror(merged),
+            false if is_mirror_queue(address) || address == KEPT => of_mirror(merged),
             false => merged,
         })
     }

@@ -66,6 +66,7 @@ impl Pair {
     /// Logs the pair's level if it is below this build's, or has risen.
     pub(super) fn report_level(&mut self, view: &mut View<'_>) {
         let level = self.level_of(self.partner.expect("a pair that is in sync has a link"));
+        self.was_in_sync = true;
         if std::mem::replace(&mut self.reported_level, level) != level {
             view.orders.push(Order::Tell(HaEvent::Level(level)));
         }

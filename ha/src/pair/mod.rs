@@ -138,6 +138,8 @@ pub struct Pair {
     client_topology: ClientTopology,
     /// The level of the pair as the log last stated it.
     reported_level: Level,
+    /// The pair has been in sync since this broker started.
+    was_in_sync: bool,
     /// The level of this broker's store.
     store_level: Level,
     /// The first position in the journal.
@@ -169,6 +171,7 @@ impl Pair {
             partner: None,
             reservation: None,
             was_spare: false,
+            was_in_sync: false,
             port: Port::default(),
             known: KnownBrokers::default(),
             writing: None,

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state machine's part of a [`PairStatus`].
 
+use hind_engine::journal::Level;
 use hind_engine::management::facts::Backup;
 
 use super::{Pair, Role};
+use crate::identity::NodeState;
+use crate::policy::IsolationPolicy;
 use crate::status::PairStatus;
 
 impl Pair {
@@ -17,6 +20,27 @@ impl Pair {
             Backup::Absent if self.is_spare() => Backup::Spare,
             other => other,
         }
+    }
+
+    /// M11: whether the peer may serve, or may have served, without this broker.
+    pub(crate) fn may_be_split(&self, state: &NodeState) -> bool {
+        let mut alone = state
+            .history
+            .iter()
+            .rev()
+            .take_while(|it| it.in_sync.len() < 2);
+        // Without an arbiter, nothing tells a restarted broker that its peer was forced meanwhile.
+        let has_returned = || {
+            !self.was_in_sync
+                && self.isolation.is_some()
+                && state.history.iter().any(|it| it.in_sync.len() > 1)
+        };
+        self.backup_state() != Backup::InSync
+            && self.level() >= Level::FIFTH
+            && (has_returned()
+                || self.isolation == Some(IsolationPolicy::Available)
+                || self.offers_check
+                || alone.any(|it| it.forced))
     }
 
     /// The status without the parts that need the journal.

@@ -10,7 +10,7 @@ use hind_engine::notice::Notice;
 use hind_ha::input::DiskUsage;
 use hind_model::address::routing_type::RoutingType;
 
-use super::catalogue::{acceptors, journal, messages, server};
+use super::catalogue::{acceptors, journal, messages, peers, server};
 use super::limit_lines;
 #[doc(hidden)]
 pub use super::line::Line;
@@ -172,6 +172,10 @@ impl Announcer {
             )),
             Notice::RemoteQueueIgnored { node_id, queue, why } => messages::REMOTE_QUEUE_IGNORED.line(format!(
                 "Queue {queue} of cluster node {node_id} gets no messages from this broker: {why} (logged once per connection)"
+            )),
+            Notice::KeptPublicationsFull { messages: count } => peers::KEPT_PUBLICATIONS_FULL.line(format!(
+                "This broker has kept {count} publications for a merge with its peer, and keeps no more. A subscription that only \
+                 the peer has will miss further messages; start the peer, or replace it with a new backup"
             )),
             Notice::UnreadableSkipped { queue, count } => messages::UNREADABLE_SKIPPED.line(format!(
                 "A browser or management operation skipped {count} messages of queue {queue}, because their page file is damaged \

@@ -7,7 +7,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::uuid::Uuid;
 
 use crate::settings::ClusteredSettings;
-use crate::settings::store_and_forward::is_store_and_forward;
+use crate::settings::store_and_forward::{KEPT, is_store_and_forward};
 
 /// Whether the permission on an address or FQQN concerns a store-and-forward queue, or a queue from which a member reads
 /// notifications. Browsing changes nothing, and is left to the security settings.
@@ -16,6 +16,10 @@ pub(crate) fn is_reserved(
     permission: Permission,
     name: &str,
 ) -> bool {
+    // That queue has the messages of all addresses.
+    if name.starts_with(KEPT) || name.ends_with(KEPT) {
+        return true;
+    }
     if settings.cluster.connections.is_empty() || permission == Permission::Browse {
         return false;
     }

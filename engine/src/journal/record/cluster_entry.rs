@@ -42,11 +42,12 @@ pub enum Table {
     ReceivedSends = 23,
     Incarnations = 24,
     LinkedQueues = 25,
+    SubscriptionMarks = 26,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 26] = [
+    pub(crate) const ALL: [Self; 27] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -73,6 +74,7 @@ impl Table {
         Self::ReceivedSends,
         Self::Incarnations,
         Self::LinkedQueues,
+        Self::SubscriptionMarks,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -109,6 +111,7 @@ impl ClusterEntry {
         match self.table() {
             Table::PreservedCounts => kind::PRESERVED_COUNT,
             Table::StandIns => kind::STAND_IN,
+            Table::SubscriptionMarks => kind::SUBSCRIPTION_MARK,
             Table::PeerSites => kind::PEER_SITE,
             Table::Tombstones => kind::TOMBSTONE,
             Table::MirrorConsumed
@@ -136,6 +139,7 @@ impl ClusterEntry {
             Row::RankClock { millis, lead } => out.u64s([*millis, *lead]),
             Row::MirrorCopy(row) => row.encode(out),
             Row::ReplacedValue(queue, message) => out.u64s([queue.0, message.0]),
+            Row::Subscription(mark) => mark.encode(out),
             Row::ReceivedSend(row) => row.encode(out),
 
             Row::Incarnation { first, random } => out.u64s([*first, *random]),

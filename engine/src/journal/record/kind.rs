@@ -65,8 +65,9 @@ pub const REPLACED_VALUE: u8 = 58;
 pub const RECEIVED_SEND: u8 = 59;
 pub const INCARNATION: u8 = 60;
 pub const LINKED_QUEUE: u8 = 61;
+pub const SUBSCRIPTION_MARK: u8 = 62;
 /// The highest kind of this build.
-pub const LAST: u8 = LINKED_QUEUE;
+pub const LAST: u8 = SUBSCRIPTION_MARK;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

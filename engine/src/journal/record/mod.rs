@@ -37,6 +37,7 @@ mod remote_binding;
 mod row;
 mod setting;
 pub(crate) mod sites;
+mod subscription_mark;
 #[cfg(test)]
 mod tests;
 
@@ -74,6 +75,7 @@ pub(crate) use row::{
     MirrorProgress, Move, MoveStage, PendingAcknowledgement, Row, RowKey, Span, StoredTarget,
 };
 pub use setting::{SettingKind, SettingRecord};
+pub(crate) use subscription_mark::SubscriptionMark;
 
 /// A journal record. The durable state is the result of applying all records in order; applying one twice changes nothing.
 #[derive(Clone, PartialEq, Debug)]
@@ -397,6 +399,7 @@ impl Record {
             kind::TOMBSTONE => Self::ClusterEntry(ClusterEntry::decode_tombstone(from)?),
             kind::MIRROR_COPY => Self::ClusterEntry(CopyRow::decode_entry(from)?),
 
+            kind::SUBSCRIPTION_MARK => Self::ClusterEntry(SubscriptionMark::decode_entry(from)?),
             kind::STAND_IN => Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::StandIn)?),
             kind::MIRROR_TRANSACTION => {
                 Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::MirrorTransaction)?)

@@ -11,7 +11,7 @@ use hind_model::site::mirror::{Action, MirrorId};
 
 use super::received_send::ReceivedSend;
 use super::sites::{Deleted, PeerSite, Tombstone};
-use super::{CopyKey, CopyRow, PagePlace, Table};
+use super::{CopyKey, CopyRow, PagePlace, SubscriptionMark, Table};
 use crate::additions::Additions;
 use crate::connector_url;
 
@@ -99,6 +99,7 @@ pub(crate) enum Row {
     LinkedQueue(QueueId),
     /// A queue that holds the messages for a subscription of a forgotten node.
     StandIn(QueueId),
+    Subscription(SubscriptionMark),
     PeerSite(Box<PeerSite>),
     Tombstone(Tombstone),
     /// A long transaction is open on this queue of a mirror. The entry's id is its number.
@@ -128,6 +129,8 @@ pub(crate) enum RowKey<'a> {
     StandIn(QueueId),
     Incarnation(u64),
     LinkedQueue(QueueId),
+    Shared(QueueId),
+    Merged(&'a str),
     PeerSite(&'a str),
     Tombstone(Deleted, &'a str),
     MirrorTransaction(QueueId),
@@ -271,6 +274,7 @@ impl<'a> RowKey<'a> {
             Self::Incarnation(_) => Table::Incarnations,
             Self::LinkedQueue(_) => Table::LinkedQueues,
             Self::StandIn(_) => Table::StandIns,
+            Self::Shared(_) | Self::Merged(_) => Table::SubscriptionMarks,
             Self::PeerSite(_) => Table::PeerSites,
             Self::Tombstone(..) => Table::Tombstones,
             Self::MirrorTransaction(_) => Table::MirrorTransactions,
@@ -293,9 +297,11 @@ impl<'a> RowKey<'a> {
             Self::ReceivedSend(digest) => format!("{digest:x}").into(),
 
             Self::Incarnation(first) => first.to_string().into(),
-            Self::LinkedQueue(queue) | Self::MirrorTransaction(queue) | Self::StandIn(queue) => {
-                queue.to_string().into()
-            }
+            Self::Merged(name) => format!("merged {name}").into(),
+            Self::Shared(queue)
+            | Self::LinkedQueue(queue)
+            | Self::MirrorTransaction(queue)
+            | Self::StandIn(queue) => queue.to_string().into(),
             Self::Tombstone(of, name) => format!("{of:?} {name}").into(),
             Self::SessionMove(it, client_id) => {
                 format!("{} {} {client_id}", it.time, it.node).into()
@@ -346,6 +352,7 @@ impl Row {
             Self::Incarnation { first, .. } => RowKey::Incarnation(*first),
             Self::LinkedQueue(queue) => RowKey::LinkedQueue(*queue),
             Self::StandIn(queue) => RowKey::StandIn(*queue),
+            Self::Subscription(mark) => mark.key(),
             Self::PeerSite(it) => RowKey::PeerSite(&it.node),
             Self::Tombstone(it) => RowKey::Tombstone(it.of, &it.name),
             Self::MirrorTransaction(queue) => RowKey::MirrorTransaction(*queue),
@@ -388,13 +395,15 @@ impl Row {
             Self::Stamps { additions, .. } => additions.stored().into(),
             Self::PreservedCount { is_on, .. } => is_on.to_string().into(),
             Self::Incarnation { random, .. } => random.to_string().into(),
-            Self::LinkedQueue(_)
+            Self::Subscription(_)
+            | Self::ReplacedValue(..)
+            | Self::ReceivedSend(_)
+            | Self::LinkedQueue(_)
             | Self::StandIn(_)
             | Self::Tombstone(_)
             | Self::MirrorTransaction(_) => "".into(),
             Self::PeerSite(it) => format!("{} {}", it.checkpoint, it.their_checkpoint).into(),
             Self::RankClock { millis, lead } => format!("{millis} {lead}").into(),
-            Self::ReplacedValue(..) | Self::ReceivedSend(_) => Cow::default(),
         }
     }
 
@@ -449,6 +458,7 @@ impl Row {
             // These are not stored as texts.
             Table::PreservedCounts
             | Table::StandIns
+            | Table::SubscriptionMarks
             | Table::PeerSites
             | Table::Tombstones
             | Table::MirrorConsumed

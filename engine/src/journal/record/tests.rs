@@ -451,6 +451,17 @@ fn of_sites() -> [Record; 8] {
     };
     [
         (0, Row::StandIn(QueueId(72))),
+        (
+            0,
+            Row::Subscription(SubscriptionMark::Shared {
+                id: QueueId(72),
+                is_durable: true,
+            }),
+        ),
+        (
+            0,
+            Row::Subscription(SubscriptionMark::Merged("daily".into())),
+        ),
         (0, Row::PeerSite(peer.into())),
         (82, Row::Tombstone(tombstone)),
         (0, Row::MirrorTransaction(QueueId(84))),

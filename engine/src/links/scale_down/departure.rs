@@ -377,6 +377,10 @@ impl Departure {
             Stage::Forwarding(before) => {
                 match parts.bridges.cluster_backlog(parts.router.store.state())
                     + redirect_backlog(parts.router.store.state(), parts.router.cluster)
+                    + parts
+                        .router
+                        .cluster
+                        .drain_before_leaving(parts.router.store.state())
                 {
                     0 => Stage::Bridges,
                     left if left < before => Stage::Forwarding(left),

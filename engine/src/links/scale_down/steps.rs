@@ -19,7 +19,7 @@ use crate::cluster::notification::{Announcement, Lifetime, ends_with_uuid};
 use crate::cluster::precedence::STAND_IN;
 use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
-use crate::settings::store_and_forward::is_store_and_forward;
+use crate::settings::store_and_forward::{KEPT, is_store_and_forward};
 use crate::state::State;
 use crate::state::bridge_id_cache::{is_bridge_cache, plain_cache};
 use crate::state::operation::Operation;
@@ -38,6 +38,7 @@ pub(super) fn is_lasting(settings: &ClusteredSettings, queue: &Queue) -> bool {
         && !queue.is_handed_over()
         && !is_store_and_forward(settings, queue.name())
         && !is_mirror_queue(queue.name())
+        && **queue.name() != *KEPT
 }
 
 /// The queue that the target creates if it has none of that name. It is enabled, and keeps its messages without consumers.

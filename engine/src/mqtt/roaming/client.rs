@@ -20,6 +20,7 @@ use super::stored::Stage;
 use super::target::Target;
 use crate::cluster::member::GRACE;
 use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::history::sessions::remove_left_offset;
 use crate::journal::record::Record;
 use crate::mqtt::ending::mark_expired;
 use crate::mqtt::takeover::{CLOSE_TIMEOUT, WaitingConnect};
@@ -84,7 +85,13 @@ impl Client {
         connect: Option<WaitingConnect>,
         exchange: &mut Exchange<'_, '_>,
     ) {
-        let lookup = connect.map(|it| Lookup::new(it, exchange.now()));
+        let lookup = connect.map(|it| {
+            Lookup::new(
+                it,
+                !self.is_moving(exchange) && exchange.has_doubtful_packets(),
+                exchange.now(),
+            )
+        });
         if let Some(Lookup { connect, .. }) = std::mem::replace(&mut self.lookup, lookup) {
             let unavailable = Err(Refusal::Stopping);
             exchange.router.clients.answer(
@@ -149,6 +156,9 @@ impl Client {
         let source = self.sources.iter_mut().find(|it| it.stored.time == time);
         match (control, source) {
             (Control::Lookup, _) => self.answer_lookup(&from, time, user, exchange),
+            (Control::Unsubscribed(stream), _) => {
+                remove_left_offset(exchange.router.store, &stream, exchange.turn)
+            }
             (Control::Check, _) => {
                 let access = exchange.access_of(user.as_ref());
                 exchange.send_at_once(&from, time, Control::Checked(access), user);

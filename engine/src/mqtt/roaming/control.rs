@@ -69,6 +69,8 @@ pub(crate) enum Control {
     Check,
     /// The reply to [`Control::Check`], and to a [`Control::Lookup`] that is denied.
     Checked(Access),
+    /// The session has ended its subscription to this stream.
+    Unsubscribed(Arc<str>),
 }
 
 /// Whether a user may have a node's session. The numbers are sent, and the highest answer of all nodes counts.
@@ -111,7 +113,8 @@ impl Envelope {
         }
     }
 
-    /// The message for anything but [`Control::Queued`]. Only a discard is durable: the others are repeated until answered.
+    /// The message for anything but [`Control::Queued`]. Only a discard and the end of a subscription are durable: the
+    /// others are repeated until answered.
     pub(super) fn to_message(&self) -> Message {
         let mut properties = PropertiesBuilder::default();
         if let Some(user) = &self.user {
@@ -121,7 +124,10 @@ impl Envelope {
         }
         let message = Message {
             properties: properties.finish(),
-            durable: matches!(self.control, Control::Discard { .. }),
+            durable: matches!(
+                self.control,
+                Control::Discard { .. } | Control::Unsubscribed(_)
+            ),
             ..Message::new(ADDRESS.into(), Kind::Bytes, self.encode())
         };
         marked(&message, &[])
@@ -209,6 +215,10 @@ impl Control {
             Self::End { is_discarded } => out.put(&[10, u8::from(*is_discarded)]),
             Self::Done => out.u8(11),
             Self::Unclaimed => out.u8(12),
+            Self::Unsubscribed(stream) => {
+                out.u8(15);
+                out.text(stream);
+            }
             Self::Check => out.u8(13),
             Self::Checked(access) => out.put(&[14, *access as u8]),
         }
@@ -243,6 +253,7 @@ impl Control {
             },
             11 => Self::Done,
             12 => Self::Unclaimed,
+            15 => Self::Unsubscribed(from.shared_text()?),
             13 => Self::Check,
             14 => Self::Checked(
                 *[Access::NoSession, Access::Denied, Access::Granted]
@@ -336,7 +347,7 @@ mod tests {
             b"\x08\0\0\0\x05\0\0\0\0\0\0\0",
         ]
         .concat();
-        let all: [(Control, &[u8]); 14] = [
+        let all: [(Control, &[u8]); 15] = [
             (Control::Lookup, b"\x01"),
             (Control::Found { is_present: true }, b"\x02\x01"),
             (Control::Discard { queue: 5 }, b"\x03\x05\0\0\0\0\0\0\0"),
@@ -355,6 +366,7 @@ mod tests {
             (Control::End { is_discarded: true }, b"\x0a\x01"),
             (Control::Done, b"\x0b"),
             (Control::Unclaimed, b"\x0c"),
+            (Control::Unsubscribed("s".into()), b"\x0f\x01\0\0\0s"),
             (Control::Check, b"\x0d"),
             (Control::Checked(Access::Denied), b"\x0e\x01"),
         ];

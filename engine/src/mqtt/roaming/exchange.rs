@@ -88,6 +88,13 @@ impl<'a, 't> Exchange<'a, 't> {
             .of_client(&self.client_id)
     }
 
+    /// Whether the disconnected session has QoS 2 packet ids under which a new message would pass for a repetition.
+    pub fn has_doubtful_packets(&self) -> bool {
+        self.session().is_some_and(|it| {
+            it.connection.is_none() && it.packets.without_checksum().next().is_some()
+        })
+    }
+
     pub fn has_session(&self, id: ClientSessionId) -> bool {
         self.session().is_some_and(|it| it.id == id)
     }

@@ -10,6 +10,7 @@ use hind_model::time::Instant;
 use super::control::Control;
 use super::exchange::Exchange;
 use crate::cluster::member::GRACE;
+use crate::journal::record::Record;
 use crate::mqtt::takeover::WaitingConnect;
 
 /// A CONNECT whose session exists and does not arrive is refused after this time. The move continues.
@@ -38,6 +39,8 @@ pub(super) struct Lookup {
     round: Option<Round>,
     /// A member has a session that the user may not have.
     pub is_denied: bool,
+    /// The session is here, but the client may have released its packet ids in a second one. Their merge frees those.
+    seeks_second: bool,
 }
 
 #[derive(Debug)]
@@ -49,13 +52,14 @@ struct Round {
 }
 
 impl Lookup {
-    pub const fn new(connect: WaitingConnect, now: Instant) -> Self {
+    pub const fn new(connect: WaitingConnect, seeks_second: bool, now: Instant) -> Self {
         Self {
             connect,
             since: now,
             seen: now,
             round: None,
             is_denied: false,
+            seeks_second,
         }
     }
 
@@ -77,11 +81,13 @@ impl Lookup {
             return Verdict::Refuse;
         }
         if is_moving {
-            (self.seen, self.round) = (now, None);
+            (self.seen, self.round, self.seeks_second) = (now, None, false);
         } else if exchange.session().is_some()
+            && !(self.seeks_second && exchange.has_doubtful_packets())
             || !exchange.is_enabled()
             || self.is_nowhere(exchange)
         {
+            self.free_doubtful_packets(exchange);
             return match self.is_denied && exchange.session().is_none() {
                 true => Verdict::Deny,
                 false => Verdict::Attach,
@@ -96,16 +102,36 @@ impl Lookup {
         }
     }
 
+    /// A member that has not answered may have a second session. That doubt is decided for a duplicate and against a loss.
+    fn free_doubtful_packets(&self, exchange: &mut Exchange<'_, '_>) {
+        let is_in_doubt = self.seeks_second
+            && exchange.is_enabled()
+            && !exchange.members().all(|it| self.is_absent(&it.node_id));
+        if let Some(own) = exchange.session().filter(|_| is_in_doubt) {
+            let records = Vec::from_iter(own.packets.without_checksum().map(|packet| {
+                Record::PacketReleased {
+                    session: own.id,
+                    packet,
+                }
+            }));
+            exchange
+                .router
+                .store
+                .write(None, &records, true, exchange.turn);
+        }
+    }
+
+    fn is_absent(&self, node: &Arc<str>) -> bool {
+        self.round
+            .as_ref()
+            .is_some_and(|it| it.absent.contains(node))
+    }
+
     /// Whether every member lacks the session, or has been waited for long enough.
     fn is_nowhere(&self, exchange: &Exchange<'_, '_>) -> bool {
-        let is_absent = |node| {
-            self.round
-                .as_ref()
-                .is_some_and(|it| it.absent.contains(node))
-        };
         exchange
             .members()
-            .all(|it| it.is_overdue || is_absent(&it.node_id))
+            .all(|it| it.is_overdue || self.is_absent(&it.node_id))
             || exchange.now().since(self.seen) >= GRACE
     }
 

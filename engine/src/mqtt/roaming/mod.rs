@@ -32,7 +32,9 @@ use hind_model::time::{Instant, Now};
 
 use crate::bindings::delete_queue;
 use crate::cluster::Cluster;
-use crate::journal::record::{Row, Table};
+use crate::cluster::precedence::allows_moves;
+use crate::history::sessions::own_reader;
+use crate::journal::record::{Row, SubscriptionRecord, Table};
 use crate::mqtt::takeover::WaitingConnect;
 use crate::mqtt_state::STAGING;
 use crate::routing::Router;
@@ -175,7 +177,10 @@ impl Roaming {
             .map(|it| it.is_moving(&exchange));
         if connect.attach.clean {
             discard_elsewhere(connect.from, &mut exchange);
-        } else if is_moving == Some(true) || exchange.session().is_none() && exchange.is_enabled() {
+        } else if is_moving == Some(true)
+            || (exchange.session().is_none() || exchange.has_doubtful_packets())
+                && exchange.is_enabled()
+        {
             self.wake(&client_id, exchange.now())
                 .await_session(Some(connect), &mut exchange);
             return None;
@@ -307,5 +312,27 @@ fn discard_elsewhere(from: ConnectionId, exchange: &mut Exchange<'_, '_>) {
     });
     for (node, queue) in OrderedMap::from_iter(owners) {
         exchange.send_for(from, &node, Control::Discard { queue });
+    }
+}
+
+/// Tells the members that a subscription to a stream ends, because each node that the session has visited keeps an offset for it.
+pub(super) fn unsubscribe_elsewhere(
+    router: &mut Router<'_>,
+    record: &SubscriptionRecord,
+    turn: &mut Turn<'_>,
+) {
+    let Some(client_id) = own_reader(router.store.state(), record) else {
+        return;
+    };
+    let mut exchange = Exchange::new(router, &client_id, turn);
+    let members = exchange
+        .members()
+        .filter(|it| it.moves_sessions && allows_moves(exchange.router.store.settings()));
+    for node in Vec::from_iter(members.map(|it| Arc::clone(&it.node_id))) {
+        exchange.send(
+            &node,
+            exchange.cluster_time(),
+            Control::Unsubscribed(Arc::clone(&record.queue)),
+        );
     }
 }

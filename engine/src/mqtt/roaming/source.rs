@@ -15,6 +15,7 @@ use super::exchange::{Exchange, Retry, STALL};
 use super::offer;
 use super::stored::{Move, Stage};
 use crate::bindings::delete_queue;
+use crate::cluster::draining::remember_drained;
 use crate::cluster::member::GRACE;
 use crate::cluster::precedence::{is_shared_address, retired};
 use crate::journal::record::Record;
@@ -22,6 +23,7 @@ use crate::keys::QueuedMessage;
 use crate::mqtt::attach::set_session_timers;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::store::commit::placement::Placement;
+use crate::store::facts::Fact;
 
 /// How long the source still reports a session that has left as present. A lookup may have asked the target before it arrived.
 const LINGER: Duration = Duration::from_secs(2);
@@ -216,6 +218,7 @@ impl Source {
             release(id, &name, exchange);
             if let Some(queue) = exchange.queue_mut(id).filter(|_| !is_stored) {
                 queue.end_with_last_consumer();
+                exchange.router.store.note(Fact::QueueChanged(id));
             }
         }
     }
@@ -428,9 +431,23 @@ impl Source {
                         it.router.plan_move(message, next, it.turn)
                     }) && is_fenced
                 }
+                // A forgotten target may return with the session.
+                None if is_current
+                    && exchange.member(&self.stored.node).is_none()
+                    && exchange.router.store.message_count(id) > 0 =>
+                {
+                    let router = &mut exchange.router;
+                    router
+                        .cluster
+                        .begin_stand_in(router.store, id, exchange.turn);
+                    release(id, &names.1, exchange);
+                    continue;
+                }
                 None => is_current,
             };
             if is_over {
+                // A forgotten node, or the other broker of a split brain, has sent no fence.
+                remember_drained(exchange.router.store, id, exchange.turn);
                 delete_queue(
                     exchange.router.store,
                     exchange.router.clients,

@@ -328,10 +328,9 @@ impl Queued {
             .filter(|it| !has_ended || it.is_shared())
             .map(|it| it.id());
         let is_elsewhere = |id: &QueueId| {
-            cluster
-                .bindings
-                .get(*id)
-                .is_some_and(|it| !it.announced.cluster_name.ends_with(source))
+            cluster.bindings.get(*id).is_some_and(|it| {
+                !it.announced.cluster_name.ends_with(source) || it.announced.precedence >= 0
+            })
         };
         let remote = || {
             cluster

@@ -20,7 +20,9 @@ use crate::cluster::notification::{
 };
 use crate::cluster::outbound::is_announced;
 use crate::notice::Notice;
+use crate::queue::Queue;
 use crate::routing::Router;
+use crate::store::facts::Fact;
 use crate::turn::Turn;
 
 /// The [work](crate::work) of reading a notification and of adding or removing its binding, which is in three indexes.
@@ -163,6 +165,14 @@ fn add_binding(
     };
     of.bindings += 1;
     of.confirmed += 1;
+    // A pair stores a shared subscription only once it knows of a cluster.
+    let local = router.store.queues().named(&announced.routing_name);
+    if let Some(queue) = local
+        .filter(|it| it.is_temporary() && !it.is_stored())
+        .map(Queue::id)
+    {
+        router.store.note(Fact::QueueChanged(queue));
+    }
     let name = announced.cluster_name.clone();
     let bindings = &mut router.cluster.bindings;
     let former = bindings.nearest(&name).map(RemoteBinding::passed_on);

@@ -164,6 +164,10 @@ pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     }
     router.cluster.restore_bindings(router.store, turn);
     router.cluster.restore_stand_ins(router.store, turn);
+    router
+        .cluster
+        .split
+        .restore(router.store, turn.now.monotonic);
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.

@@ -53,11 +53,13 @@ impl Cluster {
         let is_draining = self.draining.precedence(queue.id()).is_some();
         bindings.filter(move |binding| {
             (!binding.consumers.is_empty() || is_draining)
+// Two queues that began to drain in the same millisecond would pass their messages back and forth.
+&& self.draining.precedence(queue.id()) != Some(binding.announced.precedence)
                 && may_pass(
                     self.precedence_of(queue.record()),
                     binding.announced.precedence,
                 )
-                && self.is_reachable(binding)
+                && (self.is_reachable(binding) || self.drains_before_leaving(state, queue.id()))
                 && self
                     .member_of(binding)
                     .is_some_and(|it| is_draining || it.takes_redistributed())
@@ -233,8 +235,9 @@ impl Cluster {
         let stays = |it: &RemoteBinding| {
             !self.is_stand_in(id) || may_pass(STAND_IN, it.announced.precedence)
         };
-        for binding in bindings.filter(|it| self.is_reachable(it) && stays(it)) {
-            if self.is_below_window(state, binding.member, 1) {
+        let is_leaving = self.drains_before_leaving(state, id);
+        for binding in bindings.filter(|it| (is_leaving || self.is_reachable(it)) && stays(it)) {
+            if is_leaving || self.is_below_window(state, binding.member, 1) {
                 return Some(binding.id);
             }
             full.push(binding.member);
@@ -279,7 +282,10 @@ impl Cluster {
 
 /// Moves one portion of the messages of a queue whose redistribution has started.
 pub(crate) fn redistribute(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
-    let is_suspended = router.cluster.redistribution.is_suspended;
+    let is_suspended = router.cluster.redistribution.is_suspended
+        && !router
+            .cluster
+            .drains_before_leaving(router.store.state(), id);
     let queue = router.store.queue(id);
     let Some(queue) = queue.filter(|it| {
         it.is_redistributing() && !it.is_handed_over() && !it.is_rescheduling() && !is_suspended

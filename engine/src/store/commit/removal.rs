@@ -296,7 +296,7 @@ impl Remover<'_> {
             return;
         };
         let (is_durable, is_stream, address) =
-            (queue.is_durable(), queue.is_stream(), queue.address_id());
+            (queue.is_stored(), queue.is_stream(), queue.address_id());
         if queue.replaces_messages() {
             self.unit.extend(
                 self.store

@@ -134,6 +134,7 @@ impl super::State {
         let tables = [
             Table::ScaleDowns,
             Table::SessionMoves,
+            Table::SubscriptionMarks,
             Table::MirrorAcknowledgements,
             Table::MirrorTransactions,
         ];

@@ -65,7 +65,7 @@ impl State {
         for address in self.addresses.iter() {
             digest.add(format_args!("{:?}", address.record));
         }
-        for queue in self.queues.iter().filter(|queue| queue.is_durable()) {
+        for queue in self.queues.iter().filter(|queue| queue.is_stored()) {
             digest.add(format_args!("{:?}", *queue.record()));
             let entries = queue.entries().map(|(_, entry)| entry);
             let logged = entries.filter(|it| it.paged.is_none() && queue.logs(&it.message));

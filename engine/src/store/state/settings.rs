@@ -19,7 +19,7 @@ use crate::journal::record::{
     ClusterEntry, Key, Row, RowKey, SettingKind, SettingRecord, Table, level_2,
 };
 use crate::settings::reload::Reloadable;
-use crate::settings::store_and_forward::is_store_and_forward;
+use crate::settings::store_and_forward::{KEPT, is_store_and_forward};
 use crate::settings::{ClusteredSettings, Settings, address_json, security_json};
 
 /// One merged value for all addresses that have the same matches.
@@ -34,7 +34,7 @@ impl MergedSettings {
 
     /// The settings of an address. `settings` must be the same in every call.
     pub fn of(&mut self, settings: &ClusteredSettings, address: &str) -> Arc<AddressSettings> {
-        if is_store_and_forward(settings, address) || is_mirror_queue(address) {
+        if is_store_and_forward(settings, address) || is_mirror_queue(address) || address == KEPT {
             return State::merged_settings_of(settings, address);
         }
         if self.by_matches.len() >= Self::ENTRIES_MAX {

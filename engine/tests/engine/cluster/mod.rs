@@ -11,4 +11,6 @@ mod mqtt;
 pub(crate) mod nodes;
 mod notifications;
 mod redistribution;
+mod roaming;
+mod shared_subscriptions;
 mod store_and_forward;

@@ -16,10 +16,10 @@ use super::nodes::*;
 use crate::harness::broker::*;
 use crate::harness::client::{attach, published, published_by};
 
-const DEVICE: u64 = 2;
+pub(super) const DEVICE: u64 = 2;
 
 /// A CONNECT that does not wait for the other nodes.
-fn clean_start() -> Attach {
+pub(super) fn clean_start() -> Attach {
     Attach {
         clean: true,
         ..attach("device")
@@ -353,7 +353,7 @@ fn a_connection_to_another_node_cancels_a_will_within_its_delay() {
 }
 
 /// Joins the shared subscription `group.t`.
-fn join_group(broker: &mut Broker, client_id: &str, durable: bool) {
+pub(super) fn join_group(broker: &mut Broker, client_id: &str, durable: bool) {
     let mut session = Attach {
         clean: true,
         ..attach(client_id)
@@ -507,7 +507,7 @@ fn receive_once(nodes: &mut Nodes, node: usize) -> u16 {
 }
 
 /// Two nodes that have given up waiting for each other.
-fn separated() -> Nodes {
+pub(super) fn separated() -> Nodes {
     let mut nodes = Nodes::start(2);
     nodes.isolate(1);
     nodes.pass(11_000);

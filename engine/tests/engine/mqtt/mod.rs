@@ -6,4 +6,5 @@ mod ownership;
 mod retained;
 mod session_end;
 mod shared_subscriptions;
+mod split_brain;
 mod wills;

@@ -107,10 +107,15 @@ impl OutgoingMerge {
                     self.sent -= 1
                 }
                 MergeAction::Give(
-                    Item::Record(Record::Owner(_) | Record::RemoteBinding(_))
+                    Item::Record(
+                        Record::Owner(_) | Record::RemoteBinding(_) | Record::ClusterEntry(_),
+                    )
                     | Item::OfBranch(Record::Owner(_))
                     | Item::Forwarded(_),
                 ) if level < Level::FIFTH => self.sent -= 1,
+                MergeAction::Give(item) if level < Level::FIFTH && item.is_kept_queue() => {
+                    self.sent -= 1
+                }
                 MergeAction::Give(item) => items.push(item.encode_at(level)),
                 MergeAction::End => {
                     self.ended = true;

@@ -203,7 +203,8 @@ fn a_client_session_of_one_side_of_a_split_survives_the_merge() {
         assert_eq!(told, ["attached 0 present [t] []"]);
         let subscribes = |broker: &mut Broker| broker.subscribe(4, 1, client, "t", AtLeastOnce);
         let told = pair.ask(active, 4, subscribes);
-        assert_eq!(told[1..], [format!("1 {client} #0 packet 1 qos 1")]);
+        let has = |body| told.iter().any(|it| it.contains(body));
+        assert!(told.len() == 3 && has("first") && has("second"), "{told:?}");
         pair.brokers[active].lose(4);
         pair.exchange();
     }

@@ -58,4 +58,8 @@ subject! {
         meaning: "The broker cannot write its address to the folder of `FILE_PING`, so other brokers do not find it \
             there. It retries every 10 s.",
         action: "Mount the folder, and make it writable for the broker's user.";
+    KEPT_PUBLICATIONS_FULL = HIND5113, Warn,
+        meaning: "A broker that may be in a split brain has reached the limit of the publications that it keeps for the merge. \
+            A subscription that only its peer has will miss further messages.",
+        action: "Start the peer, or replace it with a new backup.";
 }

@@ -90,7 +90,7 @@ const ROWS: [(&str, [Guarantee; 8]); 9] = {
         ("Non-durable message",     [Once, Lost, Lost, Lost, Lost, Lost, Lost, Lost]),
         ("Stream",                  [Once, Once, Many, Once, Once, Many, Many, Many]),
         ("Cluster",                 [Once, Once, Many, Once, Many, Many, Many, Many]),
-        ("Moving MQTT session",     [Once, Once, Many, Many, Lost, Many, Many, Many]),
+        ("Moving MQTT session",     [Once, Once, Many, Many, Many, Many, Many, Many]),
         ("Bridge or federation",    [Once, Once, Many, Once, Many, Many, Many, Many]),
         ("Link with a second exit", [Many, Many, Many, Many, Many, Many, Many, Many]),
         ("Mirror",                  [Once, Once, Many, Once, Once, Many, Lost, Many]),

@@ -4,13 +4,11 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::Failure::{LinkLoss, Restart, ScaleDown, SplitBrain};
+use super::Failure::Restart;
 use super::case::Case;
 
 use super::{Finding, Kind, Oracle};
-use crate::simulator::clock;
 use crate::simulator::feature::Feature::*;
-use crate::simulator::settings::LARGE_FROM;
 use crate::simulator::swarm::scenario::Scenario;
 
 /// A fault of the broker that an open issue describes.
@@ -55,48 +53,6 @@ pub(super) fn recognise(
 
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
-    KnownFault {
-        name: "shared_subscription_loses_at_crash",
-        issue: 89,
-        features: "Cluster,SharedSubscription,Kill,PowerLoss",
-        seed: 6,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind == Kind::Shared
-                && it.scenario.has(Cluster)
-                && it
-                    .oracle
-                    .incidents
-                    .during(it.oracle.incidents.settled_before(it.sent.at), at)
-                    .any(|failure| failure.is(&[Restart]) && it.may_pass(failure.node))
-        }),
-    },
-    KnownFault {
-        name: "split_brain_session_misses_messages",
-        issue: 89,
-        features: "Cluster,Mqtt,Force",
-        seed: 0,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            it.place.kind == Kind::Session
-                && it.scenario.features.any(&[Cluster, Resubscribe])
-                && it
-                    .oracle
-                    .incidents
-                    .during(0, at)
-                    .any(|it| it.is(&[SplitBrain]))
-        }),
-    },
-    KnownFault {
-        name: "split_brain_shared_subscription_misses_messages",
-        issue: 89,
-        features: "Pair,Topic,SharedSubscription,SplitBrain",
-        seed: 1_798_844_506_209_995_465,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, _| {
-            it.place.kind == Kind::Shared && it.has_suffered(&[SplitBrain], it.sent.confirmed_at)
-        }),
-    },
     KnownFault {
         name: "backup_restarts_fill_disk",
         issue: 90,

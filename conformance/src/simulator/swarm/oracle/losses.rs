@@ -80,6 +80,12 @@ impl Case<'_> {
         let is_new = !self.has_arrived() && incident.settled <= self.sent.confirmed_at;
         let is_being_sent = is_new && incident.from <= self.sent.confirmed_at;
         match incident.event {
+            // Forgetting a node ends its subscriptions for later messages.
+            Event::Failure(Failure::ForgottenNode)
+                if self.place.kind == Kind::Session && is_being_sent =>
+            {
+                Some("excuse.lost.no_subscriber")
+            }
             Event::Failure(failure) if self.may_pass(incident.node) => {
                 // A mirror has all that was sent before the sites last agreed, unless that has since moved to another node.
                 let touches = |way| {

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Keeps a copy of each durable publication while the other broker of the pair may have subscriptions that this one lacks.
+//!
+//! The other nodes go on forwarding to the subscriptions that they know from that broker, and those messages are kept too. A merge
+//! gives each copy to the subscriptions that have missed it. FORMAT.md, "Kept publications".
+
+use hind_model::id::{PageId, QueueId};
+use hind_model::message::{Message, Value};
+use hind_model::time::Instant;
+
+use crate::notice::Notice;
+use crate::settings::store_and_forward::KEPT;
+use crate::store::Store;
+use crate::turn::Turn;
+
+const MESSAGES_MAX: u64 = 250_000;
+const BYTES_MAX: u64 = 256 << 20;
+/// Holds the expiration and the [`Recipients`] of a copy.
+const PROPERTY: &str = "_HIND_Kept";
+
+/// Whether this broker keeps publications, and how many it has.
+#[derive(Debug, Default)]
+pub(crate) struct Split {
+    /// `None` without a replicated pair.
+    is_possible: Option<bool>,
+    /// A merge has ended, and the copies are being given out.
+    has_merged: bool,
+    messages: u64,
+    bytes: u64,
+    /// What the members were last told.
+    is_announced: bool,
+    /// When the copies are next examined, once the pair is merged or in sync.
+    pub due: Option<Instant>,
+}
+
+impl Split {
+    pub fn set_possible(&mut self, is_possible: bool) {
+        self.is_possible = Some(is_possible);
+    }
+
+    pub fn is_paired(&self) -> bool {
+        self.is_possible.is_some()
+    }
+
+    pub fn is_possible(&self) -> bool {
+        self.is_possible == Some(true) && !self.has_merged
+    }
+
+    pub fn end_merge(&mut self) {
+        self.has_merged = self.due.is_some();
+    }
+
+    #[inline]
+    pub fn is_keeping(&self) -> bool {
+        self.is_possible() && self.messages < MESSAGES_MAX && self.bytes < BYTES_MAX
+    }
+
+    /// When the members must be told of a change, or the copies must be given out.
+    pub fn deadline(&self, now: Instant) -> Option<Instant> {
+        match self.is_announced == self.is_keeping() {
+            true => self.due.filter(|_| !self.is_possible()),
+            false => Some(now),
+        }
+    }
+
+    /// Returns whether the members must be told of a change.
+    pub fn take_change(&mut self) -> bool {
+        let is_keeping = self.is_keeping();
+        std::mem::replace(&mut self.is_announced, is_keeping) != is_keeping
+    }
+
+    /// Counts a further copy; false if it is not to be kept.
+    pub fn admit(&mut self, copy: &Message, turn: &mut Turn<'_>) -> bool {
+        if !self.is_keeping() {
+            return false;
+        }
+        self.messages += 1;
+        self.bytes += copy.whole_size();
+        self.due = Some(turn.now.monotonic);
+        if !self.is_keeping() {
+            turn.notices.push(Notice::KeptPublicationsFull {
+                messages: self.messages,
+            });
+        }
+        true
+    }
+
+    /// No copy is left.
+    pub fn clear(&mut self) {
+        (self.messages, self.bytes, self.due) = (0, 0, None);
+        self.has_merged = false;
+    }
+
+    /// After recovery: counts the copies.
+    pub fn restore(&mut self, store: &mut Store, now: Instant) {
+        let Some(queue) = store.queues().named(KEPT) else {
+            return;
+        };
+        let (id, pages) = (
+            queue.id(),
+            store.pages().after(queue.address_id(), PageId(0)),
+        );
+        self.bytes = queue.held().whole_size() + pages.map(|(_, it)| it.bytes).sum::<u64>();
+        (self.messages, self.due) = (store.message_count(id), Some(now));
+        store.state_mut().reserve_for_broker(id);
+    }
+}
+
+/// The subscriptions that a kept copy is for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Recipients {
+    /// All but those with these hashes of their names, ascending. This broker knew those.
+    AllBut(Box<[u64]>),
+    /// The queues that another node has named, and that this broker lacks.
+    Queues(Vec<QueueId>),
+}
+
+impl Recipients {
+    /// The copy of a message. It does not expire, or the expiry address would get it.
+    pub fn wrap(&self, message: &Message) -> Message {
+        let mut numbers = vec![
+            message.expiration,
+            u64::from(matches!(self, Self::Queues(_))),
+        ];
+        match self {
+            Self::AllBut(known) => numbers.extend(known),
+            Self::Queues(ids) => numbers.extend(ids.iter().map(|it| it.0)),
+        }
+        let bytes = Vec::from_iter(numbers.into_iter().flat_map(u64::to_be_bytes));
+        let mut properties = message
+            .properties
+            .without_forwarding_headers()
+            .without(&[PROPERTY]);
+        properties.push(PROPERTY, Value::Bytes(&bytes));
+        Message {
+            expiration: 0,
+            properties: properties.finish(),
+            ..message.clone()
+        }
+    }
+
+    /// Undoes [`Recipients::wrap`]; `None` for any other message.
+    pub fn of(copy: &Message) -> Option<(Self, Message)> {
+        let Value::Bytes(bytes) = copy.properties.get(PROPERTY)? else {
+            return None;
+        };
+        let mut numbers = bytes.as_chunks().0.iter().map(|it| u64::from_be_bytes(*it));
+        let expiration = numbers.next()?;
+        let recipients = match numbers.next()? {
+            0 => Self::AllBut(numbers.collect()),
+            1 => Self::Queues(numbers.map(QueueId).collect()),
+            _ => return None,
+        };
+        let properties = copy.properties.without(&[PROPERTY]).finish();
+        Some((
+            recipients,
+            Message {
+                expiration,
+                properties,
+                ..copy.clone()
+            },
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hind_model::message::Kind;
+
+    use super::*;
+
+    #[test]
+    fn a_kept_copy_keeps_its_bytes_and_does_not_expire() {
+        let message = Message {
+            expiration: 5,
+            ..Message::new("t".into(), Kind::Bytes, bytes::Bytes::new())
+        };
+        for (tag, recipients) in [
+            (0, Recipients::AllBut([9].into())),
+            (1, Recipients::Queues(vec![QueueId(9)])),
+        ] {
+            let (copy, golden) = (
+                recipients.wrap(&message),
+                [5, tag, 9].map(|it| [0, 0, 0, 0, 0, 0, 0, it]).concat(),
+            );
+            assert_eq!(
+                (copy.expiration, copy.properties.get("_HIND_Kept")),
+                (0, Some(Value::Bytes(&golden)))
+            );
+            assert_eq!(Recipients::of(&copy), Some((recipients, message.clone())));
+        }
+        assert_eq!(Recipients::of(&message), None);
+    }
+}
