@@ -156,3 +156,15 @@ def test_bridges_move_messages_to_and_from_rabbitmq(start_broker):
         with hind.consumer("in") as consumer:
             assert consumer.bodies(len(bodies)) == bodies
         hind.await_count("out", 0)
+
+
+def test_a_wildcard_subscription_beside_a_plain_one_gets_each_message_once_whatever_its_timestamp(start_broker):
+    far = Site(start_broker(configure=addresses(multicast="news.art")))
+    policy = '<federation><local-address-policy name="p"><include address-match="news.#"/></local-address-policy></federation>'
+    near = Site(start_broker(configure=connected(far.broker.port("amqp"), policy)))
+    with near.consumer("news.#", "MULTICAST") as wildcard, near.consumer("news.art", "MULTICAST") as plain, qpid_proton.Client(far.broker) as producer:
+        far.await_queues("news.#", 1)
+        far.await_queues("news.art", 1)
+        for number in range(1, 4):
+            producer.send("news.art", Message(body="x", priority=number, creation_time=1.0), options=[qpid_proton.Capability("topic")])
+            assert [it.message().headers["priority"] for it in (plain, wildcard)] == [str(number)] * 2

@@ -36,6 +36,11 @@ impl Session {
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return self.send_control(handle, delivery, cx);
         };
+        // The marks come first, because taking the name removes the other forwarding headers too.
+        let marks = sender
+            .names_messages
+            .then(|| own_links::take(&mut delivery.message, cx.remote_open.frame_size_max))
+            .flatten();
         let name = identity::take_name(&mut delivery.message, cx);
         let mut annotations = BytesMut::new();
         if let Some(site) = &mut sender.site
@@ -47,7 +52,6 @@ impl Session {
             stamp::fix_delivery_time(&mut delivery.message);
         }
         if sender.names_messages {
-            let marks = own_links::take(&mut delivery.message, cx.remote_open.frame_size_max);
             identity::write(&delivery, name, marks.as_deref(), &mut annotations);
         }
         // The length of a converted message is checked when it has been measured.
