@@ -20,6 +20,8 @@ pub(crate) struct QueueConfiguration {
     pub name: String,
     /// Name and address were given as one FQQN.
     pub is_fqqn: bool,
+    /// `hind-draining`: a new queue only passes its messages on to its namesakes on other nodes.
+    pub is_draining: bool,
     pub address: Option<String>,
     pub routing: Option<RoutingType>,
     pub filter: Option<String>,
@@ -49,7 +51,10 @@ impl QueueConfiguration {
         };
         let mut config = Self::default();
         for (field, value) in &object {
-            config.set(field, value)?;
+            match field.as_str() {
+                "hind-draining" => config.is_draining = value.as_flag() == Some(true),
+                _ => config.set(field, value)?,
+            }
         }
         Ok(config)
     }

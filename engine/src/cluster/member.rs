@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Another node of the cluster, as one cluster connection sees it.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,6 +53,8 @@ pub(crate) struct Member {
     pub moves_sessions: bool,
     /// Whether it answers questions about the owners of MQTT sessions, as of its last list.
     pub checks_owners: bool,
+    /// Its latest deleted queues of shared subscriptions, which messages on the store-and-forward queue may still name.
+    pub ended_shared: VecDeque<Announcement>,
     /// Whether it has the subscriptions of its mirror's target.
     pub completeness: Completeness,
     /// Whether its pair [may be split](super::split), as of its last list.
@@ -97,6 +100,7 @@ impl Member {
             is_forgotten: false,
             moves_sessions: true,
             checks_owners: false,
+            ended_shared: VecDeque::new(),
             completeness: Completeness::Complete,
             may_be_split: false,
             is_hind: false,
@@ -119,6 +123,17 @@ impl Member {
         self.confirmed = 0;
         self.is_listening = true;
         self.has_ignored = false;
+    }
+
+    /// Notes that one of its queues is gone. `has_backlog`: messages are waiting for the member.
+    pub fn note_removal(&mut self, announced: &Announcement, has_backlog: bool) {
+        const ENDED_MAX: usize = 10_000;
+        if !has_backlog {
+            self.ended_shared.clear();
+        } else if announced.is_shared {
+            self.ended_shared.truncate(ENDED_MAX - 1);
+            self.ended_shared.push_front(announced.clone());
+        }
     }
 
     /// Handles the last message of a list. A Hind repeats that when its [`Completeness`] changes.

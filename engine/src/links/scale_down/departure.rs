@@ -575,6 +575,7 @@ impl Departure {
             Some(Destination::Replaced(Arc::new(steps::queues_of(
                 router.cluster,
                 *id,
+                router.clients.naming_peer(self.link.connection).is_some(),
             ))))
         }
     }

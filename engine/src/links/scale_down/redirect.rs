@@ -147,14 +147,19 @@ impl Redirect {
             }
             (_, LinkState::Down) => self.connect(parts, turn),
             (None, _) => {
-                let queues = steps::queues_of(router.cluster, id).into_values().collect();
+                let queues = steps::queues_of(router.cluster, id, false)
+                    .into_values()
+                    .collect();
                 self.link
                     .begin(router.store, router.clients, Step::Create(queues), turn);
                 self.ends_at = Some(now.after(LINGER));
             }
             (Some(_), _) => {
-                let destination =
-                    Destination::Replaced(Arc::new(steps::queues_of(router.cluster, id)));
+                let destination = Destination::Replaced(Arc::new(steps::queues_of(
+                    router.cluster,
+                    id,
+                    router.clients.naming_peer(self.link.connection).is_some(),
+                )));
                 self.drain = Drain::begin(
                     router.store,
                     router.clients,
@@ -191,7 +196,7 @@ impl Redirect {
             let name = format!("{queue}{target}");
             id.is_some_and(|id| cluster.bindings.find(id, &name).is_some())
         };
-        let mut queues = steps::queues_of(cluster, member).into_values();
+        let mut queues = steps::queues_of(cluster, member, false).into_values();
         target == store.node_id()
             || queues.all(|it| it.routing == Some(RoutingType::Anycast) || is_known(&it.queue))
     }

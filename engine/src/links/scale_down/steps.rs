@@ -74,13 +74,25 @@ pub(super) fn namesake(settings: &ClusteredSettings, queue: &Queue) -> Destinati
     }
 }
 
-/// The lasting queues of a member, by the ids that its store-and-forward queue uses.
-pub(super) fn queues_of(cluster: &Cluster, member: MemberId) -> BTreeMap<u64, Arc<CreateQueue>> {
+/// The lasting queues of a member, by the ids that its store-and-forward queue uses. `with_shared`: the target can pass on the messages
+/// of non-durable shared subscriptions.
+pub(super) fn queues_of(
+    cluster: &Cluster,
+    member: MemberId,
+    with_shared: bool,
+) -> BTreeMap<u64, Arc<CreateQueue>> {
     let bindings = &cluster.bindings;
     let first = bindings.next_after(QueueId(0));
     let all = std::iter::successors(first, |it| bindings.next_after(it.id));
     let own = all.filter(|it| it.member == member).map(|it| &it.announced);
-    own.filter_map(|it| Some((it.id, replacement(it)?)))
+    let ended = cluster
+        .members
+        .get(&member)
+        .into_iter()
+        .flat_map(|it| &it.ended_shared);
+    own.chain(ended)
+        .filter(|it| with_shared || !it.is_shared)
+        .filter_map(|it| Some((it.id, replacement(it)?)))
         .collect()
 }
 
@@ -96,16 +108,16 @@ fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
         None => !name.starts_with("nonDurable.") && !ends_with_uuid(name),
     };
     let routing = announced.routing.unwrap_or(RoutingType::Anycast);
-    is_lasting.then(|| {
+    (is_lasting || announced.is_shared).then(|| {
         Arc::new(CreateQueue {
             queue: name.into(),
             address: Arc::clone(&announced.address),
             routing: Some(routing),
             filter: announced.filter.to_string(),
-            durable: true,
+            durable: is_lasting,
             temporary: false,
             auto_created: routing == RoutingType::Anycast,
-            shared: false,
+            shared: !is_lasting,
             options: QueueOptionsOverrides::default(),
         })
     })

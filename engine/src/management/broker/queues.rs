@@ -188,7 +188,12 @@ impl Call<'_, '_> {
 
     fn create_from_json(&mut self, with: Arguments<'_>) -> Outcome {
         let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
+        let before = self.router.store.last_id();
         let id = self.create(&config, with.flag(1) == Some(true))?;
+        // A scale-down brings messages for a shared subscription that has no member on this node.
+        if config.is_draining && id.0 > before.0 {
+            self.router.cluster.drain_recovered(id, self.turn.now);
+        }
         let state = self.router.store.state();
         let queue = state.queues().get(id);
         let creates_address =

@@ -268,6 +268,10 @@ fn remove_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     };
     if let Some(member) = router.cluster.members.get_mut(&binding.member) {
         member.bindings -= 1;
+        member.note_removal(
+            &binding.announced,
+            router.store.message_count(member.queue) > 0,
+        );
         member.confirmed -= usize::from(binding.generation == member.generation);
     }
     router.cluster.store_binding(router.store, id, false, turn);

@@ -319,6 +319,7 @@ fn configuration(queue: &CreateQueue) -> Json {
         ("durable", queue.durable.into()),
         ("auto-created", queue.auto_created.into()),
         ("auto-create-address", true.into()),
+        ("hind-draining", queue.shared.then_some(true).into()),
         ("purge-on-no-consumers", false.into()),
         (
             "max-consumers",
