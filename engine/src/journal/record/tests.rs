@@ -409,7 +409,7 @@ fn all() -> Vec<Record> {
     records
 }
 
-fn of_sites() -> [Record; 8] {
+fn of_sites() -> [Record; 10] {
     let former = |node: &str, is_complete| {
         vec![sites::FormerNode {
             node: node.into(),
