@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""SIGTERM; SIGHUP and SIGQUIT, with and without `nohup`."""
+"""SIGTERM and SIGSTOP; SIGHUP and SIGQUIT, with and without `nohup`."""
 
 import signal
+import time
+from contextlib import ExitStack
 
 from support.broker import wait_until
+from support.raw_mqtt import RawMqtt
 from support.raw_stomp import RawStomp, encode
 from support.stomp_py import Client
 
@@ -47,3 +50,23 @@ def test_an_orderly_stop_keeps_the_acknowledgements_that_have_reached_the_socket
             broker.process.send_signal(signal.SIGCONT)
             assert broker.process.wait(30) == 0
         broker.start()
+
+
+def test_a_pause_of_the_broker_drops_no_client_and_a_silent_one_is_dropped_afterwards(start_broker):
+    broker, ping, pong = start_broker(), b"\xc0\0", 13
+    with ExitStack() as stack:
+        silent, delayed, *pinging = clients = [stack.enter_context(RawMqtt(broker.port("mqtt"), 4)) for _ in range(20)]
+        for number, client in enumerate(clients):
+            client.connect(f"paused{number}", keepalive=3)
+        broker.process.send_signal(signal.SIGSTOP)
+        try:
+            time.sleep(7)  # the length of the pause is under test
+            for client in pinging:
+                client.send(ping)
+        finally:
+            broker.process.send_signal(signal.SIGCONT)
+        for client in pinging:
+            client.expect(pong)
+        delayed.send(ping)
+        delayed.expect(pong)
+        assert silent.closed(30)

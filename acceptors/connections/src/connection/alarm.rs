@@ -18,6 +18,8 @@ pub struct Alarm {
     set: Option<Instant>,
     /// The timer does not fire again before this time.
     quiet_until: Instant,
+    /// When the timer was last expected to fire.
+    expected: Instant,
 }
 
 impl Alarm {
@@ -58,6 +60,11 @@ impl Alarm {
         Poll::Pending
     }
 
+    /// How late the timer is that has just fired.
+    pub fn lateness(&self, now: Instant) -> Duration {
+        now.since(self.expected)
+    }
+
     fn set(&mut self, clock: Clock, to: Instant) {
         let at = clock.at(to);
         match &mut self.sleep {
@@ -65,5 +72,6 @@ impl Alarm {
             none => *none = Some(Box::pin(tokio::time::sleep_until(at))),
         }
         self.set = Some(to);
+        self.expected = to.max(clock.monotonic());
     }
 }

@@ -19,6 +19,7 @@ mod expiry;
 mod intake;
 mod pacer;
 mod pacing;
+mod pause;
 pub mod permits;
 mod protocols;
 mod read_order;
@@ -128,6 +129,8 @@ pub struct Connection {
     permits: Permits,
     backlog_asked: u64,
     alarm: Alarm,
+    /// See `pause.rs`.
+    postponements: u8,
     read_order: ReadOrder,
     coalescing: Coalescing,
     /// The next check for a socket error while the connection is not being read.
@@ -217,6 +220,7 @@ impl Connection {
             permits: Permits::default(),
             backlog_asked: 0,
             alarm: Alarm::default(),
+            postponements: 0,
             read_order: ReadOrder::new(id),
             coalescing: Coalescing::default(),
             probe: None,
@@ -319,7 +323,7 @@ impl Connection {
             handled |= self.handle_events(now)?;
         }
         self.follow_login_stage(read, now);
-        let expired = self.expire(cx, now)?;
+        let expired = self.expire(cx, read, now)?;
         self.submit();
         if is_input_requested && !self.has_unread_input(cx) {
             self.registration.mailbox.end_input_request();
@@ -391,7 +395,7 @@ impl Connection {
         Ok(())
     }
 
-    fn expire(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
+    fn expire(&mut self, cx: &mut Context<'_>, has_read: bool, now: Now) -> Result<bool, End> {
         let handshake = self.login_deadline();
         let next = || now.monotonic.after(PROBE);
         self.probe = (self.machine.paused()).then(|| self.probe.unwrap_or_else(next));
@@ -412,6 +416,7 @@ impl Connection {
             monotonic: self.registration.context.clock.monotonic(),
             ..now
         };
+        self.discount_pause(now)?;
         if self.registration.pacer.is_holding() {
             self.expire_held(now)?;
         }
@@ -424,7 +429,7 @@ impl Connection {
             self.check_socket(now)?;
         }
         let due = |deadline: Instant| deadline <= now.monotonic;
-        if self.machine.deadline().is_some_and(due) {
+        if self.machine.deadline().is_some_and(due) && !self.must_read_first(cx, has_read) {
             self.drive(|machine, out| machine.expire(now, out))?;
             // A client that has waited for a connection router may have input left.
             self.feed(now)?;
