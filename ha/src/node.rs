@@ -235,6 +235,14 @@ impl Node {
         }
     }
 
+    fn has_merge_items(&self) -> bool {
+        self.activation.serves()
+            && self
+                .replication
+                .as_ref()
+                .is_some_and(Replication::has_merge_items)
+    }
+
     fn step(&mut self, now: Now, input: Input, effects: &mut Effects) {
         match input {
             Input::Start => self.start(now, effects),
@@ -320,6 +328,9 @@ impl Node {
             | Input::Time => {
                 if matches!(input, Input::Time) {
                     self.decide(now, effects, Pair::tick);
+                    if self.has_merge_items() {
+                        self.apply_merge_items(now, effects);
+                    }
                 }
                 let input = match &mut self.replication {
                     Some(replication) => replication.defer_if_frozen(input),
@@ -389,6 +400,7 @@ impl Node {
         let all = [
             engine,
             following,
+            self.has_merge_items().then_some(now.monotonic),
             self.queries.has_waiting().then_some(now.monotonic),
             replication.and_then(Replication::deadline),
             self.membership.deadline(),

@@ -149,6 +149,12 @@ impl Engine {
         self.store.work().done()
     }
 
+    /// Whether the turn's budget is used up.
+    #[doc(hidden)]
+    pub fn is_exhausted(&self) -> bool {
+        self.store.is_exhausted()
+    }
+
     /// Runs the timers that are due.
     pub fn expire(&mut self, turn: &mut Turn<'_>) {
         self.publish_facts(turn);

@@ -11,6 +11,7 @@ use hind_model::ordered::OrderedMap;
 
 use super::order::View;
 use super::{Peer, send};
+use crate::identity::HistoryEntry;
 use crate::peer::{LinkId, Message};
 
 /// The most addresses that are remembered, and the most that are sent.
@@ -80,5 +81,22 @@ impl KnownBrokers {
                 send(*link, Message::Brokers(self.sent.0.clone()), view);
             }
         }
+    }
+
+    /// On the active broker of a set with spares: whether a broker is absent, or has an epoch that is not merged.
+    pub fn has_unaccounted(
+        &self,
+        links: &OrderedMap<LinkId, Peer>,
+        history: &[HistoryEntry],
+    ) -> bool {
+        let is_ours =
+            |theirs: &HistoryEntry| history.iter().rev().any(|it| it.branch == theirs.branch);
+        let is_accounted = |address: &Arc<str>| {
+            links
+                .values()
+                .filter_map(|it| it.hello.as_ref())
+                .any(|it| it.address == *address && it.history.last().is_none_or(is_ours))
+        };
+        self.sent.0.len() > 2 && !self.sent.0[1..].iter().all(is_accounted)
     }
 }

@@ -35,12 +35,16 @@ impl Pair {
                 && self.isolation.is_some()
                 && state.history.iter().any(|it| it.in_sync.len() > 1)
         };
-        self.backup_state() != Backup::InSync
-            && self.level() >= Level::FIFTH
-            && (has_returned()
-                || self.isolation == Some(IsolationPolicy::Available)
-                || self.offers_check
-                || alone.any(|it| it.forced))
+        let is_unsafe = self.isolation == Some(IsolationPolicy::Available) || self.offers_check;
+        self.level() >= Level::FIFTH
+            && match self.backup_state() {
+                // A spare may have taken the place of a broker that still serves.
+                Backup::InSync => {
+                    (is_unsafe || state.history.last().is_some_and(|it| it.forced))
+                        && self.known.has_unaccounted(&self.links, &state.history)
+                }
+                _ => has_returned() || is_unsafe || alone.any(|it| it.forced),
+            }
     }
 
     /// The status without the parts that need the journal.

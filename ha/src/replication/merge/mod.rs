@@ -196,6 +196,11 @@ impl Replication {
         }
     }
 
+    /// Whether [`Self::apply_merge_items`] has left items for a later turn.
+    pub(crate) fn has_merge_items(&self) -> bool {
+        self.incoming_merge.as_ref().is_some_and(|it| it.is_paused)
+    }
+
     /// Reports to the peer how many items have passed the gate, which is open up to `durable`.
     pub fn confirm_merge(&mut self, durable: Position, effects: &mut Effects) {
         let partner = self.pair.partner();

@@ -26,6 +26,8 @@ pub(crate) struct IncomingMerge {
     /// The transfer of the first item's large body.
     body: Option<BodyTransfer>,
     taken: u64,
+    /// The work budget has ended before the items that have arrived.
+    pub is_paused: bool,
     /// For each applied item: the position that makes it durable, and the count of items up to it.
     waiting: VecDeque<(Position, u64)>,
 }
@@ -47,6 +49,7 @@ impl IncomingMerge {
             arrived: VecDeque::new(),
             body: None,
             taken: 0,
+            is_paused: false,
             waiting: VecDeque::new(),
         }
     }
@@ -69,7 +72,13 @@ impl IncomingMerge {
         partner: Option<LinkId>,
         effects: &mut Effects,
     ) {
+        let before = self.taken;
+        self.is_paused = false;
         while let Some(next) = self.arrived.front() {
+            if self.taken > before && engine.is_exhausted() {
+                self.is_paused = true;
+                return;
+            }
             let turn = &mut effects.turn(now, storage);
             let large = next.as_ref().and_then(Item::large_body);
             let body = match (large, &self.body) {
