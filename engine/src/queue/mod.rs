@@ -3,6 +3,7 @@
 
 mod accessors;
 pub(crate) mod admission;
+mod alarm;
 pub(crate) mod browse;
 pub(crate) mod collector;
 pub mod consumer;
@@ -486,16 +487,5 @@ impl Queue {
         if self.groups.is_some() {
             self.update_groups(message, is_ready);
         }
-    }
-
-    /// Sets its timer to the next scheduled message. Returns the former and the new time, if they differ.
-    pub(crate) fn update_alarm(&mut self) -> Option<(Option<u64>, Option<u64>)> {
-        let next = self.next_scheduled();
-        (next != self.alarm).then(|| (std::mem::replace(&mut self.alarm, next), next))
-    }
-
-    /// Cancels its timer, and returns the time that it was set to.
-    pub(crate) fn cancel_alarm(&mut self) -> Option<u64> {
-        self.alarm.take()
     }
 }

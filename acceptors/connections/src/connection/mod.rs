@@ -19,7 +19,6 @@ mod expiry;
 mod intake;
 mod pacer;
 mod pacing;
-mod pause;
 pub mod permits;
 mod protocols;
 mod read_order;
@@ -28,6 +27,7 @@ pub mod reattach;
 pub mod routing;
 mod senders;
 mod throttled_login;
+mod timer;
 pub mod websocket;
 pub mod wire;
 
@@ -73,8 +73,6 @@ use wire::Wire;
 #[doc(hidden)]
 pub use crate::compat::connection::*;
 
-/// How often a connection that is not being read is checked for a socket error.
-const PROBE: Duration = Duration::from_secs(1);
 /// How long a connection that is being closed may take over its last bytes.
 const LINGER: Duration = Duration::from_secs(3);
 
@@ -129,7 +127,7 @@ pub struct Connection {
     permits: Permits,
     backlog_asked: u64,
     alarm: Alarm,
-    /// See `pause.rs`.
+    /// See `timer.rs`.
     postponements: u8,
     read_order: ReadOrder,
     coalescing: Coalescing,
@@ -393,48 +391,6 @@ impl Connection {
         self.permits.refund(answered);
         self.drain.is_blocked = is_blocked;
         Ok(())
-    }
-
-    fn expire(&mut self, cx: &mut Context<'_>, has_read: bool, now: Now) -> Result<bool, End> {
-        let handshake = self.login_deadline();
-        let next = || now.monotonic.after(PROBE);
-        self.probe = (self.machine.paused()).then(|| self.probe.unwrap_or_else(next));
-        let others = handshake.into_iter().chain(self.probe);
-        let others = others.chain(self.drain.deadline());
-        let others = others.chain(self.coalescing.deadline());
-        let others = others.chain(self.registration.pacer.deadline());
-        self.registration.pacer.needs_alarm = false;
-        let deadline = self.machine.deadline().into_iter().chain(others).min();
-        if self
-            .alarm
-            .poll(cx, self.registration.context.clock, deadline)
-            .is_pending()
-        {
-            return Ok(false);
-        }
-        let now = Now {
-            monotonic: self.registration.context.clock.monotonic(),
-            ..now
-        };
-        self.discount_pause(now)?;
-        if self.registration.pacer.is_holding() {
-            self.expire_held(now)?;
-        }
-        self.drain.check(now)?;
-        self.wire
-            .set_low_water(self.coalescing.expire(now.monotonic));
-        self.check_login_deadline(now)?;
-        if self.probe.is_some_and(|probe| probe <= now.monotonic) {
-            self.probe = None;
-            self.check_socket(now)?;
-        }
-        let due = |deadline: Instant| deadline <= now.monotonic;
-        if self.machine.deadline().is_some_and(due) && !self.must_read_first(cx, has_read) {
-            self.drive(|machine, out| machine.expire(now, out))?;
-            // A client that has waited for a connection router may have input left.
-            self.feed(now)?;
-        }
-        Ok(true)
     }
 
     /// Calls the machine and applies its output. A panic ends this connection only.
