@@ -20,7 +20,7 @@ use hind_model::message::LargeBody;
 
 use crate::journal::index_set::IndexSet;
 use crate::journal::layout::{Reader, Sink};
-use crate::journal::record::{MergedRecord, Neighbours, Record, kind, level_2};
+use crate::journal::record::{LastAddress, MergedRecord, Record, kind, level_2};
 use crate::journal::{Branch, Level, Position};
 use crate::settings::store_and_forward::KEPT;
 
@@ -207,7 +207,7 @@ fn encode(record: &Record, level: Level, out: &mut BytesMut) {
 
 fn decode(bytes: &[u8]) -> Option<Record> {
     let (kind, payload) = bytes.split_first()?;
-    Record::decode(*kind, payload, &mut Neighbours::default())
+    Record::decode(*kind, payload, &mut LastAddress::default())
 }
 
 impl Progress {

@@ -193,7 +193,7 @@ impl<'a> Iterator for Entries<'a> {
 impl Entry<'_> {
     /// Decodes the message into copies of its parts; `None` if the payload is malformed despite a valid checksum.
     pub fn decode(&self, addresses: &mut LastAddress) -> Option<MessageRecord> {
-        MessageRecord::decode_keeping(Reader(self.payload), addresses, Bytes::copy_from_slice)
+        MessageRecord::decode(Reader(self.payload), addresses)
     }
 
     /// The message, whose body and properties are parts of the chunk and keep it in memory; `None` as above.

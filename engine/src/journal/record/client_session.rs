@@ -11,7 +11,7 @@ use hind_model::message::Qos;
 use hind_model::security::user::Identity;
 
 use super::PagePlace;
-use super::message::{MessageRecord, Neighbours};
+use super::message::{LastAddress, MessageRecord};
 use crate::journal::layout::{Reader, Sink};
 
 const NO_LOCAL: u8 = 4;
@@ -111,7 +111,7 @@ impl ClientSessionRecord {
         }
     }
 
-    pub(super) fn decode(mut from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
+    pub(super) fn decode(mut from: Reader<'_>, near: &mut LastAddress) -> Option<Self> {
         let id = ClientSessionId(from.u64()?);
         let client_id = from.shared_text()?;
         let expiry = SessionExpiry(from.u32()?);
@@ -212,7 +212,7 @@ impl SignedWill {
         out.put(message.body().map_or(&[], |body| body));
     }
 
-    fn decode(from: &mut Reader<'_>, near: &mut Neighbours) -> Option<Self> {
+    fn decode(from: &mut Reader<'_>, near: &mut LastAddress) -> Option<Self> {
         let bits = from.bits(RETAIN | ANYCAST | MULTICAST)?;
         let routing = match bits & (ANYCAST | MULTICAST) {
             0 => None,

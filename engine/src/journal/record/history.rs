@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_model::id::{LargeId, MessageId, PageId};
 
-use super::message::{MessageRecord, Neighbours};
+use super::message::{LastAddress, MessageRecord};
 use super::{Key, PagePlace, kind};
 use crate::journal::file::is_history;
 use crate::journal::layout::{Reader, Sink};
@@ -235,7 +235,7 @@ impl HistoryRecord {
         }
     }
 
-    pub(super) fn decode(kind: u8, mut from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
+    pub(super) fn decode(kind: u8, mut from: Reader<'_>, near: &mut LastAddress) -> Option<Self> {
         let id = HistoryId(from.u64()?);
         let record = match kind {
             kind::HISTORY => {
@@ -283,7 +283,7 @@ impl HistoryRecord {
 }
 
 impl HistoryEntry {
-    fn decode(history: HistoryId, mut from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
+    fn decode(history: HistoryId, mut from: Reader<'_>, near: &mut LastAddress) -> Option<Self> {
         let at = HistoryPlace {
             history,
             offset: from.u64()?,

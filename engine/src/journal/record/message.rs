@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use hind_model::id::{LargeId, MessageId, QueueId};
 use hind_model::message::{Body, Kind, LargeBody, Message, Original, Properties, Published, Qos};
 use smallvec::SmallVec;
@@ -57,35 +57,6 @@ impl LastAddress {
             Some(last) if **last == *text => Arc::clone(last),
             _ => last.insert(Arc::from(text)).clone(),
         }
-    }
-}
-
-/// What consecutively decoded messages share: the address text, and the allocations that hold their bytes.
-#[derive(Debug, Default)]
-pub(crate) struct Neighbours {
-    address: LastAddress,
-    arena: Arena,
-}
-
-/// An allocation that the bytes of several messages are copied into.
-#[derive(Debug, Default)]
-struct Arena(BytesMut);
-
-impl Arena {
-    /// Bytes allocated at once. A message that outlives its neighbours keeps this much alive, which is tolerable, and
-    /// allocations become about twenty times rarer.
-    const SIZE: usize = 32 * 1024;
-
-    /// A copy: a slice would keep the whole segment's buffer alive as long as the message.
-    fn copy(&mut self, bytes: &[u8]) -> Bytes {
-        if bytes.is_empty() || bytes.len() > Self::SIZE / 8 {
-            return Bytes::copy_from_slice(bytes);
-        }
-        if self.0.capacity() < bytes.len() {
-            self.0 = BytesMut::with_capacity(Self::SIZE);
-        }
-        self.0.extend_from_slice(bytes);
-        self.0.split().freeze()
     }
 }
 
@@ -148,10 +119,10 @@ impl MessageRecord {
         }
     }
 
-    /// Decodes a payload into copies: a slice would keep the whole segment's buffer alive as long as the message.
-    pub(in crate::journal) fn decode(from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
-        let Neighbours { address, arena } = near;
-        Self::decode_keeping(from, address, |part| arena.copy(part))
+    /// Decodes a payload into copies of their exact size. A message can outlive its neighbours by months, and would keep any
+    /// buffer that it shared with them in memory, uncounted.
+    pub(in crate::journal) fn decode(from: Reader<'_>, near: &mut LastAddress) -> Option<Self> {
+        Self::decode_keeping(from, near, Bytes::copy_from_slice)
     }
 
     /// Decodes a payload; `keep` copies or shares each part that the message retains.

@@ -57,7 +57,6 @@ pub use history::{
 };
 pub use key::Key;
 pub use merged::MergedRecord;
-pub(crate) use message::Neighbours;
 pub use message::{LastAddress, MessageRecord, Route};
 pub(crate) use mirror_copy::{
     Alignment, CopyKey, CopyRow, DuplicateClaim, IdBits, IdBlock, Revision, Stretch,
@@ -362,11 +361,11 @@ impl Record {
 
     /// Reads a payload of any level as a record of the highest; `None` if it is malformed or of no known kind. Never keeps a
     /// slice of `payload`.
-    pub(crate) fn decode(kind: u8, payload: &[u8], near: &mut Neighbours) -> Option<Self> {
+    pub(crate) fn decode(kind: u8, payload: &[u8], near: &mut LastAddress) -> Option<Self> {
         Self::decode_as_written(kind, payload, near).and_then(level_2::read)
     }
 
-    fn decode_as_written(kind: u8, payload: &[u8], near: &mut Neighbours) -> Option<Self> {
+    fn decode_as_written(kind: u8, payload: &[u8], near: &mut LastAddress) -> Option<Self> {
         let mut from = Reader(payload);
         Some(match kind {
             kind::BRANCH => Self::Branch(BranchStart::decode(from)?),

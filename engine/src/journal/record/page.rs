@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
 
-use super::message::{MessageRecord, Neighbours};
+use super::message::{LastAddress, MessageRecord};
 use crate::journal::index_set::IndexSet;
 use crate::journal::layout::{Reader, Sink};
 
@@ -50,7 +50,7 @@ impl PagedRecord {
         self.message.encode_envelope(out);
     }
 
-    pub(super) fn decode(mut from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
+    pub(super) fn decode(mut from: Reader<'_>, near: &mut LastAddress) -> Option<Self> {
         Some(Self {
             place: PagePlace::decode(&mut from)?,
             address: AddressId(from.u64()?),

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 
-use super::message::{MessageRecord, Neighbours};
+use super::message::{LastAddress, MessageRecord};
 use crate::journal::layout::{Reader, Sink};
 
 /// The outcome that an operator has forced on a prepared branch.
@@ -109,7 +109,7 @@ impl PreparedSendRecord {
         self.message.encode_envelope(out);
     }
 
-    pub(super) fn decode(mut from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
+    pub(super) fn decode(mut from: Reader<'_>, near: &mut LastAddress) -> Option<Self> {
         let branch = PreparedId(from.u64()?);
         let routing = match from.u8()? {
             0 => None,

@@ -543,7 +543,7 @@ pub(super) fn encode(record: &Record) -> BytesMut {
 }
 
 pub(super) fn decode(kind: u8, payload: &[u8]) -> Option<Record> {
-    Record::decode_as_written(kind, payload, &mut Neighbours::default())
+    Record::decode_as_written(kind, payload, &mut LastAddress::default())
 }
 
 #[test]
@@ -620,7 +620,7 @@ fn every_changed_byte_is_refused_or_means_something_else() {
 
 #[test]
 fn neighbours_share_the_text_of_their_address() {
-    let mut addresses = Neighbours::default();
+    let mut addresses = LastAddress::default();
     let payload = encode(&messages()[1]);
     let mut read = || match Record::decode(kind::MESSAGE, &payload, &mut addresses) {
         Some(Record::Message(record)) => Arc::clone(&record.message.address),

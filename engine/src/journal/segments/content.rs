@@ -10,7 +10,7 @@ use super::damage::Damage;
 use super::head::{Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
 use crate::journal::Position;
-use crate::journal::record::{Neighbours, Record, kind};
+use crate::journal::record::{LastAddress, Record, kind};
 use crate::journal::request::Segment;
 
 /// The whole content of a segment's file.
@@ -44,7 +44,7 @@ impl Content {
         };
         if header.is_some() {
             let generation = generation(segment);
-            let mut near = Neighbours::default();
+            let mut near = LastAddress::default();
             let mut offset = HEADER;
             while let Some((head, payload)) = Head::verify(&bytes, offset, generation) {
                 records.push(Verified {

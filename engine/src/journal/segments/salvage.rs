@@ -9,7 +9,7 @@ use super::head::{ALIGNMENT, HEAD, Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
 use super::manifest::Manifest;
 use crate::journal::Position;
-use crate::journal::record::{Neighbours, Record, kind};
+use crate::journal::record::{LastAddress, Record, kind};
 use crate::journal::request::Segment;
 
 /// Like [`Replay`](super::Replay), but it continues after damage, and hands out the intact records of a damaged unit too.
@@ -106,7 +106,7 @@ impl Salvage {
             Some((first, synced)) => self.enter(first, synced, out),
             None => self.lacks_start |= self.next.0 == 0,
         }
-        let mut near = Neighbours::default();
+        let mut near = LastAddress::default();
         let mut offset = HEADER;
         while offset + HEAD <= bytes.len() {
             let Some((head, payload)) = Head::verify(bytes, offset, generation) else {

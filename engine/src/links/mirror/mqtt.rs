@@ -15,7 +15,7 @@ use hind_model::site::mirror::{Action, Addendum, MirrorEvent, Traits, filter_sel
 
 use crate::journal::layout::{Reader, Sink};
 use crate::journal::record::sites::Deleted;
-use crate::journal::record::{Neighbours, Record, SubscriptionRecord, kind};
+use crate::journal::record::{LastAddress, Record, SubscriptionRecord, kind};
 use crate::routing::Router;
 use crate::routing::retain::retain;
 use crate::store::Store;
@@ -106,7 +106,7 @@ impl SessionState {
         let subscription = |from: &mut Reader<'_>| match Record::decode(
             kind::SUBSCRIPTION,
             from.block()?,
-            &mut Neighbours::default(),
+            &mut LastAddress::default(),
         )? {
             Record::Subscription(record) => Some(record),
             _ => None,

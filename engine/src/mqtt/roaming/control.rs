@@ -14,7 +14,7 @@ use crate::cluster::binding::without_routes;
 use crate::cluster::destination::Destination;
 use crate::cluster::mqtt::ADDRESS;
 use crate::journal::layout::{Reader, Sink};
-use crate::journal::record::{Neighbours, Record};
+use crate::journal::record::{LastAddress, Record};
 
 /// Marks such a message. It holds the [`Envelope`] of a queued message, and is empty if the body holds it.
 const PROPERTY: &str = "_HIND_Session";
@@ -234,7 +234,7 @@ impl Control {
             4 => {
                 let records = 0..from.count(5)?;
                 let record =
-                    |_| Record::decode(from.u8()?, from.block()?, &mut Neighbours::default());
+                    |_| Record::decode(from.u8()?, from.block()?, &mut LastAddress::default());
                 Self::Offer(records.map(record).collect::<Option<_>>()?)
             }
             5 => Self::Accept,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::Storage;
 use crate::journal::Position;
-use crate::journal::record::{Neighbours, Record, kind};
+use crate::journal::record::{LastAddress, Record, kind};
 use crate::journal::segments::head::{HEAD, Head, record_size};
 use crate::journal::segments::header::POSITION_MAX;
 use crate::journal::segments::manifest::PeerSynced;
@@ -42,7 +42,7 @@ impl std::error::Error for StreamError {}
 pub(super) struct Follower {
     /// The records of an incomplete unit.
     unit: Vec<Received>,
-    near: Neighbours,
+    near: LastAddress,
     /// The *synced* position of the stream's latest note.
     peer_synced: PeerSynced,
 }
@@ -58,7 +58,7 @@ struct Received {
 
 impl Received {
     /// Splits the first record off a piece, or returns why it is invalid.
-    fn split_off(piece: &mut Bytes, near: &mut Neighbours) -> Result<Self, &'static str> {
+    fn split_off(piece: &mut Bytes, near: &mut LastAddress) -> Result<Self, &'static str> {
         let (head, payload) =
             Head::verify_foreign(piece).ok_or("is incomplete or has a bad checksum")?;
         let size = record_size(head.payload);
