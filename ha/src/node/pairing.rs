@@ -108,6 +108,7 @@ impl Node {
                 self.decide(now, effects, |pair, view| pair.replicated(position, view));
             }
             PeerEvent::Said(Message::Taken(bytes)) => replication.on_taken(bytes),
+            PeerEvent::Said(Message::Compact(last)) => replication.on_compact(last, storage),
             PeerEvent::Said(Message::File(file, FileMessage::Want { offset })) => {
                 replication.read_for_peer(link, file, offset, effects);
             }
@@ -304,7 +305,7 @@ impl Node {
             self.write_batch(batch, effects);
         }
         let replication = self.replication.as_mut().expect(PAIRED);
-        replication.finish_stream(self.storage.stored(), self.engine.state(), effects);
+        replication.finish_stream(&self.storage, self.engine.state(), effects);
         self.serve_if_arrived(now, effects);
     }
 

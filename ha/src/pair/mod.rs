@@ -463,6 +463,7 @@ impl Pair {
             | Message::Durable(_)
             | Message::File(..)
             | Message::Taken(_)
+            | Message::Compact(_)
             | Message::Tail(_)
             | Message::Known(_)
             | Message::Rescue(_)

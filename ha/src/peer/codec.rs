@@ -173,6 +173,7 @@ mod kind {
     pub const HAS_TAIL: u8 = 34;
     pub const VACANCY: u8 = 35;
     pub const BROKERS: u8 = 36;
+    pub const COMPACT: u8 = 37;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -198,6 +199,7 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
             shared = message.encode(*file, &mut frame);
         }
         Message::Taken(bytes) => number(kind::TAKEN, *bytes, &mut frame),
+        Message::Compact(last) => number(kind::COMPACT, last.0, &mut frame),
         Message::CountedIn { epoch } => number(kind::COUNTED_IN, *epoch, &mut frame),
         Message::Counted => frame.u8(kind::COUNTED),
         Message::StepOut => frame.u8(kind::STEP_OUT),
@@ -309,6 +311,7 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
             number if number > LEVEL => Message::Level(Level(u32::try_from(number - LEVEL).ok()?)),
             bytes => Message::Taken(bytes),
         },
+        kind::COMPACT => Message::Compact(Position(from.u64()?)),
         kind::COUNTED_IN => Message::CountedIn { epoch: from.u64()? },
         kind::COUNTED => Message::Counted,
         kind::STEP_OUT => Message::StepOut,
@@ -467,6 +470,7 @@ mod tests {
             Message::Records(vec![Bytes::from_static(b"records")]),
             Message::Durable(Position(3)),
             Message::Taken(4),
+            Message::Compact(Position(5)),
             Message::CountedIn { epoch: 4 },
             Message::Counted,
             Message::StepOut,

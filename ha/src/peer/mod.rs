@@ -225,4 +225,7 @@ pub enum Message {
         /// The epoch in which the receiver is to serve.
         epoch: u64,
     },
+    /// From [`Level::FIFTH`] on: the replica's journal is too large until the live records up to this position are rewritten.
+    #[doc(hidden)]
+    Compact(Position),
 }

@@ -150,6 +150,7 @@ impl Replication {
                     | Message::Durable(_)
                     | Message::File(..)
                     | Message::Taken(_)
+                    | Message::Compact(_)
                     | Message::Tail(_)
                     | Message::Known(_)
                     | Message::Rescue(_)
@@ -343,6 +344,13 @@ impl Replication {
         }
     }
 
+    /// The replica needs the live records up to `last` rewritten.
+    pub fn on_compact(&self, last: Position, storage: &mut Storage) {
+        if self.has_feed() {
+            storage.request_compaction(last);
+        }
+    }
+
     /// The replica has written or skipped so many file bytes.
     pub fn on_taken(&mut self, bytes: u64) {
         if let Some(feed) = &mut self.feed {
@@ -401,9 +409,18 @@ impl Replication {
         self.stream.lags()
     }
 
-    /// The end of a turn: deletes the files that are needed no more, and reports what is synced.
-    pub fn finish_stream(&mut self, stored: Position, state: &State, effects: &mut Effects) {
-        self.stream.finish(stored, state, effects);
+    /// The end of a turn: deletes the files that are needed no more, reports what is synced, and asks for compaction.
+    pub fn finish_stream(&mut self, storage: &Storage, state: &State, effects: &mut Effects) {
+        self.stream.finish(storage.stored(), state, effects);
+        // Until it is in sync, a replica does not know all live records.
+        if matches!(self.pair.role(), Role::Replica { counted: true })
+            && let Some(last) = storage.compaction_needed()
+            && self
+                .followed()
+                .is_some_and(|link| self.pair.level_of(link) >= Level::FIFTH)
+        {
+            self.stream.request_compaction(last, effects);
+        }
     }
 
     /// Ends the stream if everything received is stored, and returns whether it is.

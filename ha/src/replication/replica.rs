@@ -34,6 +34,8 @@ pub(super) struct Stream {
     unneeded: VecDeque<(Position, File)>,
     /// The last `Durable` position and `Taken` count that were reported.
     reported: (Position, u64),
+    /// The position of the last `Compact` that was sent.
+    compaction_requested: Position,
     /// The work budget has ended before the messages that had arrived.
     lags: bool,
 }
@@ -254,6 +256,14 @@ impl Stream {
             self.reported.1 = taken;
             let taken = Message::Taken(taken);
             effects.peers.push(PeerRequest::Say(link, taken));
+        }
+    }
+
+    /// Asks the active broker to rewrite the live records up to `last`, once on each link.
+    pub fn request_compaction(&mut self, last: Position, effects: &mut Effects) {
+        if last > self.compaction_requested {
+            self.compaction_requested = last;
+            effects.send_to_peer(self.link, Message::Compact(last));
         }
     }
 

@@ -197,6 +197,12 @@ fn the_announcements_of_the_later_levels_have_their_golden_bytes() {
 }
 
 #[test]
+fn every_frame_that_level_5_adds_has_its_golden_bytes() {
+    let messages = vec![("compact", Message::Compact(Position(7)))];
+    assert_eq!(check_frames(5, messages), [37].into());
+}
+
+#[test]
 fn the_greeting_and_its_answers_have_their_golden_bytes() {
     let golden = golden(1);
     let greeting = Greeting {

@@ -8,13 +8,14 @@
 //! - **A full disk.** There is no space for that ratio: behind an old message, acknowledgements would use up the reserve,
 //!   and dead records would keep producers blocked. One round then compacts the whole journal.
 //! - **Repair.** The scrub has found a damaged segment, and it has not been released yet.
+//! - **A replica's size.** Each run of a replica begins a segment, so its journal can be too large while this one is not.
 //!
 //! `journal-compact-min-files` = 0 turns it off, except during a repair. A replica never compacts: it receives the active
 //! broker's rewritten records. [`Liveness`] selects the keys, and the engine supplies their records.
 
 use super::liveness::Liveness;
-use crate::journal::JournalSettings;
 use crate::journal::request::Segment;
+use crate::journal::{JournalSettings, Position};
 
 /// Bytes rewritten per turn in a round: many times what the acknowledgements of a turn append.
 const ROUND_BYTES_PER_TURN: u64 = 1 << 20;
@@ -40,6 +41,8 @@ pub(super) struct Compaction {
     residue: u64,
     /// The newest damaged segment.
     damaged: Option<Segment>,
+    /// A replica has asked for the live records up to this position to be rewritten.
+    requested: Option<Position>,
 }
 
 /// The journal at the start of a round of compaction on a full disk.
@@ -68,7 +71,10 @@ impl Compaction {
         if self.advance_round(settings.file_size, live, current, unused) {
             return Some(usual.max(ROUND_BYTES_PER_TURN));
         }
-        (is_repairing || is_oversized(live, settings.file_size)).then_some(usual)
+        let is_due = is_repairing
+            || is_oversized(live, settings.file_size)
+            || self.requested_segment(live).is_some();
+        is_due.then_some(usual)
     }
 
     /// Sets how scarce disk space is. A round ends early when it is ample.
@@ -88,6 +94,21 @@ impl Compaction {
     /// Whether a damaged segment is still part of the journal.
     pub fn is_repairing(&self, live: &Liveness) -> bool {
         self.damaged.is_some_and(|segment| live.holds(segment))
+    }
+
+    /// Compacts until the segments with the records up to `last` are released, whatever the journal's size.
+    pub fn request(&mut self, last: Position) {
+        self.requested = self.requested.max(Some(last));
+    }
+
+    /// The oldest segment, if a [`request`](Self::request) covers it. On a full disk a request waits, because it can need a
+    /// new file.
+    pub fn requested_segment(&self, live: &Liveness) -> Option<Segment> {
+        let last = self
+            .requested
+            .filter(|_| self.scarcity == Scarcity::Ample)?;
+        let (oldest, first) = live.firsts().next()?;
+        (first <= last).then_some(oldest)
     }
 
     /// Starts or ends a round when that is due. Returns whether one is in progress.
@@ -127,7 +148,7 @@ impl Compaction {
 }
 
 /// Whether the files take more than twice the live bytes plus two segments of `file_size`.
-fn is_oversized(live: &Liveness, file_size: u64) -> bool {
+pub(super) fn is_oversized(live: &Liveness, file_size: u64) -> bool {
     let footprint = live.footprint();
     footprint.segments > 1 && footprint.total_bytes > 2 * footprint.live_bytes + 2 * file_size
 }

@@ -240,6 +240,12 @@ impl Liveness {
         oldest.is_some_and(|oldest| oldest.segment <= segment)
     }
 
+    /// The oldest segment, if a live key prevents its release.
+    pub(super) fn oldest_in_use(&self) -> Option<Segment> {
+        let oldest = self.segments.front()?;
+        (oldest.live_keys > 0).then_some(oldest.segment)
+    }
+
     /// The next keys to rewrite from the oldest segment, until their records make up `budget` bytes.
     pub(super) fn portion(&mut self, budget: u64) -> Vec<Key> {
         let mut portion = Vec::new();

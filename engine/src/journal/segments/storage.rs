@@ -5,6 +5,7 @@ mod catch_up;
 mod follow;
 mod integrity;
 mod level;
+mod replica_size;
 
 use std::collections::VecDeque;
 use std::mem;
@@ -53,6 +54,8 @@ pub struct Storage {
     unit_open: bool,
     current: Option<Current>,
     last_segment: Segment,
+    /// The segments up to this one are of earlier runs.
+    last_recovered: Segment,
     collector: Collector,
     /// Whether a record collected asks for a sync.
     sync: bool,
@@ -117,6 +120,7 @@ impl Storage {
             unit_open: false,
             current: None,
             last_segment: Segment(0),
+            last_recovered: Segment(0),
             collector: Collector::default(),
             sync: false,
             pending: VecDeque::new(),
@@ -383,9 +387,19 @@ impl Storage {
         ) else {
             return Vec::new();
         };
+        if compaction.requested_segment(&self.live) == Some(current.segment) {
+            self.close_through(current.segment);
+        }
         let mut portion = self.live.portion(budget);
         portion.retain(|key| *key != Key::Branch || !self.log_branch_again());
         portion
+    }
+
+    /// Makes the next record go into a segment after this one.
+    fn close_through(&mut self, segment: Segment) {
+        if let Some(current) = self.current.as_mut().filter(|it| it.segment <= segment) {
+            current.offset = current.file_size;
+        }
     }
 
     /// Rewrites the start of the current epoch. Returns false if this run does not know it.
@@ -502,6 +516,7 @@ impl Storage {
         self.marked = tail.last;
         self.whole_from = tail.whole_from;
         self.last_segment = tail.last_segment;
+        self.last_recovered = tail.last_segment;
         self.live = tail.live;
         self.raise_level(tail.level);
         self.stale.segments = tail.stale;

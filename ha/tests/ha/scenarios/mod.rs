@@ -3,6 +3,7 @@
 
 mod backup_deletion;
 mod backup_lag;
+mod backup_size;
 mod damage;
 mod histories;
 mod levels;

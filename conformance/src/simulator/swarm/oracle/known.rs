@@ -54,18 +54,6 @@ pub(super) fn recognise(
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
-        name: "backup_restarts_fill_disk",
-        issue: 90,
-        features: "Pair,CrashLoop",
-        seed: 0,
-        checks: &["backup_disk"],
-        signature: Signature::Run(|_, scenario, _| {
-            scenario.features.any(&[
-                CrashLoop, Kill, PowerLoss, Stop, Force, DiskErrors, Exhaustion, LostFiles,
-            ])
-        }),
-    },
-    KnownFault {
         name: "clock_error_stops_retention",
         issue: 90,
         features: "Retention,ClockStep",

@@ -57,9 +57,7 @@ impl Storage {
     pub fn rewrite_through(&mut self, segment: Segment) {
         assert!(self.follower.is_none(), "a replica does not compact");
         self.compaction.repair(segment);
-        if let Some(current) = self.current.as_mut().filter(|it| it.segment <= segment) {
-            current.offset = current.file_size;
-        }
+        self.close_through(segment);
         // Segments are released when a batch is stored, and an idle broker writes none.
         self.note();
         self.sync = true;
