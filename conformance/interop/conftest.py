@@ -42,7 +42,7 @@ def pytest_addoption(parser):
     option("--isolation-policy", choices=["safe", "safe-standby", "available"], help="HA scenarios: the policy of the pair")
     option("--while-passive", choices=["closed", "redirect"], help="HA tests: this whilePassive on all acceptors, instead of each test's own")
     option("--pauses", action="store_true", help="also runs ha/test_pauses.py, which needs an idle machine")
-    option("--long", action="store_true", help="also runs the suites that download a framework or ActiveMQ Classic")
+    option("--long", action="store_true", help="also runs the soak, and the suites that download a framework or ActiveMQ Classic")
     option("--full", action="store_true", help="HA scenarios: long faults, and more load between them; bodies: all routes through Artemis")
     option("--report", metavar="FILE", help="HA scenarios: writes their outcomes as a Markdown table")
     option("--seeds", default="1..3", help="FIRST..END of the workloads on Artemis's data (default: %(default)s)")
