@@ -232,7 +232,7 @@ impl Engine {
 
     fn start_serving(&mut self, durable: Position, turn: &mut Turn<'_>) {
         self.store.gate_mut().open_to(durable);
-        self.management.record_start(turn.now.wall);
+        self.store.record_start(turn.now);
         let is_empty = self.store.state().highest_id() == 0;
         self.replayed(turn.storage.live());
         self.store.resume_ids(turn);

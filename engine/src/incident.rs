@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Counts the messages of an address or a queue that did not reach a consumer, in total and over the last minutes.
 
+use std::sync::Arc;
+
 use hind_model::id::MessageId;
+use hind_model::time::Instant;
 
 use crate::fate::Fate;
 
@@ -30,6 +33,7 @@ pub(crate) enum Incident {
 }
 
 /// The incidents of one address or queue. Most have none, and then pay one pointer. Times are in ms since 1970.
+/// One far in the future is from a wrong clock, and is not recent.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents(Option<Box<Counts>>);
 
@@ -40,6 +44,18 @@ struct Counts {
     /// The first message that a consumer last released, and how often in a row.
     released: (MessageId, u32),
     others: Vec<Count>,
+    late_producer: Option<Box<LateProducer>>,
+}
+
+/// The last producer whose message had used up most of its time to live on arrival. It may have disconnected.
+#[derive(Debug)]
+pub(crate) struct LateProducer {
+    pub user: Arc<str>,
+    pub client_id: Option<Arc<str>>,
+    pub remote: String,
+    /// How old the message was by the broker's clock, at least.
+    pub lag_ms: u64,
+    pub at: Instant,
 }
 
 /// What a queue's filter has done.
@@ -102,11 +118,11 @@ impl Incidents {
                 previous: None,
             });
         };
-        if wall.saturating_sub(known.current.start) < RECENT {
+        if wall.abs_diff(known.current.start) < RECENT {
             known.current.count += count;
         } else {
             let before = std::mem::replace(&mut known.current, window);
-            known.previous = (wall.saturating_sub(known.last) < RECENT).then_some(before);
+            known.previous = (wall.abs_diff(known.last) < RECENT).then_some(before);
         }
         known.total += count;
         known.last = wall;
@@ -134,6 +150,14 @@ impl Incidents {
         }
     }
 
+    pub fn set_late_producer(&mut self, producer: LateProducer) {
+        self.0.get_or_insert_default().late_producer = Some(Box::new(producer));
+    }
+
+    pub fn late_producer(&self) -> Option<&LateProducer> {
+        self.0.as_ref()?.late_producer.as_deref()
+    }
+
     pub fn filter(&self) -> FilterCounts {
         self.0.as_ref().map(|it| it.filter).unwrap_or_default()
     }
@@ -146,7 +170,7 @@ impl Incidents {
     /// The incidents of about the last [`RECENT`] ms, and of at most three times that.
     pub fn recent(&self, incident: Incident, wall: u64) -> Option<Recent> {
         let count = self.count(incident)?;
-        let is_recent = |at: u64| wall.saturating_sub(at) < RECENT;
+        let is_recent = |at: u64| wall.abs_diff(at) < RECENT;
         let previous = count.previous.filter(|_| is_recent(count.current.start));
         let first = previous.unwrap_or(count.current);
         is_recent(count.last).then(|| Recent {

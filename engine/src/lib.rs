@@ -4,6 +4,7 @@
 
 mod additions;
 pub mod address;
+mod age;
 pub mod audit;
 mod audit_log;
 mod bindings;

@@ -234,6 +234,7 @@ impl Idleness {
     }
 
     pub fn has_lasted(&mut self, wall: u64) -> bool {
-        wall.saturating_sub(*self.since.get_or_insert(wall)) >= Self::MAX
+        // A clock that was set back must not keep an index.
+        wall.abs_diff(*self.since.get_or_insert(wall)) >= Self::MAX
     }
 }

@@ -40,6 +40,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
 
+use crate::clock_steps::log_clock_steps;
 use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Monitored};
 use crate::supervisor::management::poll_for_changes;
@@ -159,9 +160,7 @@ impl Broker {
         }
         let monitor = Arc::clone(&supervisor.monitor);
         let exporter = settings.and_then(|it| Exporter::start(it, &context));
-        let timer = Arc::clone(&turn);
-        tokio::spawn(trim_when_worthwhile(Arc::clone(&timer)));
-        tokio::spawn(async move { timer.keep_time().await });
+        spawn_timers(Arc::clone(&turn));
         let running = async move { supervisor.run(&deferred, signals, stopping).await };
         let ending = analyzer::fail_after_stall(running, stalls, stop.clone(), Arc::clone(&turn));
         tokio::spawn(async move { end_sender.send_replace(Some(ending.await)) });
@@ -189,6 +188,13 @@ impl Broker {
             exporter,
         })
     }
+}
+
+/// Starts the tasks that run by the clock.
+fn spawn_timers(turn: Arc<Turn>) {
+    tokio::spawn(log_clock_steps());
+    tokio::spawn(trim_when_worthwhile(Arc::clone(&turn)));
+    tokio::spawn(async move { turn.keep_time().await });
 }
 
 /// Raises the soft limit of file descriptors to the hard limit, as the JVM does. The usual soft limit of 1,024 is meant for

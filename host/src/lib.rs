@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 
 pub mod broker;
+mod clock_steps;
 #[doc(hidden)]
 pub mod colocation;
 mod compat;

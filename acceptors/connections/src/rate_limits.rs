@@ -82,7 +82,7 @@ pub(crate) struct Meter {
 #[derive(Debug, Default)]
 struct Delays {
     messages: u64,
-    /// Until when messages wait, in ms since 1970.
+    /// Until when messages wait, in ms of the monotonic clock.
     until: u64,
     /// When the meter was last put first among the slowed ones.
     listed_at: Option<Instant>,
@@ -163,9 +163,9 @@ impl RateLimits {
     ) {
         self.delayed_messages.fetch_add(messages, Ordering::Relaxed);
         let mut delays = meter.delays.lock();
-        let begins = delays.listed_at.is_none() || now.wall > delays.until + LOGGED_AFTER;
-        let wait = u64::try_from(due.since(now.monotonic).as_millis()).unwrap_or(0);
-        delays.until = delays.until.max(now.wall + wait);
+        let begins =
+            delays.listed_at.is_none() || millis(now.monotonic) > delays.until + LOGGED_AFTER;
+        delays.until = delays.until.max(millis(due));
         delays.messages += messages;
         if let Some(address) = address.filter(|it| !delays.addresses.contains(it)) {
             delays.addresses.truncate(ADDRESSES_MAX - 1);
@@ -195,14 +195,14 @@ impl RateLimits {
     /// The users that were lately slowed, by name, and the messages of all users that have had to wait.
     pub fn report(&self, now: Now) -> (Vec<SlowedUser>, u64) {
         let mut slowed = self.slowed.lock();
-        slowed.retain(|meter| meter.delays.lock().until + REPORTED_FOR > now.wall);
+        slowed.retain(|meter| meter.delays.lock().until + REPORTED_FOR > millis(now.monotonic));
         let mut users = Vec::from_iter(slowed.iter().map(|meter| {
             let delays = meter.delays.lock();
             SlowedUser {
                 user: Arc::clone(&meter.user),
                 rate: meter.rate,
                 delayed_messages: delays.messages,
-                until: delays.until,
+                until: (now.wall + delays.until).saturating_sub(millis(now.monotonic)),
                 addresses: delays.addresses.iter().cloned().collect(),
             }
         }));
@@ -247,6 +247,10 @@ impl Meter {
         }
         due
     }
+}
+
+fn millis(instant: Instant) -> u64 {
+    instant.as_nanos() / 1_000_000
 }
 
 #[cfg(test)]

@@ -4,12 +4,14 @@
 //! A history belongs to the name of an address, so it outlasts the address's deletion.
 
 use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Range;
 use std::sync::Arc;
 
 use hind_model::history::settings::HistorySettings;
 use hind_model::id::{MessageId, PageId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::time::{Instant, Now};
 
 use super::offset_owners::OffsetOwners;
 use super::pages::{Page, Pages};
@@ -18,6 +20,9 @@ use crate::journal::record::{
     EntryContent, HistoryBounds, HistoryEntry, HistoryId, HistoryPage, HistoryPlace, HistoryRecord,
     Key, PagePlace, StoredOffset,
 };
+
+/// A history whose newest time is at most this many ms ahead of the clock repeats that time, instead of going back.
+const SETBACK_MIN: u64 = 1_000;
 
 /// What an address has found out about its history. A change of its settings resets it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -30,7 +35,8 @@ pub(crate) enum HistoryLink {
 
 /// The history of one address.
 ///
-/// *Invariant*: its pages hold the offsets from `first` to `next`, without a gap unless the journal was salvaged.
+/// *Invariant*: its pages hold the offsets from `first` to `next`, without a gap unless the journal was salvaged. Its times
+/// fall only at a setback, which is the start of a page.
 #[derive(Debug, Default)]
 pub struct History {
     bounds: HistoryBounds,
@@ -38,12 +44,14 @@ pub struct History {
     pages: OrderedMap<u64, PageId>,
     bytes: u64,
     consumers: OrderedMap<Arc<str>, HistoryId>,
+    /// The offsets at which the time falls, because the clock was set back; ascending. Known only while the engine serves.
+    setbacks: Vec<u64>,
     /// The messages before this offset are durable.
     durable: u64,
     /// Its settings when retention last reviewed it.
     pub(crate) settings: HistorySettings,
-    /// When retention reviews it next, ms since 1970.
-    pub(crate) due: Option<u64>,
+    /// When retention reviews it next.
+    pub(crate) due: Option<Instant>,
     /// The page that takes its new messages.
     pub(crate) open: Option<OpenPage>,
     /// The last name that the search for idle offsets has examined, while that takes several turns.
@@ -93,6 +101,22 @@ impl History {
     pub(crate) fn next_page_start(&self, offset: u64) -> u64 {
         let later = self.pages.range((Excluded(offset), Unbounded)).next();
         later.map_or(self.bounds.next, |(first, _)| *first)
+    }
+
+    /// The offsets between its setbacks, oldest first. The times in each range ascend.
+    pub(crate) fn ascending_ranges(&self) -> impl DoubleEndedIterator<Item = Range<u64>> {
+        (0..=self.setbacks.len()).map(|at| {
+            let start = at
+                .checked_sub(1)
+                .map_or(self.bounds.first, |it| self.setbacks[it]);
+            start..self.setbacks.get(at).copied().unwrap_or(self.bounds.next)
+        })
+    }
+
+    /// Whether the clock has been set back since its newest message. The next message must then begin a page.
+    #[inline]
+    pub(crate) fn is_ahead_of(&self, now: Now) -> bool {
+        self.bounds.time.saturating_sub(now.wall) > SETBACK_MIN
     }
 
     /// The number of consumers for which an offset is stored.
@@ -232,18 +256,32 @@ impl Histories {
         &mut self,
         (id, page): (HistoryId, PageId),
         wall: u64,
+        now: Now,
         pages: &'p mut Pages,
     ) -> (HistoryPlace, &'p mut Page) {
         let history = self.by_id.entry(id).or_default();
         let index = pages.get(page).map_or(0, |it| it.messages);
+        let is_setback = history.is_ahead_of(now);
+        if is_setback {
+            debug_assert_eq!(index, 0, "the times in a page ascend");
+            history.setbacks.push(history.bounds.next);
+        }
         let at = HistoryPlace {
             history: id,
             place: PagePlace { page, index },
             offset: history.bounds.next,
-            time: wall.max(history.bounds.time),
+            time: if is_setback {
+                wall
+            } else {
+                wall.max(history.bounds.time)
+            },
         };
         history.extend_to(&at);
-        (at, pages.history_page(&at))
+        let page = pages.history_page(&at);
+        if let Some(part) = &mut page.history {
+            part.extended = Some(now);
+        }
+        (at, page)
     }
 
     /// Lets readers have the messages before `end`.
@@ -254,9 +292,18 @@ impl Histories {
         }
     }
 
-    /// After replay: every message is durable.
-    pub(crate) fn make_all_durable(&mut self) {
-        (self.by_id.values_mut()).for_each(|it| it.durable = it.bounds.next);
+    /// After replay: makes every message durable, and finds the setbacks.
+    pub(crate) fn resume(&mut self, pages: &Pages) {
+        for history in self.by_id.values_mut() {
+            history.durable = history.bounds.next;
+            let parts = history
+                .pages()
+                .filter_map(|(_, id)| Some(pages.of_history(id)?.1));
+            let mut before = 0;
+            let falling =
+                parts.filter(|it| it.first_time < std::mem::replace(&mut before, it.last_time));
+            history.setbacks = falling.map(|it| it.first).collect();
+        }
     }
 
     /// Applies a record.
@@ -313,8 +360,7 @@ impl Histories {
         let known = &mut self.history(id).bounds;
         known.address = name.clone();
         known.first = known.first.max(bounds.first);
-        known.next = known.next.max(bounds.next);
-        known.time = known.time.max(bounds.time);
+        extend_bounds(known, bounds.next, bounds.time);
         self.delete_pages(id, bounds.first, pages, live);
     }
 
@@ -354,9 +400,8 @@ impl Histories {
         let now = record.size + record.large_bytes;
         let history = self.history(record.history);
         history.pages.insert(record.first, record.id);
-        let bounds = &mut history.bounds;
-        bounds.next = bounds.next.max(record.first + u64::from(record.messages));
-        bounds.time = bounds.time.max(record.time);
+        let end = record.first + u64::from(record.messages);
+        extend_bounds(&mut history.bounds, end, record.time);
         history.bytes = history.bytes + now - before;
         self.bytes = self.bytes + now - before;
         self.classify(record.history);
@@ -377,6 +422,7 @@ impl Histories {
             self.padding -= pages.get(page).map_or(0, Page::history_padding);
             pages.drop_page(page, live);
         }
+        history.setbacks.retain(|it| *it >= first);
         self.classify(id);
     }
 
@@ -452,8 +498,14 @@ impl History {
             let first = at.offset - u64::from(at.place.index);
             self.pages.insert(first, at.place.page);
         }
-        self.bounds.next = self.bounds.next.max(at.offset.saturating_add(1));
-        self.bounds.time = self.bounds.time.max(at.time);
+        extend_bounds(&mut self.bounds, at.offset.saturating_add(1), at.time);
+    }
+}
+
+/// Notes the time of the message before the offset `end`, if no later one is known. Compaction can reorder the records.
+fn extend_bounds(bounds: &mut HistoryBounds, end: u64, time: u64) {
+    if end >= bounds.next {
+        (bounds.next, bounds.time) = (end, time);
     }
 }
 

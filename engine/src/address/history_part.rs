@@ -3,6 +3,8 @@
 
 use std::collections::VecDeque;
 
+use hind_model::time::Now;
+
 use crate::journal::index_set::IndexSet;
 use crate::journal::record::{HistoryId, IndexPoint};
 
@@ -20,6 +22,8 @@ pub(crate) struct HistoryPart {
     /// The times of its first and its last message, ms since 1970.
     pub first_time: u64,
     pub last_time: u64,
+    /// When this run has last added a message.
+    pub extended: Option<Now>,
     /// The bytes of its large bodies.
     pub large_bytes: u64,
     /// The indices at which the damage begins that has been logged.

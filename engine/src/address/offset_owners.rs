@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hind_model::id::QueueId;
 use hind_model::ordered::OrderedMap;
 
+use crate::age::Age;
 use crate::journal::record::{HistoryId, OffsetOwner};
 
 /// By the ids of the stored offsets.
@@ -17,6 +18,8 @@ pub(crate) struct OffsetOwners {
     counts: OrderedMap<Arc<str>, usize>,
     /// The queue of the last consumer. It may be gone.
     pub readers: OrderedMap<HistoryId, QueueId>,
+    /// How long each has had no consumer, once retention has found it so.
+    pub idle: OrderedMap<HistoryId, Age>,
 }
 
 impl OffsetOwners {
@@ -48,6 +51,7 @@ impl OffsetOwners {
         let before = self.owners.remove(&offset);
         self.uncount(before);
         self.readers.remove(&offset);
+        self.idle.remove(&offset);
     }
 
     fn uncount(&mut self, owner: Option<OffsetOwner>) {

@@ -8,6 +8,7 @@ use hind_model::id::ConnectionId;
 use hind_model::security::permissions::Permission;
 use hind_model::security::rights::OwnershipPolicy;
 use hind_model::security::user::Identity;
+use hind_model::time::Instant;
 
 use super::Clients;
 use super::claimant::Claimant;
@@ -101,14 +102,14 @@ impl Clients {
         store: &mut Store,
         caller: SessionKey,
         client_id: &str,
-        wall: u64,
+        now: Instant,
     ) -> Result<(), Refusal> {
         let session = self.session_mut(caller.connection, caller.session);
         if session.is_some_and(|it| it.has_foreign_client_id) {
             return Err(self.refuse_client_id(store, caller, client_id));
         }
         match self.passes(store, caller, |it| {
-            self.may_take_session(it, client_id, wall)
+            self.may_take_session(it, client_id, now)
         }) {
             true => Ok(()),
             false => Err(self.refuse_session(store, caller, client_id)),
@@ -122,13 +123,13 @@ impl Clients {
         store: &mut Store,
         user: Option<&Identity>,
         client_id: &str,
-        wall: u64,
+        now: Instant,
     ) -> bool {
         let Some(user) = user else {
             return true;
         };
         let claimant = Claimant::new(store, user, client_id);
-        let may_take = self.may_take_session(&claimant, client_id, wall);
+        let may_take = self.may_take_session(&claimant, client_id, now);
         store.spend(claimant.work());
         may_take
     }
@@ -150,10 +151,10 @@ impl Clients {
             .or_else(|| Some(&self.mqtt_user(store, session.connection?)?.user))
     }
 
-    fn may_take_session(&self, claimant: &Claimant<'_>, client_id: &str, wall: u64) -> bool {
+    fn may_take_session(&self, claimant: &Claimant<'_>, client_id: &str, now: Instant) -> bool {
         let store = claimant.store;
         let session = store.client_sessions().of_client(client_id);
-        let Some(session) = session.filter(|it| it.ends_at.is_none_or(|at| at > wall)) else {
+        let Some(session) = session.filter(|it| it.ends_at.is_none_or(|at| at > now)) else {
             return true;
         };
         let sources = || self.sources_of(store, session);

@@ -148,7 +148,7 @@ impl Cluster {
             *latest = time.max(*latest);
             let client = holder_of(store.state(), client_id).and_then(|it| clients.get(it));
             if client.is_none_or(|it| (it.attached_at, &**store.node_id()) < (time, node_id))
-                && clients.admits_remote(store, user.as_ref(), client_id, turn.now.wall)
+                && clients.admits_remote(store, user.as_ref(), client_id, turn.now.monotonic)
             {
                 self.give_way(store, clients, client_id, turn);
                 let session = store.client_sessions().of_client(client_id);

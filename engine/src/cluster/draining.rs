@@ -41,6 +41,8 @@ struct Drain {
     precedence: i64,
     /// `None` for a stand-in whose subscription is on no other node.
     check: Option<Instant>,
+    /// Its first check with this precedence.
+    first_check: Option<Instant>,
 }
 
 impl Draining {
@@ -61,14 +63,33 @@ impl Draining {
 
     pub(super) fn schedule(&mut self, queue: QueueId, precedence: i64, at: Instant) {
         let check = Some(at);
-        self.queues.insert(queue, Drain { precedence, check });
+        let before = self
+            .queues
+            .get(&queue)
+            .filter(|it| it.precedence == precedence);
+        let first_check = before.map_or(check, |it| it.first_check);
+        self.queues.insert(
+            queue,
+            Drain {
+                precedence,
+                check,
+                first_check,
+            },
+        );
         self.checks.insert((at, queue));
     }
 
     /// Lists a queue without a check.
     pub(super) fn wait(&mut self, queue: QueueId, precedence: i64) {
-        let check = None;
-        self.queues.insert(queue, Drain { precedence, check });
+        let (check, first_check) = (None, None);
+        self.queues.insert(
+            queue,
+            Drain {
+                precedence,
+                check,
+                first_check,
+            },
+        );
     }
 
     /// Returns whether the queue was draining.
@@ -105,12 +126,12 @@ impl Cluster {
     /// Whether a shared subscription must stay for a member that this broker cannot see: on a node that has not sent its list, or on
     /// the other broker of a split pair.
     fn may_have_unknown_member(&self, store: &Store, id: QueueId, now: Now) -> bool {
-        // A draining queue's precedence is the time at which it began.
-        let drained_ms = self
-            .draining
-            .precedence(id)
-            .map(|it| it.abs_diff(retired(now.wall)));
-        let is_recent = drained_ms.is_none_or(|it| Duration::from_millis(it) < SPLIT_WAIT);
+        let is_recent = self.draining.queues.get(&id).is_none_or(|it| {
+            it.precedence != STAND_IN
+                && it
+                    .first_check
+                    .is_some_and(|at| now.monotonic.since(at) + CHECK_PERIOD < SPLIT_WAIT)
+        });
         let may_be_split =
             self.split.is_possible() || self.members.values().any(|it| it.may_be_split);
         let stays = is_recent && may_be_split

@@ -8,6 +8,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 use super::member::MemberId;
+use crate::age::millis_between;
 use crate::state::cluster_entries::weight;
 
 /// The grouping handler. A group's *key* is its id, a dot and a routing name.
@@ -34,8 +35,8 @@ pub(crate) struct Assignment {
     pub decided_in: Option<u64>,
     /// When this node last proposed it or learnt of it.
     pub announced: Instant,
-    /// When it was last used, ms since 1970.
-    pub used: u64,
+    /// When it was last used.
+    pub used: Instant,
 }
 
 /// The assignments by key.
@@ -44,7 +45,7 @@ pub(crate) struct Assignment {
 #[derive(Debug, Default)]
 pub(crate) struct Assignments {
     by_key: OrderedMap<Arc<str>, Assignment>,
-    by_use: OrderedSet<(u64, Arc<str>)>,
+    by_use: OrderedSet<(Instant, Arc<str>)>,
     by_queue: OrderedSet<(Arc<str>, Arc<str>)>,
     bytes: usize,
 }
@@ -81,16 +82,20 @@ impl Assignments {
     }
 
     /// Records a use.
-    pub fn touch(&mut self, key: &Arc<str>, wall: u64) {
-        if let Some(assignment) = self.by_key.get_mut(key).filter(|it| it.used != wall) {
-            let before = std::mem::replace(&mut assignment.used, wall);
+    pub fn touch(&mut self, key: &Arc<str>, now: Instant) {
+        if let Some(assignment) = self
+            .by_key
+            .get_mut(key)
+            .filter(|it| millis_between(it.used, now) > 0)
+        {
+            let before = std::mem::replace(&mut assignment.used, now);
             let indexed = self.by_use.take(&(before, key.clone()));
-            self.by_use.extend(indexed.map(|(_, key)| (wall, key)));
+            self.by_use.extend(indexed.map(|(_, key)| (now, key)));
         }
     }
 
     /// The key that has been unused for longest, with the time of its last use.
-    pub fn least_recently_used(&self) -> Option<(u64, Arc<str>)> {
+    pub fn least_recently_used(&self) -> Option<(Instant, Arc<str>)> {
         self.by_use.first().cloned()
     }
 

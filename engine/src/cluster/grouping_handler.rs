@@ -142,7 +142,7 @@ impl Cluster {
         match (proposal.kind, is_decider(store.settings())) {
             (PROPOSAL, true) => {
                 match known {
-                    Some(_) => self.grouping.assignments.touch(&key, turn.now.wall),
+                    Some(_) => self.grouping.assignments.touch(&key, turn.now.monotonic),
                     None => self.propose(store, &key, proposal.queue.into(), turn),
                 }
                 let response = Proposal {
@@ -317,7 +317,7 @@ impl Cluster {
     ) {
         let handler = store.settings().cluster.grouping.as_ref();
         let grouping = &mut self.grouping;
-        grouping.assignments.touch(key, turn.now.wall);
+        grouping.assignments.touch(key, turn.now.monotonic);
         let Some((handler, known)) = handler
             .filter(|it| !it.is_local)
             .zip(grouping.assignments.get(key))
@@ -457,7 +457,7 @@ impl Cluster {
         };
         let (timeout, period) = (handler.group_timeout, handler.reaper_period);
         while let Some((used, key)) = self.grouping.assignments.least_recently_used()
-            && timeout.is_some_and(|it| Duration::from_millis(now.wall.saturating_sub(used)) > it)
+            && timeout.is_some_and(|it| now.monotonic.since(used) > it)
         {
             if store.is_exhausted() {
                 return;
@@ -473,6 +473,6 @@ fn assignment(queue: Arc<str>, decided_in: Option<u64>, now: Now) -> Assignment 
         queue,
         decided_in,
         announced: now.monotonic,
-        used: now.wall,
+        used: now.monotonic,
     }
 }

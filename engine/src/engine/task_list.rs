@@ -37,7 +37,7 @@ pub(super) const TIMERS: &[Timer] = &[
     },
     // Expiry of MQTT sessions, and delayed wills.
     Timer {
-        deadline: |engine, now| Some(now.at_wall(engine.store.client_sessions().next_alarm()?)),
+        deadline: |engine, _| engine.store.client_sessions().next_alarm(),
         step: |engine, turn| expire_client_sessions(&mut router!(engine), turn),
     },
     // Expiry of AMQP termini.

@@ -34,6 +34,8 @@ pub(crate) struct Cursor {
     next: u64,
     /// Earlier messages are skipped, ms since 1970.
     not_before: u64,
+    /// The offset from which no message is skipped for its time. A clock that is set back must not hide new messages.
+    timed_end: u64,
     /// Where the last read of a file has ended.
     resume: Option<(PageId, u64)>,
     /// The minimum length of the next read, so that it contains a whole message.
@@ -93,7 +95,12 @@ impl Cursor {
     /// A cursor at `start`. One at a deleted offset begins with [`HistoryRead::Deleted`]; one at a future offset begins at the end.
     pub fn new(state: &State, history: &History, start: Start, wall: u64) -> Self {
         let (first, end) = (history.bounds().first, history.end());
-        let since = |time| (offset_before(state, history, time), time);
+        let since = |time: u64| match offset_before(state, history, time) {
+            offset if offset < history.bounds().next => (offset, time),
+            // As with an offset, a time in the future is the end.
+            offset if offset == end => (end, 0),
+            _ => (end, history.bounds().time + 1),
+        };
         let (next, not_before) = match start {
             Start::First => (first, 0),
             Start::Last => (end.saturating_sub(1).max(first), 0),
@@ -107,8 +114,8 @@ impl Cursor {
         Self {
             history: history.bounds().id,
             next: next.min(end),
-            // As with an offset, a time in the future is the end.
-            not_before: not_before.min(wall.max(history.bounds().time + 1)),
+            not_before,
+            timed_end: history.bounds().next,
             ..Self::default()
         }
     }
@@ -145,6 +152,11 @@ impl Cursor {
                 .min(histories.get(self.history).map_or(0, History::end)),
         );
         self.not_before = histories.owners.of(stored.id).not_before;
+        // The stored time marks a position only while the times ascend.
+        let history = histories.get(self.history).filter(|it| {
+            it.ascending_ranges().nth(1).is_none() && self.not_before <= it.bounds().time + 1
+        });
+        self.timed_end = history.map_or(0, |it| it.bounds().next);
     }
 
     /// Goes on at another offset.
@@ -268,6 +280,10 @@ impl Cursor {
         }
     }
 
+    fn is_early(&self, offset: u64, time: u64) -> bool {
+        time < self.not_before && offset < self.timed_end
+    }
+
     /// Takes messages before `end` that are not in the page's file yet.
     fn take_unwritten(
         &mut self,
@@ -290,7 +306,7 @@ impl Cursor {
             }
             (self.next, bytes) = (offset + 1, bytes + message.size());
             let time = part.time_of(kept.index);
-            if time >= self.not_before && wanted.filter.is_none_or(|takes| takes(message)) {
+            if !self.is_early(offset, time) && wanted.filter.is_none_or(|takes| takes(message)) {
                 found.push(Found {
                     offset,
                     time,
@@ -347,7 +363,7 @@ impl Cursor {
             (self.next, left) = (offset + 1, left - 1);
             let time = entry.time()?;
             let is_taken = match wanted.filter {
-                _ if time < self.not_before => false,
+                _ if self.is_early(offset, time) => false,
                 Some(takes) => takes(&entry.decode_shared(&mut addresses)?.message),
                 None => true,
             };
@@ -406,10 +422,18 @@ impl Cursor {
     }
 }
 
-/// An offset shortly before the first message of `time` or later. It is found in memory, by bisection.
+/// An offset shortly before the first message of `time` or later, or else that of the next message.
 pub(crate) fn offset_before(state: &State, history: &History, time: u64) -> u64 {
+    let found = history
+        .ascending_ranges()
+        .find_map(|it| Some(bisect(state, history, &it, time)).filter(|offset| *offset < it.end));
+    found.unwrap_or(history.bounds().next)
+}
+
+/// [`offset_before`] among offsets whose times ascend, or else their end. It reads no file.
+fn bisect(state: &State, history: &History, offsets: &Range<u64>, time: u64) -> u64 {
     let part_at = |offset| Some(state.pages().of_history(history.page_at(offset)?)?.1);
-    let (mut low, mut high) = (history.bounds().first, history.bounds().next);
+    let (mut low, mut high) = (offsets.start, offsets.end);
     while low < high {
         let middle = low + (high - low) / 2;
         match part_at(middle).is_none_or(|part| part.last_time < time) {
@@ -417,7 +441,7 @@ pub(crate) fn offset_before(state: &State, history: &History, time: u64) -> u64 
             false => high = middle,
         }
     }
-    let part = part_at(low).filter(|part| part.last_time >= time);
+    let part = part_at(low).filter(|part| low < offsets.end && part.last_time >= time);
     part.map_or(low, |part| {
         part.first + u64::from(part.point(|it| it.time < time).index)
     })
@@ -425,7 +449,25 @@ pub(crate) fn offset_before(state: &State, history: &History, time: u64) -> u64 
 
 /// An offset shortly after the last message of `time` or earlier.
 pub(crate) fn offset_after(state: &State, history: &History, time: u64) -> u64 {
-    let before = offset_before(state, history, time.saturating_add(1));
+    let first_time = |offset| {
+        Some(
+            state
+                .pages()
+                .of_history(history.page_at(offset)?)?
+                .1
+                .first_time,
+        )
+    };
+    let Some(offsets) = history
+        .ascending_ranges()
+        .rfind(|it| first_time(it.start).is_none_or(|first| first <= time))
+    else {
+        return history.bounds().first;
+    };
+    let before = bisect(state, history, &offsets, time.saturating_add(1));
+    if before == offsets.end {
+        return before;
+    }
     let page = history
         .page_at(before)
         .and_then(|id| state.pages().of_history(id));

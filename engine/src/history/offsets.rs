@@ -2,12 +2,15 @@
 //! Creates, claims and expires the stored offsets of named consumers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_model::event::Refusal;
 use hind_model::id::ConnectionId;
 use hind_model::security::rights::OwnershipPolicy;
+use hind_model::time::Now;
 
 use super::cursor::Cursor;
+use crate::age::Age;
 use crate::journal::Level;
 use crate::journal::record::{HistoryId, HistoryRecord, OffsetOwner, Record, StoredOffset};
 use crate::paging::history::WEIGHT_MAX;
@@ -118,14 +121,22 @@ pub(crate) fn change_owner(
     }
 }
 
-/// Removes the offsets of a history that have had no consumer for `max_idle` ms. Returns false if the work budget has ended first.
+/// The age of the stored time since which an offset has had no consumer.
+fn idle_age(store: &mut Store, offset: HistoryId, since: u64, now: Now) -> Age {
+    let idle = &mut store.histories_mut().owners.idle;
+    let age = Age::resume(idle.get(&offset).copied(), since, now);
+    idle.insert(offset, age);
+    age
+}
+
+/// Removes the offsets of a history that have had no consumer for `max_idle`. Returns false if the work budget has ended first.
 pub(super) fn expire_offsets(
     store: &mut Store,
     id: HistoryId,
-    max_idle: u64,
+    max_idle: Duration,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let wall = turn.now.wall;
+    let now = turn.now;
     loop {
         let histories = store.histories();
         let next = histories
@@ -147,8 +158,17 @@ pub(super) fn expire_offsets(
                 // The name has no consumer at a mirror's target, and would expire there.
                 store.note_offset((id, name), OffsetChange::Advanced, None);
             }
-            0 => change_owner(store, None, offset, |it| it.idle_since = wall, turn),
-            since if since.saturating_add(max_idle) <= wall => {
+            0 => {
+                change_owner(store, None, offset, |it| it.idle_since = now.wall, turn);
+                store
+                    .histories_mut()
+                    .owners
+                    .idle
+                    .insert(offset, Age::new(now.wall, now));
+            }
+            since
+                if idle_age(store, offset, since, now).expires(max_idle, now) <= now.monotonic =>
+            {
                 store.write(
                     None,
                     &[Record::History(HistoryRecord::Removed(offset))],

@@ -11,6 +11,7 @@ use super::offsets::expire_offsets;
 use super::streams::Streams;
 use crate::address::histories::History;
 use crate::address::pages::Stage;
+use crate::age::Age;
 use crate::journal::Position;
 use crate::journal::record::{HistoryBounds, HistoryId, HistoryRecord, Record};
 use crate::notice::history::HistoryEvent;
@@ -28,15 +29,15 @@ const FREEING: Duration = Duration::from_millis(250);
 /// The time between two searches for histories to forget, while there are many.
 const FORGETTING: Duration = Duration::from_secs(60);
 
-/// The time between two looks at a history that is full of unread messages, and at one that only their age would shorten, in ms.
-const FULL_POLL: u64 = 200;
-const AGED_POLL: u64 = 5_000;
+/// The time between two looks at a history that is full of unread messages, and at one that only their age would shorten.
+const FULL_POLL: Duration = Duration::from_millis(200);
+const AGED_POLL: Duration = Duration::from_secs(5);
 
 /// The background work that keeps the histories within their limits.
 #[derive(Debug, Default)]
 pub(crate) struct Retention {
-    /// When the oldest page of a history has reached its age, ms since 1970.
-    due: OrderedSet<(u64, HistoryId)>,
+    /// When the oldest page of a history has reached its age.
+    due: OrderedSet<(Instant, HistoryId)>,
     /// The settings by which the histories have been reviewed.
     settings: Option<Arc<ClusteredSettings>>,
     /// The histories after this one are still to be reviewed.
@@ -48,8 +49,8 @@ pub(crate) struct Retention {
     /// Deletions for the disk that its measurements may not show yet.
     freeing: Option<Freeing>,
     is_short: RateLimitedCondition,
-    /// Set while unread messages keep the histories above `storage-limit`: when that is checked again, ms since 1970.
-    stalled_until: Option<u64>,
+    /// Set while unread messages keep the histories above `storage-limit`: when that is checked again.
+    stalled_until: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -90,8 +91,7 @@ impl Retention {
                 .map(|it| it.0)
                 .into_iter()
                 .chain(self.stalled_until)
-                .min()
-                .map(|at| now.at_wall(at)),
+                .min(),
         }
     }
 
@@ -112,7 +112,7 @@ impl Retention {
             self.settings = Some(Arc::clone(store.settings()));
             (self.scan, self.scanned) = (Some(HistoryId(0)), Some(now));
         }
-        self.stalled_until.take_if(|at| *at <= turn.now.wall);
+        self.stalled_until.take_if(|at| *at <= now);
         while !store.is_exhausted() {
             if self.shortage > 0 {
                 self.free_disk(store, turn);
@@ -120,7 +120,7 @@ impl Retention {
                 self.review(store, streams, id, turn);
             } else if self.stalled_until.is_none() && excess(store) > 0 {
                 self.free_storage(store, pages, turn);
-            } else if let Some(&(_, id)) = self.due.first().filter(|(at, _)| *at <= turn.now.wall) {
+            } else if let Some(&(_, id)) = self.due.first().filter(|(at, _)| *at <= now) {
                 self.due.pop_first();
                 self.review(store, streams, id, turn);
             } else if let Some(after) = self.scan {
@@ -159,7 +159,7 @@ impl Retention {
         match found {
             Some(id) => _ = delete_oldest_page(store, id, turn),
             None => {
-                self.stalled_until = Some(turn.now.wall + FULL_POLL);
+                self.stalled_until = Some(turn.now.monotonic.after(FULL_POLL));
                 pages.appends.to_review.extend(kept);
             }
         }
@@ -184,19 +184,24 @@ impl Retention {
     }
 
     /// Deletes the pages of a history that are beyond its limits, and notes whether its address is full. Returns when that is next due.
-    fn trim(&self, store: &mut Store, id: HistoryId, turn: &mut Turn<'_>) -> Option<u64> {
+    fn trim(&self, store: &mut Store, id: HistoryId, turn: &mut Turn<'_>) -> Option<Instant> {
         // One deletion is allowed whatever the budget, so that every review makes progress.
-        let (wall, mut may_delete) = (turn.now.wall, true);
+        let (now, mut may_delete) = (turn.now.monotonic, true);
         let (due, is_full) = loop {
             let history = store.histories().get(id)?;
-            let due = deletion_time(store.state(), history);
+            let is_over = exceeds_size(history);
+            let due = if is_over {
+                Some(now)
+            } else {
+                expiry_of_oldest(store, history, turn.now)
+            };
             let (is_due, is_too_large) = (
-                due.is_some_and(|at| at <= wall),
-                due == Some(0) || self.stalled_until.is_some(),
+                due.is_some_and(|at| at <= now),
+                is_over || self.stalled_until.is_some(),
             );
             if (is_due || is_too_large) && has_unread_page(store, history) {
                 break (
-                    Some(wall + if is_too_large { FULL_POLL } else { AGED_POLL }),
+                    Some(now.after(if is_too_large { FULL_POLL } else { AGED_POLL })),
                     is_too_large,
                 );
             } else if !is_due || !may_delete {
@@ -236,14 +241,11 @@ impl Retention {
         if let Some(at) = history.due.take() {
             self.due.remove(&(at, id));
         }
-        let (wall, mut due) = (turn.now.wall, self.trim(store, id, turn));
-        if let Some(max_idle) = settings
-            .offset_max_idle
-            .map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX))
-        {
+        let (now, mut due) = (turn.now.monotonic, self.trim(store, id, turn));
+        if let Some(max_idle) = settings.offset_max_idle {
             let next = match expire_offsets(store, id, max_idle, turn) {
-                true => wall.saturating_add((max_idle / 8).max(FULL_POLL)),
-                false => wall,
+                true => now.after((max_idle / 8).max(FULL_POLL)),
+                false => now,
             };
             due = Some(due.map_or(next, |it| it.min(next)));
         }
@@ -306,16 +308,33 @@ fn largest_with_file(store: &Store) -> Option<HistoryId> {
         .map(|it| it.bounds().id)
 }
 
-/// When the oldest page of a history is to be deleted, ms since 1970. The newest page stays whatever its size.
-fn deletion_time(state: &State, history: &History) -> Option<u64> {
-    let mut pages = history.pages();
-    let (_, part) = state.pages().of_history(pages.next()?.1)?;
-    let settings = history.settings;
-    if settings.max_bytes.is_some_and(|max| history.bytes() > max) && pages.next().is_some() {
-        return Some(0);
-    }
-    let age = u64::try_from(settings.max_age?.as_millis()).ok()?;
-    part.last_time.checked_add(age)
+/// Whether a history is beyond `history-max-bytes`. The newest page stays whatever its size.
+fn exceeds_size(history: &History) -> bool {
+    history
+        .settings
+        .max_bytes
+        .is_some_and(|max| history.bytes() > max)
+        && history.pages().nth(1).is_some()
+}
+
+/// When the oldest page of a history reaches `history-max-age`.
+fn expiry_of_oldest(store: &Store, history: &History, now: Now) -> Option<Instant> {
+    let part_at = |offset| Some(store.pages().of_history(history.page_at(offset)?)?.1);
+    let oldest = part_at(history.pages().next()?.0)?;
+    let seen = oldest.extended.or(store.started())?;
+    // A page from the future would begin to age anew at each start. It is at least as old as the pages after it.
+    let is_future = oldest.extended.is_none() && oldest.last_time > seen.wall;
+    let later = history
+        .ascending_ranges()
+        .take_while(|_| is_future)
+        .filter(|it| it.start > oldest.first);
+    let mut recovered = later
+        .filter_map(|it| part_at(it.start))
+        .filter(|it| it.extended.is_none());
+    let time = recovered
+        .find(|it| it.first_time <= seen.wall)
+        .map_or(oldest.last_time, |it| it.first_time);
+    Some(Age::new(time, seen).expires(history.settings.max_age?, now))
 }
 
 /// Deletes the oldest page of a history, and returns its bytes.

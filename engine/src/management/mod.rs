@@ -91,7 +91,7 @@ const NO_REQUEST: &str =
 /// The volatile state of the management API.
 #[derive(Debug, Default)]
 pub(crate) struct Management {
-    /// When the broker became active, in ms since 1970.
+    /// When the broker started, if it does not serve yet; ms since 1970.
     started: u64,
     /// Connections since then.
     connections: u64,
@@ -218,11 +218,6 @@ impl Management {
     /// Queues a request for the node.
     pub(crate) fn request_of_node(&mut self, request: NodeRequest) {
         self.node_requests.push(request);
-    }
-
-    /// Records when the broker became active, in ms since 1970.
-    pub(crate) fn record_start(&mut self, wall: u64) {
-        self.started = wall;
     }
 
     /// Records the size of the disk and its free space, in bytes.

@@ -40,7 +40,7 @@ impl MergeTarget {
                 };
                 let record = ClientSessionRecord { id, left, ..record };
                 store.write(None, &[Record::ClientSession(record)], true, turn);
-                set_session_timers(store, id);
+                set_session_timers(store, id, turn.now);
                 // Otherwise it ends as soon as its will is published, and needs no subscriptions.
                 outlives_connection.then_some(id)
             }

@@ -15,6 +15,7 @@
 //! crash or a failover that record is an expired session like any other: its will is published and it is removed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crc32c::{crc32c, crc32c_append};
 use hind_model::client_session::SessionExpiry;
@@ -24,6 +25,7 @@ use hind_model::id::{ClientSessionId, ConnectionId, SessionId};
 use hind_model::message::Qos;
 use hind_model::security::user::Identity;
 use hind_model::site::mirror::MirrorId;
+use hind_model::time::{Instant, Now};
 
 use super::MqttSessions;
 use super::acknowledge::{acknowledge_packet, complete_packet, receive_packet, release_packet};
@@ -31,6 +33,7 @@ use super::ending::{drop_portion, has_surplus};
 use super::takeover::WaitingConnect;
 use super::unsubscribe::{drop_subscription, unsubscribe};
 use super::will::send_will_of;
+use crate::age::Age;
 use crate::clients::Clients;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::mqtt_subscription::check_session_memory;
@@ -155,7 +158,7 @@ impl MqttSessions {
                 turn,
             );
         }
-        let is_due = |at: u64| at <= turn.now.wall;
+        let is_due = |at: Instant| at <= turn.now.monotonic;
         let ends = |it: &&ClientSession| attach.clean || it.ends_at.is_some_and(is_due);
         let ending = before
             .filter(|_| holder.is_none())
@@ -213,7 +216,7 @@ impl MqttSessions {
         session.left = turn.now.wall.max(1);
         session.packets.suspend();
         let left = session.kept.then(|| session.left_record());
-        let (will_at, ends_at) = times(session);
+        let (will_at, ends_at) = times(session, turn.now);
         release_in_flight(router.store, id, turn);
         router
             .store
@@ -235,7 +238,8 @@ pub(crate) fn admit_connect(
     turn: &mut Turn<'_>,
 ) -> bool {
     let (store, clients) = (&mut *router.store, &mut *router.clients);
-    let Err(refusal) = clients.authorize_connect(store, caller, &attach.client_id, turn.now.wall)
+    let Err(refusal) =
+        clients.authorize_connect(store, caller, &attach.client_id, turn.now.monotonic)
     else {
         return true;
     };
@@ -373,7 +377,7 @@ fn connect_session(
     };
     session.connection = Some(from);
     session.connected_at = turn.now.wall;
-    session.left = 0;
+    (session.left, session.absence) = (0, None);
     session.expiry = expiry;
     session.will = will;
     if session.logged || session.will.is_some() {
@@ -450,12 +454,20 @@ pub(crate) fn run_session_timers(
     id: ClientSessionId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(session) = router.store.client_sessions().get(id) else {
+    let Some(session) = router.store.client_sessions_mut().get_mut(id) else {
         return;
     };
-    let (will_at, ends_at) = (session.will_at, session.ends_at);
-    let wall = turn.now.wall;
-    let has_come = |at: Option<u64>| at.is_some_and(|at| at <= wall);
+    let (will_at, mut ends_at) = (session.will_at, session.ends_at);
+    let now = turn.now;
+    let has_come = |at: Option<Instant>| at.is_some_and(|at| at <= now.monotonic);
+    if has_come(ends_at) {
+        // The clock by which the timer was set may have been corrected.
+        ends_at = ends_at.max(times(session, now).1);
+        router
+            .store
+            .client_sessions_mut()
+            .set_times(id, will_at, ends_at);
+    }
     if has_come(will_at) {
         send_will_of(router, id, turn);
         router
@@ -471,7 +483,7 @@ pub(crate) fn run_session_timers(
 /// Publishes the wills and ends the sessions that are due.
 pub(crate) fn expire_client_sessions(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     let sessions = router.store.client_sessions();
-    for id in sessions.due(turn.now.wall, DUE_PER_TURN) {
+    for id in sessions.due(turn.now.monotonic, DUE_PER_TURN) {
         run_session_timers(router, id, turn);
         if router.store.is_exhausted() {
             return;
@@ -563,7 +575,7 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
             session.left = turn.now.wall.max(1);
         }
         let left = was_connected.then(|| session.left_record());
-        set_session_timers(store, id);
+        set_session_timers(store, id, turn.now);
         if let Some(left) = left {
             store.write(None, &[left], false, turn);
         }
@@ -573,17 +585,17 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
 }
 
 /// Sets the will and expiry timers of a disconnected session.
-pub(crate) fn set_session_timers(store: &mut Store, id: ClientSessionId) {
-    /// Ten years in ms. The timer is set again when the site has caught up.
-    const POSTPONED: u64 = 3_650 * 86_400_000;
-    if let Some(session) = store.client_sessions().get(id) {
-        let (will_at, mut ends_at) = times(session);
+pub(crate) fn set_session_timers(store: &mut Store, id: ClientSessionId, now: Now) {
+    /// Ten years. The timer is set again when the site has caught up.
+    const POSTPONED: Duration = Duration::from_secs(3_650 * 86_400);
+    if let Some(session) = store.client_sessions_mut().get_mut(id) {
+        let (will_at, mut ends_at) = times(session, now);
         // The client may have gone on at the other site of a mirror.
         if session.kept
             && session.connected_at == 0
             && store.mirrors().acting.own_messages() == OwnMessages::New
         {
-            ends_at = ends_at.map(|it| it.saturating_add(POSTPONED));
+            ends_at = ends_at.map(|it| it.after(POSTPONED));
         }
         store.client_sessions_mut().set_times(id, will_at, ends_at);
     }
@@ -639,19 +651,20 @@ fn admit_client_session(store: &Store, attach: &Attach) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The time `seconds` after `wall`; `None` for an interval that never ends.
-fn after(wall: u64, seconds: u32) -> Option<u64> {
-    let never = seconds == SessionExpiry::NEVER.0;
-    (!never).then(|| wall.saturating_add(u64::from(seconds) * 1_000))
+/// `None` for an interval that never ends.
+fn interval(seconds: u32) -> Option<Duration> {
+    (seconds != SessionExpiry::NEVER.0).then(|| Duration::from_secs(seconds.into()))
 }
 
 /// When a disconnected session's will is due, and when the session ends. The will is due no later than the end.
-fn times(session: &ClientSession) -> (Option<u64>, Option<u64>) {
-    let ends_at = after(session.left, session.expiry.0);
+fn times(session: &mut ClientSession, now: Now) -> (Option<Instant>, Option<Instant>) {
+    let absence = Age::resume(session.absence, session.left, now);
+    session.absence = Some(absence);
+    let ends_at = interval(session.expiry.0).map(|it| absence.expires(it, now));
     let will = session.will.as_ref();
     let will_at = will.and_then(|will| {
-        let due = after(session.left, will.will.delay_s);
-        due.into_iter().chain(ends_at).min()
+        let delay = interval(will.will.delay_s.min(session.expiry.0))?;
+        Some(absence.reaches(delay, now))
     });
     (will_at, ends_at)
 }

@@ -44,7 +44,7 @@ pub(crate) fn mark_expired(store: &mut Store, id: ClientSessionId, turn: &mut Tu
     session.expiry = SessionExpiry::AT_ONCE;
     let left = session.logged.then(|| session.left_record());
     store.write(None, left.as_slice(), false, turn);
-    set_session_timers(store, id);
+    set_session_timers(store, id, turn.now);
 }
 
 /// Removes one portion of the subscriptions of a session that ends.

@@ -8,10 +8,12 @@ use hind_model::client_session::SessionExpiry;
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId, PacketId, QueueId, SubscriptionId};
 use hind_model::message::Qos;
 use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::time::Instant;
 use rustc_hash::FxHashMap;
 
 use super::packets::Packets;
 use super::weight;
+use crate::age::Age;
 use crate::id_map::{IdMap, IndexedMap};
 use crate::journal::record::{
     ClientSessionRecord, Flight, Key, Record, SignedWill, SubscriptionRecord,
@@ -47,10 +49,12 @@ pub struct ClientSession {
     pub(crate) given: Position,
     /// Consumers that wait until the client accepts more packets.
     pub(crate) stalled: Vec<(QueueId, ConsumerKey)>,
-    /// When its will is to be sent, ms since 1970.
-    pub(crate) will_at: Option<u64>,
-    /// When it ends, ms since 1970.
-    pub(crate) ends_at: Option<u64>,
+    /// The age of `left`, once its timers have been set.
+    pub(crate) absence: Option<Age>,
+    /// When its will is to be sent.
+    pub(crate) will_at: Option<Instant>,
+    /// When it ends.
+    pub(crate) ends_at: Option<Instant>,
     /// When its client last connected, or it arrived from another node, ms since 1970; 0 after a restart.
     pub(crate) claimed_at: u64,
     /// When its client last connected to this broker, ms since 1970; 0 after a restart, and once a mirror has replaced it. Of two
@@ -78,6 +82,7 @@ impl ClientSession {
             connection: None,
             given: Position(0),
             stalled: Vec::new(),
+            absence: None,
             will_at: None,
             ends_at: None,
             claimed_at: 0,
@@ -87,7 +92,7 @@ impl ClientSession {
         }
     }
 
-    fn alarm(&self) -> Option<u64> {
+    fn alarm(&self) -> Option<Instant> {
         self.will_at.into_iter().chain(self.ends_at).min()
     }
 
@@ -131,7 +136,7 @@ pub struct ClientSessions {
     /// The number of subscriptions of each shared queue.
     sharing: OrderedMap<Arc<str>, usize>,
     pub(crate) away: FxHashMap<(QueueId, MessageId), (ClientSessionId, PacketId)>,
-    alarms: OrderedSet<(u64, ClientSessionId)>,
+    alarms: OrderedSet<(Instant, ClientSessionId)>,
     /// The estimated size of the persistent sessions and their subscriptions, in bytes.
     memory: u64,
     /// The position of the latest removal of a persistent session. A CONNACK waits for it, so that it never denies a
@@ -307,14 +312,14 @@ impl ClientSessions {
         session.kept.then_some((id, packet))
     }
 
-    /// When the next will or expiry is due, ms since 1970.
-    pub(crate) fn next_alarm(&self) -> Option<u64> {
+    /// When the next will or expiry is due.
+    pub(crate) fn next_alarm(&self) -> Option<Instant> {
         self.alarms.first().map(|(at, _)| *at)
     }
 
     /// At most `limit` sessions whose will or expiry is due, earliest first.
-    pub(crate) fn due(&self, wall: u64, limit: usize) -> Vec<ClientSessionId> {
-        let due = self.alarms.range(..=(wall, ClientSessionId(u64::MAX)));
+    pub(crate) fn due(&self, now: Instant, limit: usize) -> Vec<ClientSessionId> {
+        let due = self.alarms.range(..=(now, ClientSessionId(u64::MAX)));
         due.take(limit).map(|(_, id)| *id).collect()
     }
 
@@ -322,8 +327,8 @@ impl ClientSessions {
     pub(crate) fn set_times(
         &mut self,
         id: ClientSessionId,
-        will_at: Option<u64>,
-        ends_at: Option<u64>,
+        will_at: Option<Instant>,
+        ends_at: Option<Instant>,
     ) {
         let Some(session) = self.by_id.get_mut(id) else {
             return;

@@ -133,12 +133,13 @@ impl PageStore {
         wall: u64,
         turn: &mut Turn<'_>,
     ) -> Option<Box<HistoryPlace>> {
-        let open = store.histories().get(id)?.open;
+        let history = store.histories().get(id)?;
+        let open = history.open.filter(|_| !history.is_ahead_of(turn.now));
         let page = match open.filter(|it| takes(store, it, wall)) {
             Some(open) => open.id,
             None => self.open_history_page(store, id, wall, turn)?,
         };
-        let (at, page) = store.reserve_in_history((id, page), wall);
+        let (at, page) = store.reserve_in_history((id, page), wall, turn.now);
         if !std::mem::replace(&mut page.has_new_entries, true) {
             page.held.insert(at.place.index);
             self.appends.first_places.push(at.place);
@@ -227,7 +228,7 @@ impl PageStore {
         };
         let of = store.histories().get(history)?;
         let newest = of.page_at(u64::MAX);
-        let resumed = newest.and_then(|id| {
+        let resumed = newest.filter(|_| !of.is_ahead_of(turn.now)).and_then(|id| {
             let (page, part) = store.pages().of_history(id)?;
             // A salvaged journal may lack its last entries.
             let is_whole = part.first + u64::from(page.messages) == of.bounds().next;
@@ -292,7 +293,7 @@ impl PageStore {
 
     /// After replay: lets the newest page of each history take more messages, and closes the other unsealed ones.
     pub(super) fn resume_histories(&mut self, store: &mut Store) {
-        store.histories_mut().make_all_durable();
+        store.resume_histories();
         let unsealed = store
             .pages()
             .of_histories()

@@ -23,6 +23,7 @@ pub(crate) mod place;
 pub(crate) mod plan;
 pub(crate) mod plugin_events;
 mod presence;
+mod producer_clock;
 mod publish;
 mod queue_name;
 pub(crate) mod replay;

@@ -24,6 +24,12 @@ pub(crate) fn retain(store: &Store, cluster: &Cluster, mut message: Arc<Message>
     }
     if !cluster.members.is_empty() {
         supersede(store.state(), &mut message, unit);
+    } else if store.mirrors().is_on()
+        && let Some(before) = store.retained().of(split_fqqn(&message.address).0)
+        && before.timestamp > message.timestamp
+    {
+        // A mirror's target keeps the value with the later timestamp.
+        Arc::make_mut(&mut message).timestamp = before.timestamp.saturating_add(1);
     }
     if message.body.is_empty() {
         let before = store.retained().of(split_fqqn(&message.address).0);

@@ -49,6 +49,7 @@ impl Router<'_> {
             return Ok(());
         }
         let target = self.target(sender.from, sender.session, &send, turn)?;
+        self.check_producer_clock(sender, target.address, &send.message, turn.now);
         self.send_to(target, sender, send, unit, turn)
     }
 
@@ -159,6 +160,7 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) -> Result<Option<Send>, Refusal> {
         let target = self.target(sender.from, sender.session, &send, turn)?;
+        self.check_producer_clock(sender, target.address, &send.message, turn.now);
         send.message = stamp(
             self.store,
             self.clients,

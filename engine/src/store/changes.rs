@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 
 use hind_model::id::{AddressId, ClientSessionId, MessageId, PacketId, PageId, QueueId};
+use hind_model::time::Now;
 
 use super::Store;
 use super::facts::Facts;
@@ -111,15 +112,21 @@ impl Store {
         self.state.histories.grown.pop()
     }
 
+    /// See [`Histories::resume`].
+    pub(crate) fn resume_histories(&mut self) {
+        self.state.histories.resume(&self.state.pages);
+    }
+
     /// Reserves the next place in a page of a history.
     pub(crate) fn reserve_in_history(
         &mut self,
         at: (HistoryId, PageId),
         wall: u64,
+        now: Now,
     ) -> (HistoryPlace, &mut Page) {
         self.state
             .histories
-            .reserve(at, wall, &mut self.state.pages)
+            .reserve(at, wall, now, &mut self.state.pages)
     }
 
     /// Notes that a message has a packet id, and was not sent on its session's present connection.

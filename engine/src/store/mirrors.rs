@@ -31,6 +31,7 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::Mirror;
 use hind_model::site::mirror::{Dialect, Extension, MirrorEvent, MirrorId, Traits};
+use hind_model::time::Instant;
 
 use super::Store;
 use super::causes::Cause;
@@ -219,8 +220,8 @@ pub(crate) struct Source {
     pub has_lost_events: bool,
     /// The loss has been logged since the target last confirmed an event.
     pub is_loss_logged: bool,
-    /// When the target last confirmed an event or was attached, ms since 1970.
-    pub heard_at: u64,
+    /// When the target last confirmed an event or was attached.
+    pub heard_at: Instant,
     pub comparisons: Comparisons,
 }
 

@@ -35,8 +35,10 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::random::Random;
 use hind_model::security::permissions::Permission;
 use hind_model::settings::Plugins;
+use hind_model::time::Now;
 use rustc_hash::FxHashMap;
 
+use crate::age::earliest_wall;
 use crate::gate::{Gate, Held};
 use crate::journal::Level;
 use crate::journal::record::{ClusterEntry, Record, Row};
@@ -66,6 +68,8 @@ pub(crate) struct Store {
     /// `None` while tracing is off.
     tracer: Option<Box<Tracer>>,
     random: Random,
+    /// When the engine began to serve. The [ages](crate::age) of what it has recovered count on from there.
+    started: Option<Now>,
     /// The node id that clients and the cluster see.
     node_id: Arc<str>,
     /// An entry for each connection. It is never iterated.
@@ -114,6 +118,7 @@ impl Store {
             diverts_notifications: false,
             tracer: None,
             random: Random::new(seed),
+            started: None,
             node_id: Arc::default(),
             causes: FxHashMap::default(),
             mirrors: MirrorWatch::default(),
@@ -132,6 +137,20 @@ impl Store {
             id_margin: 0,
             id_gap: None,
         }
+    }
+
+    pub(crate) fn record_start(&mut self, now: Now) {
+        self.started = Some(now);
+    }
+
+    /// When the engine began to serve; `None` on a backup.
+    pub(crate) fn started(&self) -> Option<Now> {
+        self.started
+    }
+
+    /// The time of day without the clock's forward steps in this run, for a limit that may end late but not early.
+    pub(crate) fn earliest_wall(&self, now: Now) -> u64 {
+        earliest_wall(self.started.unwrap_or(now), now)
     }
 
     /// Commits a record that needs a format level. While the peer may lack that level, the record is applied only in memory.

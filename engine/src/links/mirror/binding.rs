@@ -128,7 +128,7 @@ impl Applied<'_> {
                 && self
                     .router
                     .store
-                    .tombstone(Deleted::Queue, &config.name, event.via, turn.now.wall)
+                    .tombstone(Deleted::Queue, &config.name, event.via, turn.now)
                     .is_some() =>
             {
                 return Ok(());

@@ -172,7 +172,8 @@ pub(super) fn announce(
         MqttItem::Session(client_id) => session_event(store, index, client_id, change, turn),
         MqttItem::Retained(_) if change.is_offer && absent(store, item).is_some() => None,
         MqttItem::Retained(address) => {
-            retained_event(store, index, address, via, turn.now.wall, turn)
+            let deleted_at = turn.now.wall.max(change.deleted_timestamp);
+            retained_event(store, index, address, via, deleted_at, turn)
         }
     };
 

@@ -108,8 +108,7 @@ pub(super) fn repeat_deletion(
         let source = &store.mirrors().sources[*it];
         source.has_addenda && source.settings.queue_removal
     });
-    let Some((index, (tombstone, time))) =
-        index.zip(store.tombstone(of, name, peer, turn.now.wall))
+    let Some((index, (tombstone, time))) = index.zip(store.tombstone(of, name, peer, turn.now))
     else {
         return false;
     };

@@ -10,6 +10,7 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedSet;
 use hind_model::security::rights::OwnershipPolicy;
 use hind_model::site::mirror::{MirrorEvent, Part, SESSION_OWNERS, Traits};
+use hind_model::time::Now;
 
 use super::Applied;
 use super::deletion::Deletion;
@@ -29,6 +30,12 @@ use crate::turn::{Turn, Unit};
 
 /// A target keeps a session this many seconds longer than its source, which tells it of the end, or of a return just before.
 const GRACE: u32 = 24 * 3_600;
+
+/// [`GRACE`], plus the whole hours by which the source's clock may be behind. That clock has dated the client's departure.
+fn grace(event: &MirrorEvent<'_>, now: Now) -> u32 {
+    let hours = now.wall.saturating_sub(event.time) / 3_600_000;
+    GRACE.saturating_add(u32::try_from(hours * 3_600).unwrap_or(u32::MAX))
+}
 
 /// The queues that a session's event subscribes to or takes from their owner, the latter with `true`.
 pub(super) fn queues_of(
@@ -161,7 +168,7 @@ impl Applied<'_> {
             state.subscriptions.retain(|it| {
                 store.queues().named(&it.queue).is_some()
                     || store
-                        .tombstone(Deleted::Queue, &it.queue, event.via, turn.now.wall)
+                        .tombstone(Deleted::Queue, &it.queue, event.via, turn.now)
                         .is_none()
             });
         }
@@ -195,12 +202,12 @@ impl Applied<'_> {
         } else if is_doubtful
             && state.connected_at == 0
             && store
-                .tombstone(Deleted::Session, &state.client_id, event.via, turn.now.wall)
+                .tombstone(Deleted::Session, &state.client_id, event.via, turn.now)
                 .is_some()
         {
             return Ok(true);
         }
-        self.put_session(state, owners_in(message)[0], turn)
+        self.put_session(state, event, owners_in(message)[0], turn)
             .map(|()| true)
     }
 
@@ -303,6 +310,7 @@ impl Applied<'_> {
     fn put_session(
         &mut self,
         state: SessionState,
+        event: &MirrorEvent<'_>,
         owner: Option<&str>,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
@@ -319,8 +327,12 @@ impl Applied<'_> {
             }
         };
         (record.left, record.expiry) = match left {
-            0 => (turn.now.wall.max(1), SessionExpiry::NEVER),
-            left => (left, SessionExpiry(expiry.0.saturating_add(GRACE))),
+            // By the source's clock, like the time with which `is_copy_of` compares it.
+            0 => (event.time.max(1), SessionExpiry::NEVER),
+            left => (
+                left,
+                SessionExpiry(expiry.0.saturating_add(grace(event, turn.now))),
+            ),
         };
         let (session, mut unit) = (record.id, Unit::from_iter([Record::ClientSession(record)]));
         unit.extend(subscription_records(
@@ -336,7 +348,7 @@ impl Applied<'_> {
             .get_mut(session)
             .into_iter()
             .for_each(|it| it.connected_at = 0);
-        set_session_timers(store, session);
+        set_session_timers(store, session, turn.now);
         Ok(())
     }
 }

@@ -117,7 +117,7 @@ impl Jobs {
             awaits_level: false,
             has_lost_events: false,
             is_loss_logged: false,
-            heard_at: turn.now.wall,
+            heard_at: turn.now.monotonic,
             comparisons: Comparisons::default(),
         });
         // First, so that the store has its format level before it has an event.
@@ -178,7 +178,7 @@ impl Jobs {
             Arc::clone(&source.name),
             is_hind && turn.storage.allows(Level::FOURTH),
         );
-        (source.connection, source.heard_at) = (Some(connection), turn.now.wall);
+        (source.connection, source.heard_at) = (Some(connection), turn.now.monotonic);
         (source.is_extended, source.comparisons.is_wanted) = (is_extended, true);
         source.awaits_level = is_hind && !is_extended;
         if is_extended && !store.has_runs() {

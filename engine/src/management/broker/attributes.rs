@@ -212,7 +212,10 @@ fn millis(duration: Duration) -> Json {
 }
 
 fn uptime(of: Look<'_, ()>) -> Duration {
-    Duration::from_millis(of.now.wall.saturating_sub(of.management.started))
+    match of.store.started() {
+        Some(started) => of.now.monotonic.since(started.monotonic),
+        None => Duration::from_millis(of.now.wall.saturating_sub(of.management.started)),
+    }
 }
 
 fn acceptors(of: Look<'_, ()>) -> impl Iterator<Item = (Json, Json, Json)> {

@@ -79,6 +79,7 @@ const CAUSES: &[(&str, Class)] = &[
     ("filter-mismatch", Routine),
     ("stream-lag", Loss),
     ("auto-deleted", Loss),
+    ("producer-clock", Loss),
     ("expired", Loss),
     ("dropped", Loss),
     ("refused", Loss),

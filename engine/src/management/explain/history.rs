@@ -7,6 +7,7 @@ use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject, similar};
 use crate::address::registry::Address;
+use crate::age::millis_between;
 use crate::bindings::auto_deleted::Deletion;
 use crate::cluster::outbound::is_announced;
 use crate::fate::{Counter, DeadReason, Fate};
@@ -25,6 +26,7 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
         );
         let remedy =
             "Consume sooner, or raise the producer's time to live or the address's expiry-delay.";
+        producer_clock(of, report);
         report.add("expired", text, remedy);
     }
     if let Some(it) = recent(Incident::Redelivered) {
@@ -66,6 +68,28 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
         );
     }
     removed(of, report);
+}
+
+fn producer_clock(of: Subject<'_>, report: &mut Report) {
+    let late = of.address.incidents.late_producer();
+    let Some(it) = late.filter(|it| millis_between(it.at, of.now.monotonic) < RECENT) else {
+        return;
+    };
+    let names = [
+        ("user", &*it.user),
+        ("client id", it.client_id.as_deref().unwrap_or_default()),
+        ("from", &*it.remote),
+    ];
+    let known = names.into_iter().filter(|(_, name)| !name.is_empty());
+    let names = Vec::from_iter(known.map(|(label, name)| format!("{label} {}", excerpt(name))));
+    let text = format!(
+        "The messages of a producer ({}) arrive with little or no time to live. Its clock is at least {} behind the broker's, or \
+         they were that long on their way.",
+        names.join(", "),
+        duration(it.lag_ms)
+    );
+    let remedy = "Synchronise the clocks of the producer's host and the broker's. Until then, set the address's min-expiry-delay.";
+    report.add("producer-clock", text, remedy);
 }
 
 fn removed(of: Subject<'_>, report: &mut Report) {

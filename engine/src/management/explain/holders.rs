@@ -4,6 +4,7 @@
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject};
+use crate::age::millis_between;
 use crate::keys::ConsumerKey;
 use crate::mqtt_state::ClientSession;
 use crate::queue::consumer::Consumer;
@@ -95,7 +96,10 @@ pub(super) fn check_offline(of: Subject<'_>, report: &mut Report) {
                 at => format!(" for {}", duration(of.age(at))),
             };
             let end = match session.ends_at {
-                Some(at) => format!("expires in {}", duration(at.saturating_sub(of.wall))),
+                Some(at) => format!(
+                    "expires in {}",
+                    duration(millis_between(of.now.monotonic, at))
+                ),
                 None => "never expires".to_owned(),
             };
             let client = excerpt(&session.client_id);

@@ -9,6 +9,7 @@ use super::report::{Culprit, Report};
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
 use crate::address::registry::Address;
+use crate::age::millis_between;
 use crate::clients::replies::Reason;
 use crate::journal::record::Standing;
 use crate::journal::record::sites::PeerSite;
@@ -97,8 +98,7 @@ pub(super) fn check_stalled(of: Subject<'_>, report: &mut Report) -> bool {
     else {
         return false;
     };
-    let silence = of
-        .age(source.heard_at)
+    let silence = millis_between(source.heard_at, of.now.monotonic)
         .min(source.lag(of.store.state(), of.wall).1);
     if silence >= STALLED_AFTER {
         let text = format!(

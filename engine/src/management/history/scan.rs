@@ -11,7 +11,9 @@ use hind_model::selector::Selector;
 use crate::address::histories::History;
 use crate::failure::Failure;
 use crate::history::access::DeniedQueues;
-use crate::history::cursor::{CHUNK, Cursor, Found, HistoryRead, Wanted, offset_after};
+use crate::history::cursor::{
+    CHUNK, Cursor, Found, HistoryRead, Wanted, offset_after, offset_before,
+};
 use crate::paging::{Depager, Reader};
 use crate::queue::role_filter::RoleFilter;
 use crate::state::State;
@@ -33,8 +35,10 @@ pub(super) struct Scan {
     /// The offset at which it began, and that before which it ends. With bounds in time, both lie slightly outside.
     pub begin: u64,
     pub end: u64,
-    /// Later messages end it, ms since 1970.
+    /// Later messages are left out, ms since 1970.
     not_after: u64,
+    /// From this offset on the times ascend, so a later message ends the scan.
+    ascends_from: u64,
     pub filter: Option<Selector>,
     roles: Option<RoleFilter>,
     denied: DeniedQueues,
@@ -92,7 +96,9 @@ impl Scan {
         // Unlike a consumer, it must not begin early among messages that are not durable yet.
         match from {
             Start::Offset(offset) => cursor.seek(offset.min(end)),
-            Start::Time(time) if time > history.bounds().time => cursor.seek(end),
+            Start::Time(time) if offset_before(state, history, time) == history.bounds().next => {
+                cursor.seek(end)
+            }
             Start::Next => cursor.seek(end),
             _ => {}
         }
@@ -101,6 +107,10 @@ impl Scan {
             end: wanted.min(end).max(cursor.offset()),
             cursor,
             not_after,
+            ascends_from: history
+                .ascending_ranges()
+                .rfind(|it| it.start < wanted)
+                .map_or(0, |it| it.start),
             filter: selection.filter,
             roles: None,
             denied: DeniedQueues::default(),
@@ -153,6 +163,7 @@ impl Scan {
         };
         match self.cursor.advance(store, depager, &wanted, turn) {
             HistoryRead::Found(mut found) => {
+                found.retain(|it| it.time <= self.not_after || it.offset >= self.ascends_from);
                 if let Some(late) = found.iter().position(|it| it.time > self.not_after) {
                     self.end = found[late].offset;
                     found.truncate(late);

@@ -246,7 +246,7 @@ impl Client {
         let is_here = exchange.is_enabled()
             && exchange
                 .session()
-                .is_some_and(|it| can_move(state, it, now.wall));
+                .is_some_and(|it| can_move(state, it, now.monotonic));
         if is_here {
             self.claim(
                 Some(from.clone()),
@@ -289,10 +289,10 @@ impl Client {
         for mut source in Vec::from_iter(self.sources.extract_if(.., yields)) {
             source.cancel(exchange);
         }
-        let (state, wall) = (exchange.router.store.state(), exchange.turn.now.wall);
+        let (state, now) = (exchange.router.store.state(), exchange.turn.now.monotonic);
         let can_merge = exchange
             .session()
-            .is_none_or(|it| can_move(state, it, wall) && !(it.is_clean && it.claimed_at > time));
+            .is_none_or(|it| can_move(state, it, now) && !(it.is_clean && it.claimed_at > time));
         // A permitted claim has given the offered session its new owner, so these are the sessions of two users.
         let is_foreign = owner
             .as_ref()
@@ -365,7 +365,7 @@ impl Client {
             if !can_move(
                 exchange.router.store.state(),
                 session,
-                exchange.turn.now.wall,
+                exchange.turn.now.monotonic,
             ) || !exchange.is_enabled()
             {
                 return None;

@@ -139,17 +139,17 @@ impl<'a, 't> Exchange<'a, 't> {
 
     /// Whether a user on another node may have the session on this one.
     pub fn access_of(&mut self, user: Option<&Identity>) -> Access {
-        let wall = self.turn.now.wall;
+        let now = self.turn.now.monotonic;
         if self
             .session()
-            .is_none_or(|it| it.ends_at.is_some_and(|at| at <= wall))
+            .is_none_or(|it| it.ends_at.is_some_and(|at| at <= now))
         {
             return Access::NoSession;
         }
         match self
             .router
             .clients
-            .admits_remote(self.router.store, user, &self.client_id, wall)
+            .admits_remote(self.router.store, user, &self.client_id, now)
         {
             true => Access::Granted,
             false => Access::Denied,

@@ -7,6 +7,7 @@ use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId, SubscriptionId};
 use hind_model::message::Qos;
+use hind_model::time::Instant;
 
 use super::exchange::Exchange;
 use crate::bindings::{NewQueue, create_queue, ensure_address};
@@ -23,10 +24,10 @@ use crate::state::State;
 const SUBSCRIPTIONS_MAX: usize = 1_000;
 
 /// Whether a session is persistent, has not expired, and is within the limit.
-pub(super) fn can_move(state: &State, session: &ClientSession, wall: u64) -> bool {
+pub(super) fn can_move(state: &State, session: &ClientSession, now: Instant) -> bool {
     let mut subscriptions = state.client_sessions().subscriptions_by_filter(session.id);
     session.kept
-        && session.ends_at.is_none_or(|at| at > wall)
+        && session.ends_at.is_none_or(|at| at > now)
         && subscriptions.nth(SUBSCRIPTIONS_MAX).is_none()
 }
 

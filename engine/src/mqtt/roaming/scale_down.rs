@@ -129,7 +129,7 @@ impl SessionHandOver {
             let (state, time) = (exchange.router.store.state(), exchange.cluster_time());
             if let Some(session) = exchange
                 .session()
-                .filter(|it| can_move(state, it, exchange.turn.now.wall))
+                .filter(|it| can_move(state, it, exchange.turn.now.monotonic))
             {
                 exchange.send(target, time, Control::Offer(offer::records(state, session)));
                 exchange.send(

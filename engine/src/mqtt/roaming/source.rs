@@ -168,7 +168,11 @@ impl Source {
         for (id, names) in std::mem::take(&mut self.queues) {
             release(id, &names.1, exchange);
         }
-        set_session_timers(exchange.router.store, self.stored.session);
+        set_session_timers(
+            exchange.router.store,
+            self.stored.session,
+            exchange.turn.now,
+        );
     }
 
     /// Deletes the retired queues that only this client reads, with their messages.

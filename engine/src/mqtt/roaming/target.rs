@@ -238,7 +238,11 @@ impl Target {
         });
         if was_incomplete && exchange.session().is_some_and(|it| it.connection.is_none()) {
             self.catching_up = Some(exchange.now());
-            set_session_timers(exchange.router.store, self.stored.session);
+            set_session_timers(
+                exchange.router.store,
+                self.stored.session,
+                exchange.turn.now,
+            );
             if *control == (Control::End { is_discarded: true }) {
                 mark_expired(exchange.router.store, self.stored.session, exchange.turn);
             }

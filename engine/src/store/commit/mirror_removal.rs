@@ -112,7 +112,7 @@ impl Remover<'_> {
             source.confirmed_time = time.unwrap_or(turn.now.wall);
             match fate {
                 Fate::Acknowledged => {
-                    (source.heard_at, source.is_loss_logged) = (turn.now.wall, false)
+                    (source.heard_at, source.is_loss_logged) = (turn.now.monotonic, false)
                 }
                 _ => source.has_lost_events = true,
             }

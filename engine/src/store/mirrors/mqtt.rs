@@ -32,6 +32,8 @@ pub(crate) struct MqttChange {
     pub via: Option<Arc<str>>,
     /// See [`ClientSession::connected_at`](crate::mqtt_state::ClientSession::connected_at). It outlasts the session.
     pub connected_at: u64,
+    /// The timestamp of the retained message that was deleted. The deletion must not be dated earlier.
+    pub deleted_timestamp: u64,
     /// The session has been persistent.
     pub was_kept: bool,
     /// Nothing has changed: a comparison offers the item to the target.
@@ -72,7 +74,8 @@ impl Store {
                     .get(*id)
                     .filter(|it| !it.is_expired(wall))
                 {
-                    self.change_of(MqttItem::retained(&it.address), via);
+                    let (item, timestamp) = (MqttItem::retained(&it.address), it.timestamp);
+                    self.change_of(item, via).deleted_timestamp = timestamp;
                 }
             }
             _ => {}

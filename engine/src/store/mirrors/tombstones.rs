@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::Part;
+use hind_model::time::Now;
 
 use super::{Source, highest_received, origin_hash};
 use crate::journal::record::sites::{Deleted, Seen, SeenOf, Tombstone};
@@ -61,7 +62,9 @@ impl Store {
         let oldest = all.after(0).take(2);
         unit.extend(
             oldest
-                .filter(|it| all.len() >= TOMBSTONES_MAX || is_outdated(it, turn.now.wall))
+                .filter(|it| {
+                    all.len() >= TOMBSTONES_MAX || is_outdated(it, self.earliest_wall(turn.now))
+                })
                 .map(|it| Record::SettingRemoved(it.id)),
         );
         let mut seen = self.seen();
@@ -90,13 +93,13 @@ impl Store {
         of: Deleted,
         name: &str,
         peer: &str,
-        wall: u64,
+        now: Now,
     ) -> Option<(&Tombstone, u64)> {
         let entry = self.cluster_entries().entry(RowKey::Tombstone(of, name))?;
         match &*entry.row {
             Row::Tombstone(it)
                 if entry.id.0 >= self.peer_site(peer)?.trusted_from
-                    && !is_outdated(entry, wall) =>
+                    && !is_outdated(entry, self.earliest_wall(now)) =>
             {
                 Some((it, entry.time))
             }

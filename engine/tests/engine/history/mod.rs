@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The histories of addresses: what they keep, for how long, and how consumers read them.
 
+mod clock;
 mod content;
 pub(crate) mod named;
 mod operations;

@@ -218,7 +218,10 @@ fn an_offset_without_a_consumer_expires() {
                 .map(|it| it.name.to_string()),
         )
     };
-    assert_eq!(names_after(&mut broker, 79), ["billing", "connected"]);
+    names_after(&mut broker, 20);
+    // A step of the clock is no idle time.
+    broker.now.wall += 86_400_000;
+    assert_eq!(names_after(&mut broker, 59), ["billing", "connected"]);
     assert_eq!(names_after(&mut broker, 22), ["connected"]);
 }
 

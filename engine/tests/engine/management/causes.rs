@@ -102,6 +102,7 @@ const STAGES: &[(&str, Stage)] = &[
     ("redelivery-loop", On(PLAIN, DEFAULTS, |it| it.return_from_q(3, Outcome::Released))),
     ("dead-lettered", On(PLAIN, DEFAULTS, |it| it.return_from_q(10, Outcome::Failed))),
     ("dead-lettered", On(PLAIN, DEFAULTS, |it| it.return_from_q(1, Outcome::Rejected))),
+    ("producer-clock", On(PLAIN, DEFAULTS, |it| { it.consume_from_q(2); it.send(1, Message { timestamp: 1, expiration: 2, ..message("q", "x") }, Some(Anycast)); })),
     ("expired", On(PLAIN, DEFAULTS, |it| { it.consume_from_q(2); it.send(1, Message { expiration: 1, ..message("q", "x") }, Some(Anycast)); })),
     ("duplicate", On(PLAIN, DEFAULTS, |it| { it.drain_q(); it.produce_with(3, DUPLICATE_ID, Value::Text("same")) })),
     ("replaced", On(Some(r#","last-value":true"#), DEFAULTS, |it| { it.produce_with(4, LAST_VALUE, Value::Text("k")); it.drain_q() })),

@@ -648,3 +648,27 @@ fn what_the_replies_to_producers_wait_for_is_noted_after_a_second() {
     };
     assert_eq!([has_note(500), has_note(600)], [false, true]);
 }
+
+#[test]
+fn a_producer_is_named_if_its_clock_makes_its_messages_expire() {
+    for (behind, causes) in [
+        (0, &["expired"][..]),
+        (120_000, &["producer-clock", "expired"]),
+    ] {
+        let mut broker = plain("");
+        let timestamp = broker.now.wall - behind;
+        let sent = Message {
+            timestamp,
+            expiration: timestamp + 10_000,
+            ..message("q", "x")
+        };
+        broker.send(1, sent, Some(Anycast));
+        broker.pass(10_000);
+        broker.consume(2, 1, "q", None);
+        assert_eq!(broker.causes(), causes);
+        let report = broker.explanation(r#"["q"]"#).to_string();
+        let is_named =
+            report.contains("a producer (user ") && report.contains("at least 2 minutes behind");
+        assert_eq!(is_named, behind > 0, "{report}");
+    }
+}

@@ -269,6 +269,26 @@ fn a_session_ends_when_its_time_is_over_also_if_the_broker_was_down_then() {
 }
 
 #[test]
+fn a_wrong_clock_neither_shortens_nor_prolongs_a_session() {
+    for (wall, crash) in [(1, false), (1, true), (1 << 40, false), (1 << 40, true)] {
+        let mut broker = Broker::with(&[]);
+        let mut short = attach("c");
+        short.expiry = SessionExpiry(600);
+        broker.attach(1, short);
+        broker.subscribe(1, 1, "c", "t", AtLeastOnce);
+        broker.lose(1);
+        broker.now.wall = wall;
+        if crash {
+            broker.crash_and_restart();
+        }
+        broker.pass(599_999);
+        assert_eq!(broker.queue_len("c.t"), Some(0), "{wall} {crash}");
+        broker.pass(1);
+        assert_eq!(broker.queue_len("c.t"), None, "{wall} {crash}");
+    }
+}
+
+#[test]
 fn a_disconnect_may_change_the_session_expiry() {
     let mut broker = broker_with_subscriber(AtLeastOnce);
     let leave = ClientSessionCommand::Leave {

@@ -92,7 +92,10 @@ fn a_session_expires_over_several_turns() {
     broker.lose(1);
     broker.limit_work();
     broker.hold_disk = true;
-    broker.now.wall += 1_000;
+    broker.now.monotonic = broker
+        .now
+        .monotonic
+        .after(std::time::Duration::from_secs(1));
     assert!(broker.finish_work() > 10);
     assert!(broker.node.engine().state().client_sessions.is_empty());
     assert_eq!(queue_count(&broker), 0);

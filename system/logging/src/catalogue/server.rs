@@ -52,4 +52,8 @@ subject! {
         meaning: "A notification to systemd failed, so systemd may stop the process as unresponsive. Only the first failure \
             is logged.",
         action: "Check that `NOTIFY_SOCKET` is the path of a socket, and that the unit allows Unix sockets.";
+    CLOCK_STEPPED = HIND1007, Warn,
+        meaning: "The host's clock was set forward or back by a second or more. Message expiry, scheduled delivery and new \
+            timestamps follow it.",
+        action: "Unless this was a correction, check the host's time synchronisation.";
 }

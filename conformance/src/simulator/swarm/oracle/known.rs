@@ -7,7 +7,7 @@
 use super::Failure::Restart;
 use super::case::Case;
 
-use super::{Finding, Kind, Oracle};
+use super::{Event, Finding, Kind, Oracle};
 use crate::simulator::feature::Feature::*;
 use crate::simulator::swarm::scenario::Scenario;
 
@@ -54,52 +54,39 @@ pub(super) fn recognise(
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
-        name: "clock_error_stops_retention",
+        name: "mirror_refills_message_from_future",
         issue: 90,
-        features: "Retention,ClockStep",
-        seed: 3,
-        checks: &["retention"],
-        signature: Signature::Copy(|it, at| *it.oracle.incidents.clock_offsets(0, at).end() > 0),
+        features: "Mirror,Mqtt,Retention,ClockStep,Kill",
+        seed: 1,
+        checks: &["mirror"],
+        signature: Signature::Run(|oracle, scenario, it| {
+            scenario.has(Retention)
+                && it.violation.what.contains("without a cause")
+                && it.violation.what.ends_with(", 0, 0]")
+                && oracle.incidents.clock_offsets(0, it.at) != (0..=0)
+        }),
     },
     KnownFault {
-        name: "clock_error_deletes_history",
+        name: "restart_with_clock_error_shortens_history",
         issue: 90,
-        features: "Retention,ClockStep",
-        seed: 3,
+        features: "Retention,ClockStep,Kill",
+        seed: 7,
         checks: &["no_loss"],
         signature: Signature::Copy(|it, at| {
+            // Such a start cannot be told from one after a short downtime.
+            let incidents = &it.oracle.incidents;
             it.place.kind == Kind::Stream
                 && it.address.has(Retention)
-                && *it.oracle.incidents.clock_offsets(it.sent.at, at).end() > 0
-        }),
-    },
-    KnownFault {
-        name: "clock_error_ends_session",
-        issue: 90,
-        features: "Mqtt,ClockStep",
-        seed: 2,
-        checks: &["no_loss", "sessions", "mirror"],
-        signature: Signature::Run(|oracle, _, it| {
-            let offsets = oracle.incidents.clock_offsets(0, it.at);
-            it.copy.map_or(
-                it.violation.check == "sessions" || it.violation.what.contains("device"),
-                |it| it.1.kind == Kind::Session,
-            ) && offsets.end() - offsets.start() >= 3_600_000
-        }),
-    },
-    KnownFault {
-        name: "mirror_orders_sessions_by_clock",
-        issue: 90,
-        features: "Mirror,Resubscribe,SkewedClocks,Pair,Kill",
-        seed: 16,
-        checks: &["mirror", "stuck", "leftover"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            scenario.has(Mirror)
-                && scenario.features.any(&[Mqtt, Devices])
-                && ["device", "without a cause"]
-                    .iter()
-                    .any(|text| it.violation.what.contains(text))
-                && oracle.incidents.clock_offsets(0, it.at) != (0..=0)
+                && incidents.has_failed(it.sent.at, &[Restart])
+                && incidents.during(it.sent.at, at).any(|it| {
+                    matches!(
+                        it.event,
+                        Event::WrongClock {
+                            offset: 1..=60_000,
+                            ..
+                        }
+                    )
+                })
         }),
     },
     KnownFault {

@@ -291,7 +291,11 @@ impl Case<'_> {
             .incidents
             .clock_offsets(self.sent.at, self.sent.confirmed_at)
             .start()
-            < 0;
+            < 0
+            && self
+                .oracle
+                .incidents
+                .has_failed(self.sent.at, &[Failure::Restart]);
         self.place.kind == Kind::Stream
             && self.address.has(Retention)
             && (is_stamped_early || passed_at() >= self.sent.at + (HISTORY_AGE - 1) * MILLISECOND)

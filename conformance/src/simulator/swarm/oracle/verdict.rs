@@ -92,15 +92,7 @@ impl<'a> Verdict<'a> {
         let deliveries = &case.copy.deliveries;
         for (number, delivery) in deliveries.iter().enumerate() {
             if self.oracle.outlived_at.is_some_and(|it| it <= delivery.at) {
-                let is_stamped_late = *self
-                    .oracle
-                    .incidents
-                    .clock_offsets(case.sent.at, case.sent.confirmed_at)
-                    .end()
-                    > 0;
-                if !self.accept(is_stamped_late.then_some("excuse.retained.wrong_clock")) {
-                    self.report(case, delivery.at, "retention", "has outlived its age limit");
-                }
+                self.report(case, delivery.at, "retention", "has outlived its age limit");
                 continue;
             }
             if let Err((check, what)) = case.check_delivery(number) {

@@ -206,7 +206,7 @@ impl Meetings {
 
     pub fn advance(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
-        standby::follow(router);
+        standby::follow(router, turn.now);
         let has_waited =
             std::mem::replace(&mut self.awaits_level, !turn.storage.allows(Level::FIFTH));
         let is_tick = self
@@ -255,6 +255,6 @@ impl Meetings {
             self.is_waiting |= meeting.review(router, node, review, turn);
         }
         self.last_id = router.store.last_id();
-        standby::follow(router);
+        standby::follow(router, turn.now);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use hind_model::id::QueueId;
 use hind_model::ordered::OrderedSet;
+use hind_model::time::Now;
 
 use crate::journal::record::Standing;
 use crate::journal::record::sites::{ActiveSite, PeerSite, Term};
@@ -105,7 +106,7 @@ pub(super) fn enter_term(store: &mut Store, peer: &mut PeerSite, term: Term, tur
 }
 
 /// Applies a new standby to the next queues and MQTT sessions. Expiry follows with its next scan.
-pub(super) fn follow(router: &mut Router<'_>) {
+pub(super) fn follow(router: &mut Router<'_>, now: Now) {
     while !router.store.is_exhausted()
         && let Some(last) = router.store.mirrors_mut().following.take()
     {
@@ -119,7 +120,7 @@ pub(super) fn follow(router: &mut Router<'_>) {
                 }
                 None => Some(Following::Session(None)),
             },
-            Following::Session(after) => follow_session(router.store, after.as_deref())
+            Following::Session(after) => follow_session(router.store, after.as_deref(), now)
                 .map(|it| Following::Session(Some(it))),
         };
         let watch = router.store.mirrors_mut();
@@ -160,14 +161,14 @@ pub(super) fn follow_queue(router: &mut Router<'_>, id: QueueId) {
 }
 
 /// Sets the expiry of the next session again, which a returning site postpones. Returns its client id.
-fn follow_session(store: &mut Store, after: Option<&str>) -> Option<Arc<str>> {
+fn follow_session(store: &mut Store, after: Option<&str>, now: Now) -> Option<Arc<str>> {
     let session = store
         .client_sessions()
         .by_client_from(after.map_or(Bound::Unbounded, Bound::Excluded))
         .next()?;
     let (id, client_id) = (session.id, Arc::clone(&session.client_id));
     if session.connection.is_none() && session.connected_at == 0 && session.ends_at.is_some() {
-        set_session_timers(store, id);
+        set_session_timers(store, id, now);
     }
     Some(client_id)
 }

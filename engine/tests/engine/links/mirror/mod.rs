@@ -2,6 +2,7 @@
 //! Mirrors between nodes. The test takes the place of the two ends of each link.
 
 pub(crate) mod causes;
+mod clocks;
 mod conflicts;
 mod consumed;
 mod disasters;

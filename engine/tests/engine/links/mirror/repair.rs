@@ -248,6 +248,23 @@ fn half_of_a_dual_mirror_keeps_its_session_when_the_other_half_offers_a_stale_co
 }
 
 #[test]
+fn a_stale_copy_of_a_session_is_no_newer_because_its_site_has_a_later_clock() {
+    let [mut one, mut other] = [1, 2].map(|it| site(it, &Default::default(), Some(mirror())));
+    other.now.wall += 3_600_000;
+    one.attach(3, attach("c"));
+    one.subscribe(3, 1, "c", "t", Qos::AtLeastOnce);
+    one.link_to(&mut other);
+    one.subscribe(3, 2, "c", "u", Qos::AtLeastOnce);
+    one.pass(1_000);
+    purge(&mut one, &queue_name("dr"));
+    one.restart();
+    other.link_to(&mut one);
+    purge(&mut one, &queue_name("dr"));
+    other.compare_with(&mut one);
+    assert_eq!(one.attach(3, attach("c")), ["attached 0 present [t, u] []"]);
+}
+
+#[test]
 fn the_requests_of_a_dual_mirror_do_not_grow_with_each_comparison() {
     let [mut one, mut other] = [1, 2].map(|it| site(it, &Default::default(), Some(mirror())));
     one.link_to(&mut other);

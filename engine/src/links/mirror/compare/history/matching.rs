@@ -4,6 +4,8 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use hind_model::time::Now;
+
 use super::alignment::STRETCHES_MAX;
 use super::index::{Index, Search};
 use super::message::Reply;
@@ -88,9 +90,7 @@ impl Matching {
             Search::Unfinished => return None,
             Search::At(offset) => Some(offset),
             Search::Absent => match to.store.histories().get(self.history) {
-                Some(it)
-                    if !is_beyond_retention(to.store, it, alignment, listed, turn.now.wall) =>
-                {
+                Some(it) if !is_beyond_retention(to.store, it, alignment, listed, turn.now) => {
                     return Some(true);
                 }
                 _ => None,
@@ -142,11 +142,11 @@ fn is_beyond_retention(
     history: &History,
     alignment: &Alignment,
     listed: &Listed,
-    wall: u64,
+    now: Now,
 ) -> bool {
     let bounds = history.bounds();
     let settings = history_settings(store.settings(), &bounds.address);
-    let age = u128::from(wall.saturating_sub(listed.time));
+    let age = u128::from(store.earliest_wall(now).saturating_sub(listed.time));
     let is_too_old =
         !settings.keeps_unread && settings.max_age.is_some_and(|it| it.as_millis() <= age);
     // An id between two runs is that of a message which a restore has lost.
