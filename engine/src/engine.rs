@@ -278,7 +278,7 @@ impl Engine {
         self.bridges.start(&mut router!(self), turn);
         self.deploy_bridges(turn);
         self.publish_facts(turn);
-        self.scans.start(self.store.settings(), turn.now.monotonic);
+        self.scans.start(&self.store, turn.now.monotonic);
         let facts = &self.store.settings().management;
         self.management.sampler.start(facts, turn.now.monotonic);
     }

@@ -14,6 +14,7 @@ pub mod page;
 pub mod pages;
 pub mod paging;
 pub mod registry;
+pub(crate) mod usage;
 pub mod wildcard;
 
 #[doc(hidden)]

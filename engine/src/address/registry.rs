@@ -9,11 +9,13 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::{AddressFullPolicy, AddressSettings};
 use hind_model::id::{AddressId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
+use hind_model::time::Now;
 
 use super::filters::FilterIndex;
 use super::histories::HistoryLink;
 use super::ledger::Ledger;
 use super::paging::Paging;
+use super::usage::Usage;
 use super::wildcard::AddressTree;
 use crate::id_map::{IdMap, IndexedMap};
 use crate::incident::{Incident, Incidents};
@@ -57,6 +59,9 @@ pub struct Address {
     pub next_anycast: usize,
     /// Since when it has had no queue, ms since 1970.
     pub unused_since: Option<u64>,
+    pub(crate) usage: Usage,
+    /// Whether a mirror has created it since the broker started.
+    pub(crate) is_from_mirror: bool,
     /// The cached queues that a message may reach, its own and those of matching wildcard addresses, with the value of
     /// `wildcard_changes` at that time.
     pub(crate) reach: Option<(u64, Arc<[QueueId]>)>,
@@ -98,6 +103,8 @@ impl Address {
             incidents: Incidents::default(),
             next_anycast: 0,
             unused_since: None,
+            usage: Usage::default(),
+            is_from_mirror: false,
             reach: None,
             filters: None,
             memory: Ledger::default(),
@@ -108,6 +115,17 @@ impl Address {
             is_history_full: false,
             blocked: RateLimitedCondition::default(),
         }
+    }
+
+    /// Starts the delay of auto-deletion.
+    pub(crate) fn note_unused(&mut self, now: Now) {
+        self.unused_since = Some(now.wall);
+        self.usage.left_at = Some(now.monotonic);
+    }
+
+    /// Ends that delay, because a queue is bound to the address.
+    pub(crate) fn note_used(&mut self) {
+        (self.unused_since, self.usage) = (None, Usage::default());
     }
 
     /// Whether an operator has paused the address.

@@ -83,6 +83,9 @@ pub(crate) fn ensure_address<'a>(
         let unit = [Record::Address(record.clone())];
         store.write(from, &unit, true, turn);
         if existing.is_none() {
+            if let Some(address) = store.address_mut(id) {
+                address.is_from_mirror = cause.via.is_some();
+            }
             store
                 .mirrors_mut()
                 .announce(Subject::Address(id), false, cause.via);
@@ -305,7 +308,7 @@ pub(crate) fn delete_queue<'a>(
     if let Some(address) = store.address_mut(address)
         && address.queues.is_empty()
     {
-        address.unused_since = Some(turn.now.wall);
+        address.note_unused(turn.now);
     }
     if let Some(owner) = owner.and_then(|owner| clients.get_mut(owner)) {
         owner.temporary.remove(&id);

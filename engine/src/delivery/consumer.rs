@@ -457,7 +457,7 @@ pub(crate) fn leave_queue(
         queue.has_ended_stream(unsettled.len()),
     );
     if last {
-        queue.note_unused(turn.now.wall);
+        queue.note_unused(turn.now);
     }
     let shared = router.store.client_sessions().sharing(&name);
     let is_over = last && temporary && shared == 0;

@@ -97,11 +97,13 @@ impl FlowControl {
             return false;
         };
         let is_closed = address.shut || address.is_full();
+        let is_blocked = is_closed || store.is_full(address);
         if !is_closed {
+            self.review_below = self.review_below.max(store.global_level());
             self.behind_global.insert(id);
         }
         store.addresses_mut().watch(id);
-        is_closed || store.is_globally_full()
+        is_blocked
     }
 
     /// Resumes the producers of the addresses that have capacity again.
@@ -113,7 +115,8 @@ impl FlowControl {
     ) {
         let mut candidates =
             Vec::from_iter(std::iter::from_fn(|| store.addresses_mut().next_changed()));
-        if !store.is_globally_full() {
+        if self.may_have_global_capacity(store) {
+            self.review_below = 0;
             candidates.extend(std::mem::take(&mut self.behind_global));
         }
         for id in candidates {

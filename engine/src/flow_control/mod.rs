@@ -31,6 +31,8 @@ pub(crate) struct FlowControl {
     blocking: OrderedMap<AddressId, Arc<str>>,
     /// Those of them that wait for the global limits. The others are watched for a change.
     behind_global: OrderedSet<AddressId>,
+    /// Below this [`Store::global_level`] they are examined again, because the reserve may have capacity for one.
+    review_below: u64,
     /// A producer has been blocked by [`Block::NoReplica`](hind_model::event::Block::NoReplica).
     awaits_replica: bool,
     credit_requests: CreditRequests,
@@ -42,7 +44,17 @@ impl FlowControl {
     /// Whether a full address for which a producer waits may have capacity again.
     #[inline]
     pub(crate) fn may_unblock(&self, store: &Store) -> bool {
-        store.addresses().has_changed()
-            || !self.behind_global.is_empty() && !store.is_globally_full()
+        store.addresses().has_changed() || self.may_have_global_capacity(store)
+    }
+
+    #[inline]
+    fn may_have_global_capacity(&self, store: &Store) -> bool {
+        !self.behind_global.is_empty()
+            && (!store.is_globally_full() || store.global_level() < self.review_below)
+    }
+
+    /// A new consumer may entitle a blocked address to the reserve beyond the global limits.
+    pub(crate) fn note_new_consumer(&mut self) {
+        self.review_below = u64::MAX;
     }
 }

@@ -7,6 +7,10 @@ use super::Queue;
 use crate::address::ledger::Ledger;
 use crate::keys::ConsumerKey;
 
+/// A consumer keeps what it got while fewer others were busy, so the shares can add up to several windows. From this many on,
+/// idle consumers count too, which leaves one more window for all.
+const WINDOWS_MAX: u64 = 3;
+
 /// The limit on a queue's depaged messages in memory. One message of any size is always allowed, so that consumers make
 /// progress.
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +24,7 @@ pub(crate) struct Window {
 }
 
 impl Queue {
-    /// Whether more may be read ahead for a consumer with a filter. Each gets an equal share of the window, less what
+    /// Whether more may be read ahead for a consumer with a filter. Each busy one gets an equal share of the window, less what
     /// closed consumers have left, and at least one message. So a consumer that does not acknowledge blocks no other,
     /// unless messages of its groups fill their shares.
     pub(super) fn may_search(&self, key: ConsumerKey, window: Window) -> bool {
@@ -30,7 +34,7 @@ impl Queue {
             messages: own.messages + left.messages,
             bytes: own.bytes + left.bytes,
         };
-        own.messages == 0 || self.is_below_share(charged, window)
+        own.messages == 0 || self.is_below_share(charged, ahead.finders(), window)
     }
 
     /// Whether a consumer's share allows the delivery of a message. A message that was read ahead for another consumer
@@ -43,11 +47,16 @@ impl Queue {
             return true;
         }
         let held = ahead.held_by(key);
-        held.messages == 0 || self.is_below_share(held, window)
+        // Unlike the finders, the holders do not become fewer during a dispatch, which asks a refused consumer only once.
+        held.messages == 0 || self.is_below_share(held, ahead.holders(), window)
     }
 
-    fn is_below_share(&self, charged: Ledger, window: Window) -> bool {
-        let consumers = self.scanners.as_ref().map_or(1, |it| it.len()) as u64;
+    fn is_below_share(&self, charged: Ledger, busy: usize, window: Window) -> bool {
+        let all = self.cursor.ahead.memory();
+        let is_crowded = all.messages / WINDOWS_MAX >= window.messages
+            || all.bytes / WINDOWS_MAX >= window.bytes;
+        let scanners = self.scanners.as_ref().filter(|_| is_crowded);
+        let consumers = scanners.map_or(busy, |it| it.len()).max(1) as u64;
         charged.messages < window.messages / consumers
             && charged.bytes < window.bytes / consumers
             && window.left > 0

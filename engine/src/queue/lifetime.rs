@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ConnectionId, MessageId};
+use hind_model::time::Now;
 
 use super::Queue;
 use super::browse::Browser;
 use super::consumer::Consumer;
+use crate::address::usage::Usage;
 use crate::keys::ConsumerKey;
 
 impl Queue {
@@ -69,7 +71,7 @@ impl Queue {
         self.no_local_of = (is_alone && consumer.no_local).then_some(key.0);
         self.add_consumer(key, consumer);
         self.start_dispatch_delay(wall);
-        self.unused_since = None;
+        (self.unused_since, self.usage) = (None, Usage::default());
     }
 
     /// Adds a browser.
@@ -115,9 +117,18 @@ impl Queue {
         self.sources -= 1;
     }
 
-    /// Records that its last consumer has left, in ms since 1970.
-    pub(crate) fn note_unused(&mut self, wall: u64) {
-        self.unused_since = Some(wall);
+    /// Records that its last consumer has left.
+    pub(crate) fn note_unused(&mut self, now: Now) {
+        self.unused_since = Some(now.wall);
+        self.usage.left_at = Some(now.monotonic);
+    }
+
+    pub(crate) fn usage(&self) -> &Usage {
+        &self.usage
+    }
+
+    pub(crate) fn usage_mut(&mut self) -> &mut Usage {
+        &mut self.usage
     }
 
     /// Makes its record use another queue's allocations for equal texts. Queues that are created in bulk differ only in their names.

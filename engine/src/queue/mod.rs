@@ -66,6 +66,7 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
+use crate::address::usage::Usage;
 use crate::compat::with_released_fields;
 use crate::id_map::IdMap;
 use crate::incident::Incidents;
@@ -169,6 +170,7 @@ with_released_fields! {
         /// After a hand-over: [`Queue::reschedule`] has yet to examine the entries after the first id and up to the second.
         rescheduling: Option<Box<(MessageId, MessageId)>>,
         incidents: Incidents,
+        usage: Usage,
         /// Created by its first sample or listing.
         message_counter: Option<Box<message_counter::MessageCounter>>,
         /// When the queue's timer for scheduled messages fires, ms since 1970.
@@ -234,6 +236,7 @@ impl Queue {
             filter,
             filter_broken,
             unused_since: None,
+            usage: Usage::default(),
             no_local_of: None,
             excludes: None,
             counters: Counters::default(),

@@ -21,6 +21,8 @@ pub struct ReadAhead {
     found: OrderedMap<(PageId, u32), Found>,
     memory: Ledger,
     by_finder: OrderedMap<Option<ConsumerKey>, Charge>,
+    /// The number of open consumers whose charge has a delivered message.
+    holders: usize,
 }
 
 /// The messages charged to one consumer.
@@ -56,6 +58,16 @@ impl ReadAhead {
     /// The messages that a consumer has received and not acknowledged.
     pub(super) fn held_by(&self, consumer: ConsumerKey) -> Ledger {
         self.charge_of(Some(consumer)).delivered
+    }
+
+    /// The number of open consumers to which a message is charged.
+    pub(super) fn finders(&self) -> usize {
+        self.by_finder.len() - usize::from(self.by_finder.contains_key(&None))
+    }
+
+    /// The number of those that have received one and not acknowledged it.
+    pub(super) fn holders(&self) -> usize {
+        self.holders
     }
 
     fn charge_of(&self, finder: Option<ConsumerKey>) -> Charge {
@@ -140,6 +152,7 @@ impl ReadAhead {
         let of = self.by_finder.entry(found.finder).or_default();
         of.all.add(found.size);
         if found.is_delivered {
+            self.holders += usize::from(found.finder.is_some() && of.delivered.messages == 0);
             of.delivered.add(found.size);
         }
     }
@@ -150,6 +163,7 @@ impl ReadAhead {
             of.all.subtract(found.size);
             if found.is_delivered {
                 of.delivered.subtract(found.size);
+                self.holders -= usize::from(found.finder.is_some() && of.delivered.messages == 0);
             }
             if of.all.messages == 0 {
                 self.by_finder.remove(&found.finder);
@@ -248,6 +262,7 @@ impl Queue {
             let size = entry.message.size();
             counted.count(Found { size, ..found });
         }
+        assert_eq!(counted.holders, ahead.holders, "{}: holders", self.name());
         assert_eq!(counted.memory, ahead.memory, "{}: ahead", self.name());
         assert!(
             counted.by_finder.iter().eq(ahead.by_finder.iter()),

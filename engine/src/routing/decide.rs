@@ -300,7 +300,7 @@ impl Router<'_> {
                     turn,
                 );
                 if let Some(address) = self.store.address_mut(id) {
-                    address.unused_since = Some(turn.now.wall);
+                    address.note_unused(turn.now);
                 }
             }
             Creation::Queue {

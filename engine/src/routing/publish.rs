@@ -97,6 +97,7 @@ impl Router<'_> {
                 self.cluster.forget_member_of(queue.record.id);
             }
             Fact::ConsumerOpened(key, queue, subscriber) => {
+                self.flow.note_new_consumer();
                 self.cluster.cancel_drain(self.store, queue, turn);
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CREATED, turn);

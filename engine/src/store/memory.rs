@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The memory use of addresses, measured against `max-size-bytes` and `global-max-size`.
 
+use hind_model::address::settings::AddressFullPolicy;
 use hind_model::id::AddressId;
 
 use super::Store;
@@ -13,13 +14,15 @@ use crate::notice::Fill;
 const SHARED: u64 = 12;
 /// Paging stops only below this many sixteenths. The gap to [`SHARED`] keeps it from starting again at once.
 const SHARED_TO_STOP: u64 = 11;
+/// Sixteenths beyond the global limits for `BLOCK` addresses that have consumers.
+const RESERVE: u64 = 2;
 
 impl Store {
     /// What the address's policy does with one more message, at its own limits, its page limit and the broker's.
     #[inline]
     pub(crate) fn admission(&self, address: &Address) -> Admission {
         address.admission(self.page_limit_policy(address.record.id), || {
-            self.is_globally_full()
+            self.is_stopped_by_global_limit(address)
         })
     }
 
@@ -31,7 +34,44 @@ impl Store {
 
     /// Whether the address or the broker has reached its memory limit.
     pub(crate) fn is_full(&self, address: &Address) -> bool {
-        address.is_full() || self.is_globally_full()
+        address.is_full() || self.is_stopped_by_global_limit(address)
+    }
+
+    #[inline]
+    fn is_stopped_by_global_limit(&self, address: &Address) -> bool {
+        self.is_globally_full() && !self.may_use_reserve(address)
+    }
+
+    /// Whether a `BLOCK` address goes on although the backlogs of others have filled the broker. It needs a consumer, and must
+    /// hold less than is free of the reserve, so that one whose consumer stalls leaves half to the others.
+    #[cold]
+    fn may_use_reserve(&self, address: &Address) -> bool {
+        if address.settings.address_full_policy != AddressFullPolicy::Block {
+            return false;
+        }
+        let fill = self.global_fill();
+        let (mut bytes, mut messages, mut has_consumer) =
+            (fill.global_bytes, fill.global_messages, false);
+        for matching in self.addresses().matching(&address.record.name) {
+            bytes += matching.memory.bytes;
+            messages += matching.memory.messages;
+            let mut queues = matching.queues.iter().filter_map(|id| self.queue(*id));
+            has_consumer = has_consumer || queues.any(|it| !it.consumers().is_empty());
+        }
+        let most = |limit: Option<u64>| limit.map(|it| it.saturating_add(sixteenths(it, RESERVE)));
+        has_consumer
+            && !reached(most(fill.global_bytes_max), bytes)
+            && !reached(most(fill.global_messages_max), messages)
+    }
+
+    /// The memory use in 256ths of the nearer global limit.
+    pub(crate) fn global_level(&self) -> u64 {
+        let fill = self.global_fill();
+        let level = |limit: Option<u64>, used: u64| {
+            limit.map_or(0, |it| used.saturating_mul(256) / it.max(1))
+        };
+        level(fill.global_bytes_max, fill.global_bytes)
+            .max(level(fill.global_messages_max, fill.global_messages))
     }
 
     /// Whether the broker has reached `global-max-size` or `global-max-messages`.

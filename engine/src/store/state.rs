@@ -515,7 +515,7 @@ impl State {
             self.unbound.entry(address_id).or_default().push(id);
             return;
         };
-        address.unused_since = None;
+        address.note_used();
         if let Some(queue) = self.queues.get_mut(id) {
             queue.bind(address.record.name.clone(), address.is_paused());
             self.addresses.bind(address_id, id);

@@ -52,8 +52,10 @@ impl Applied<'_> {
             .and_then(|id| store.address(id))
             .is_some_and(|it| !it.queues.is_empty());
         match (event.action, existing) {
+            // The source may have found an auto-created address unused, because it does not know these queues.
             (Action::DeleteAddress, _)
-                if !is_trusted || has_queues && event.has(Traits::REPAIRED) => {}
+                if !is_trusted
+                    || has_queues && (event.has(Traits::REPAIRED) || flag("auto-created")) => {}
             (Action::AddAddress, None)
                 if !is_trusted
                     && repeat_deletion(store, event.via, Deleted::Address, name, turn) => {}

@@ -169,7 +169,9 @@ fn announce_again(store: &mut Store, queue: QueueId) {
     }
 }
 
-/// Whether clients of this half of a dual mirror consume from a queue that the other half may have deleted as unused.
+/// Whether clients of this site consume from a queue that the source may have deleted as unused.
 pub(super) fn is_in_use(store: &Store, queue: &Queue) -> bool {
-    store.mirrors().is_on() && is_auto_delete(store.state(), queue) && !queue.has_no_consumers()
+    (store.mirrors().is_on() || store.message_count(queue.id()) == 0)
+        && is_auto_delete(store.state(), queue)
+        && !queue.has_no_consumers()
 }

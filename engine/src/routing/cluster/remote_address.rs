@@ -113,7 +113,7 @@ impl Cluster {
         };
         store.write(None, &[Record::Address(record)], false, turn);
         if let Some(address) = store.address_mut(id) {
-            address.unused_since = Some(turn.now.wall);
+            address.note_unused(turn.now);
         }
     }
 

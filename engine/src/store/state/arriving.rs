@@ -11,7 +11,7 @@ use crate::queue::Queue;
 
 /// A message that a [fan-out](crate::routing::fan_out) is still putting on its queues.
 #[derive(Debug)]
-pub(super) struct Arriving {
+pub(crate) struct Arriving {
     pub message: Arc<Message>,
     pub scheduled: u64,
 }
@@ -32,7 +32,7 @@ impl State {
     }
 
     /// The messages that the journal has for a queue, and that are not on it yet.
-    pub(super) fn arriving_on(&self, queue: &Queue) -> impl Iterator<Item = &Arriving> {
+    pub(crate) fn arriving_on(&self, queue: &Queue) -> impl Iterator<Item = &Arriving> {
         self.arriving.values().filter(move |arriving| {
             let id = arriving.message.id;
             queue.entry(id).is_none() && self.logged.contains(id, queue.id())

@@ -42,6 +42,16 @@ impl DuplicateIdCaches {
         self.by_address.get(address)?.by_id.get(id).copied()
     }
 
+    /// The sequence of the address's newest id.
+    pub(crate) fn newest(&self, address: &str) -> Option<u64> {
+        self.by_address
+            .get(address)?
+            .by_age
+            .keys()
+            .next_back()
+            .copied()
+    }
+
     /// How many ids of the address are remembered.
     pub fn len(&self, address: &str) -> usize {
         let cache = self.by_address.get(address);

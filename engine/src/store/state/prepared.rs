@@ -137,6 +137,20 @@ impl PreparedBranches {
         self.iter().filter(|(_, branch)| branch.part.is_none())
     }
 
+    /// One step of a pass over all messages: the next higher id, which is that of a message or else of a branch.
+    pub(crate) fn next_after(&self, id: MessageId) -> Option<(MessageId, Option<&Message>)> {
+        let next = id.0 + 1;
+        let current = self.branches.range(..PreparedId(next)).next_back();
+        match current.and_then(|(_, it)| it.sends.range(MessageId(next)..).next()) {
+            Some((id, send)) => Some((*id, Some(&*send.message.message))),
+            None => self
+                .branches
+                .range(PreparedId(next)..)
+                .next()
+                .map(|(id, _)| (MessageId(id.0), None)),
+        }
+    }
+
     /// The number of branches.
     pub fn len(&self) -> usize {
         self.branches.len()

@@ -4,3 +4,4 @@
 mod disk_full;
 mod disk_reserve;
 mod limits;
+mod memory_reserve;

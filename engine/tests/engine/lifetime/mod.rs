@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Expiry and dead letters.
+//! Expiry, dead letters and auto-deletion.
 
+mod auto_delete;
 mod expiry;
 mod undelivered;

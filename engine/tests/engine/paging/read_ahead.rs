@@ -100,7 +100,7 @@ fn messages_read_ahead_and_released_are_redelivered_in_order() {
     assert_eq!((broker.count("q"), broker.pages_left()), (0, 0));
 }
 
-/// Clients 2 and 3 select red messages, so each has a share of two. Messages that neither selects fill the depage window.
+/// Clients 2 and 3 select red messages, and share a window of four. Messages that neither selects fill the depage window.
 fn two_red_consumers(credit_of_first: Credit) -> Broker {
     let mut broker = paging();
     (1..4).for_each(|client| broker.connect(client, "a"));
@@ -133,7 +133,7 @@ fn a_consumer_that_does_not_acknowledge_holds_only_its_share_of_what_others_find
         send_coloured(&mut broker, number..number + 1, &[number], &[]);
         acknowledged += broker.drain(2, 1).len();
     }
-    assert_eq!((acknowledged, broker.told(3).len()), (58, 2));
+    assert_eq!((acknowledged, broker.told(3).len()), (56, 4));
 }
 
 #[test]
@@ -149,7 +149,8 @@ fn a_consumer_with_a_full_share_continues_when_it_commits() {
     let mut broker = two_red_consumers(Credit::messages(100));
     send_coloured(&mut broker, 20..24, &[20, 21, 22, 23], &[]);
     assert_eq!(broker.told(3), ["1 m21 #1", "1 m23 #2"]);
-    // A third consumer keeps the share at two after the first has closed.
+    // A third busy consumer keeps the share at two after the first has closed.
+    send_coloured(&mut broker, 24..25, &[], &[24]);
     broker.consume_with(1, 1, "q", routing("q"), |open| {
         open.selector = "colour = 'blue'".into();
     });
@@ -162,4 +163,27 @@ fn a_consumer_with_a_full_share_continues_when_it_commits() {
     assert_eq!(deliveries(&mut broker), [""; 0]);
     broker.transaction(3, 8, TransactionCommand::Commit(Some(Ticket(99))));
     assert_eq!(deliveries(&mut broker), ["1 m20 #3 again 1"]);
+}
+
+#[test]
+fn idle_consumers_take_no_share_and_a_stalled_one_leaves_half() {
+    let mut broker = paging();
+    (1..5).for_each(|client| broker.connect(client, "a"));
+    send_coloured(
+        &mut broker,
+        0..60,
+        &Vec::from_iter(20..40),
+        &Vec::from_iter(40..60),
+    );
+    for idle in 0..20 {
+        broker.consume_with(4, idle, "q", routing("q"), |open| {
+            open.selector = format!("colour = 'c{idle}'").as_str().into()
+        });
+    }
+    for (client, selector, share) in [(2, "colour = 'red'", 4), (3, "colour = 'blue'", 2)] {
+        broker.consume_with(client, 1, "q", routing("q"), |open| {
+            open.selector = selector.into()
+        });
+        assert_eq!(broker.told(client).len(), 1 + share, "{selector}");
+    }
 }

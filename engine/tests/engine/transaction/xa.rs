@@ -509,7 +509,7 @@ fn a_duplicate_id_is_refused_by_prepare_and_sent_once_whoever_sends_it_meanwhile
 }
 
 #[test]
-fn a_prepared_branch_is_carried_out_though_its_address_has_gone_for_want_of_use() {
+fn a_prepared_branch_is_carried_out_though_its_queue_was_deleted() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     start(&mut broker, 1, "x");
@@ -520,7 +520,9 @@ fn a_prepared_branch_is_carried_out_though_its_address_has_gone_for_want_of_use(
     for _ in 0..3 {
         broker.pass(60_000);
     }
-    assert_eq!(broker.queue_len("q"), None, "it was made by being used");
+    assert_eq!(broker.queue_len("q"), Some(0), "auto-deletion spares it");
+    broker.drop_queue("q");
+    assert_eq!(broker.queue_len("q"), None);
     assert_eq!(commit(&mut broker, 1, "x", false), "ok");
     assert_eq!(on(&mut broker, "q"), ["1 x #1"]);
 }

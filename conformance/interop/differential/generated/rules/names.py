@@ -70,11 +70,12 @@ RULES = [
          and (is_forwarded_to(it)
               or (it.subject.endswith(".retro")
                    and it.has("forwarding-address", it.subject.removeprefix("$.artemis.internal.").split(".queue.")[0]))), ends=True),
-    Rule("automatic deletion", "Automatic deletion counts only a consumer that has", BINDINGS,
-         lambda it: (it.artemis == ABSENT and (it.has("auto-delete-queues", True) or it.action == "restart")
-              and it.beside("autoCreated")[1] is True)
-         or (it.hind == ABSENT and it.has("auto-delete-queues-skip-usage-check")
-              and it.beside("autoCreated")[0] is True), ends=True, until="issue 90"),
+    Rule("automatic deletion", "waits for two scans and the delay after a start", BINDINGS,
+         lambda it: it.artemis == ABSENT and (it.has("auto-delete-queues", True) or it.action == "restart")
+         and it.beside("autoCreated")[1] is True, ends=True),
+    Rule("idle address", "An idle auto-created address is deleted also if it", BINDINGS,
+         lambda it: it.hind == ABSENT and it.field.startswith("address|") and it.has("auto-delete-addresses", True)
+         and it.beside("autoCreated")[0] is True, ends=True),
     Rule("queue of another address", "A name or FQQN whose queue belongs to another address", EFFECTS,
          lambda it: opens(it) and names_foreign_queue(it) and (refused(it)[1] or it.field.startswith("address|")), ends=True),
     Rule("routing type against the queue", "An FQQN names its queue whatever routing type the", EFFECTS,

@@ -52,7 +52,10 @@ pub fn within_limits(process: &Process, model: &Model) -> Result<(), Violation> 
         }
     }
     let limit = model.limits.as_ref().and_then(|limits| limits.global_bytes);
-    let most = limit.map_or(u64::MAX, |limit| limit + at_once(model));
+    // Addresses that block and have consumers may use a reserve of an eighth.
+    let blocks = model.limits.as_ref().is_some_and(Limits::blocks);
+    let reserve = limit.filter(|_| blocks).unwrap_or(0) / 8;
+    let most = limit.map_or(u64::MAX, |limit| limit + reserve + at_once(model));
     if not_paged > most {
         return broken(format!(
             "{not_paged} bytes are in memory beside what was read from pages, instead of {most}"

@@ -139,8 +139,7 @@ impl File<'_> {
                 "auto-create-queues",
                 is_auto || is_main && it.has(SameName) && !it.has(Recreate),
             ) + &tag("auto-delete-queues", is_auto),
-            // An address that is deleted forgets its duplicate ids.
-            tag("auto-delete-addresses", is_auto && !it.has(DuplicateIds)),
+            tag("auto-delete-addresses", is_auto),
             when(
                 is_auto,
                 tag("default-address-routing-type", "ANYCAST")

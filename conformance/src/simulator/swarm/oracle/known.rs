@@ -89,25 +89,4 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
                 })
         }),
     },
-    KnownFault {
-        name: "restart_keeps_unused_queues",
-        issue: 90,
-        features: "AutoCreate,Kill",
-        seed: 17,
-        checks: &["auto_delete"],
-        signature: Signature::Run(|oracle, _, it| {
-            oracle
-                .incidents
-                .during(0, it.at)
-                .any(|it| it.is(&[Restart]))
-        }),
-    },
-    KnownFault {
-        name: "emptied_queues_never_deleted",
-        issue: 90,
-        features: "AutoCreate,Expiry,Purge",
-        seed: 8,
-        checks: &["auto_delete"],
-        signature: Signature::Run(|_, scenario, _| scenario.features.any(&[Expiry, Purge, Move])),
-    },
 ];

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Mirrors between nodes. The test takes the place of the two ends of each link.
 
+mod auto_delete;
 pub(crate) mod causes;
 mod clocks;
 mod conflicts;
