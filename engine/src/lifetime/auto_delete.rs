@@ -135,7 +135,7 @@ impl UnusedScan {
         let has_had_messages = *queue.counters() != Counters::default();
         let is_idle = || messages == 0 && !is_awaited(router, queue, is_recovered);
         let (unused, activity) = match queue.usage().left_at {
-            left_at if is_sweep_only(store) => {
+            left_at if is_periodic_scan_off(store) => {
                 (is_recovered && left_at.is_none() && !has_had_messages && is_idle())
                     .then_some((Unused::Idle, 0))?
             }
@@ -180,7 +180,7 @@ impl UnusedScan {
         let messages = address.routed + address.unrouted + address.dropped;
         let was_used = is_recovered || messages > 0 || address.is_from_mirror;
         let unused = match address.usage {
-            _ if is_sweep_only(store) && (!is_recovered || messages > 0) => return None,
+            _ if is_periodic_scan_off(store) && (!is_recovered || messages > 0) => return None,
             Usage {
                 left_at: Some(at), ..
             } => Unused::Left(at),
@@ -231,7 +231,7 @@ fn auto_delete_address(store: &mut Store, id: AddressId, is_recovered: bool, tur
 }
 
 /// Whether the periodic scan is off, so that only what the last run has left behind is deleted.
-fn is_sweep_only(store: &Store) -> bool {
+fn is_periodic_scan_off(store: &Store) -> bool {
     store.settings().address_queue_scan_period.is_none()
 }
 

@@ -13,7 +13,7 @@ use crate::store::Store;
 use crate::turn::Turn;
 
 /// The interval between the scans after a start, if `address-queue-scan-period` is off.
-const SWEEP_PERIOD: Duration = Duration::from_secs(30);
+const START_SCAN_PERIOD: Duration = Duration::from_secs(30);
 
 /// When each scan runs next, and where it continues if a turn has left it unfinished.
 #[derive(Debug, Default)]
@@ -29,8 +29,13 @@ impl Scans {
     pub fn start(&mut self, store: &Store, now: Instant) {
         let settings = store.settings();
         self.expiry_due = settings.expiry_scan_period.map(|it| now.after(it));
-        self.address_due =
-            Some(now.after(settings.address_queue_scan_period.unwrap_or(SWEEP_PERIOD)));
+        self.address_due = Some(
+            now.after(
+                settings
+                    .address_queue_scan_period
+                    .unwrap_or(START_SCAN_PERIOD),
+            ),
+        );
         self.unused = UnusedScan::new(store.last_id().0);
     }
 
@@ -50,8 +55,12 @@ impl Scans {
     pub fn run_address_scan(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         if self.address_due.is_some_and(|at| at <= now) && self.unused.run(router, turn) {
-            let sweep = self.unused.reset().then_some(SWEEP_PERIOD);
-            let period = router.store.settings().address_queue_scan_period.or(sweep);
+            let after_start = self.unused.reset().then_some(START_SCAN_PERIOD);
+            let period = router
+                .store
+                .settings()
+                .address_queue_scan_period
+                .or(after_start);
             self.address_due = period.map(|period| now.after(period));
         }
     }
