@@ -91,11 +91,13 @@ impl KnownBrokers {
     ) -> bool {
         let is_ours =
             |theirs: &HistoryEntry| history.iter().rev().any(|it| it.branch == theirs.branch);
+        // The replica's `Hello` is from before it joined.
+        let in_sync = history.last().map_or(&[][..], |it| &it.in_sync);
         let is_accounted = |address: &Arc<str>| {
-            links
-                .values()
-                .filter_map(|it| it.hello.as_ref())
-                .any(|it| it.address == *address && it.history.last().is_none_or(is_ours))
+            links.values().filter_map(|it| it.hello.as_ref()).any(|it| {
+                it.address == *address
+                    && (in_sync.contains(&it.broker) || it.history.last().is_none_or(is_ours))
+            })
         };
         self.sent.0.len() > 2 && !self.sent.0[1..].iter().all(is_accounted)
     }
