@@ -89,12 +89,7 @@ impl Upstream {
     }
 
     fn send_reach(&self, reach: &str, cx: &mut Context<'_>) {
-        let metadata = AddMetadataConfirmed {
-            key: REACH.to_owned(),
-            data: reach.to_owned(),
-            requires_confirmation: false,
-        };
-        self.send(&Packet::AddMetadataConfirmed(metadata), cx);
+        self.send(&greeting::session_metadata(REACH, reach.to_owned()), cx);
     }
 
     fn send(&self, packet: &Packet, cx: &mut Context<'_>) {
