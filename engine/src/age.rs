@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use hind_model::time::{Instant, Now};
 
+use crate::wall_time::WallTime;
+
 /// What is further than this beyond its limit when first seen may owe that to a wrong clock. It is also the shortest grace period.
 const DOUBTFUL: Duration = Duration::from_secs(60);
 /// The grace period is the time beyond the limit, divided by this.
@@ -61,7 +63,9 @@ impl Age {
 /// The time of day in ms since 1970, without what the clock has been set forward since `earlier`.
 pub(crate) fn earliest_wall(earlier: Now, now: Now) -> u64 {
     let elapsed = millis_since(earlier, now);
-    now.wall.min(earlier.wall.saturating_add(elapsed))
+    WallTime::of(now)
+        .stamp()
+        .min(WallTime::of(earlier).stamp().saturating_add(elapsed))
 }
 
 fn millis_since(earlier: Now, now: Now) -> u64 {

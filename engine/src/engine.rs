@@ -241,7 +241,7 @@ impl Engine {
         self.store.state_mut().recount();
         self.store.state_mut().reserve_acknowledged();
         self.store.restore_replaced_values(turn);
-        self.store.state_mut().release_all(turn.now.wall);
+        self.store.state_mut().release_all(turn.wall());
         self.pages.start_paging(&mut self.store, turn);
         for queue in Vec::from_iter(self.store.queues().by_id().map(Queue::id)) {
             self.store.set_alarm(queue);

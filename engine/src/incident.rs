@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hind_model::id::MessageId;
 use hind_model::time::Instant;
 
+use crate::age::millis_between;
 use crate::fate::Fate;
 
 /// For how many ms an incident counts as recent.
@@ -32,8 +33,7 @@ pub(crate) enum Incident {
     Redelivered,
 }
 
-/// The incidents of one address or queue. Most have none, and then pay one pointer. Times are in ms since 1970.
-/// One far in the future is from a wrong clock, and is not recent.
+/// The incidents of one address or queue. Most have none, and then pay one pointer.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents(Option<Box<Counts>>);
 
@@ -62,17 +62,15 @@ pub(crate) struct LateProducer {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FilterCounts {
     pub rejected: u64,
-    /// 0: never.
-    pub last_rejected: u64,
-    /// 0: never.
-    pub last_matched: u64,
+    pub last_rejected: Option<Instant>,
+    pub last_matched: Option<Instant>,
 }
 
 #[derive(Debug)]
 struct Count {
     incident: Incident,
     total: u64,
-    last: u64,
+    last: Instant,
     current: Window,
     /// The window before, if the current one followed it within [`RECENT`].
     previous: Option<Window>,
@@ -81,7 +79,7 @@ struct Count {
 /// The incidents of [`RECENT`] ms from the first of them.
 #[derive(Clone, Copy, Debug)]
 struct Window {
-    start: u64,
+    start: Instant,
     count: u64,
     progress: u64,
 }
@@ -90,20 +88,20 @@ struct Window {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Recent {
     pub count: u64,
-    pub first: u64,
-    pub last: u64,
+    pub first: Instant,
+    pub last: Instant,
     /// The owner's count of ordinary messages at the first of them.
     pub progress: u64,
 }
 
 impl Incidents {
     /// Counts incidents. `progress` is a count of ordinary messages, by which a reader can tell the incidents' share.
-    pub fn add(&mut self, incident: Incident, count: u64, progress: u64, wall: u64) {
+    pub fn add(&mut self, incident: Incident, count: u64, progress: u64, now: Instant) {
         if count == 0 {
             return;
         }
         let window = Window {
-            start: wall,
+            start: now,
             count,
             progress,
         };
@@ -113,40 +111,40 @@ impl Incidents {
             return others.push(Count {
                 incident,
                 total: count,
-                last: wall,
+                last: now,
                 current: window,
                 previous: None,
             });
         };
-        if wall.abs_diff(known.current.start) < RECENT {
+        if millis_between(known.current.start, now) < RECENT {
             known.current.count += count;
         } else {
             let before = std::mem::replace(&mut known.current, window);
-            known.previous = (wall.abs_diff(known.last) < RECENT).then_some(before);
+            known.previous = (millis_between(known.last, now) < RECENT).then_some(before);
         }
         known.total += count;
-        known.last = wall;
+        known.last = now;
     }
 
     /// Records one result of the queue's filter.
     #[inline]
-    pub fn add_filtered(&mut self, has_matched: bool, wall: u64) {
+    pub fn add_filtered(&mut self, has_matched: bool, now: Instant) {
         let filter = &mut self.0.get_or_insert_default().filter;
         if has_matched {
-            filter.last_matched = wall;
+            filter.last_matched = Some(now);
         } else {
             filter.rejected += 1;
-            filter.last_rejected = wall;
+            filter.last_rejected = Some(now);
         }
     }
 
     /// Records that a consumer returned messages without a failed attempt, of which `first` is the oldest.
-    pub fn add_released(&mut self, first: MessageId, wall: u64) {
+    pub fn add_released(&mut self, first: MessageId, now: Instant) {
         let released = &mut self.0.get_or_insert_default().released;
         let before = if released.0 == first { released.1 } else { 0 };
         *released = (first, before.saturating_add(1));
         if released.1 >= REDELIVERIES {
-            self.add(Incident::Redelivered, 1, 0, wall);
+            self.add(Incident::Redelivered, 1, 0, now);
         }
     }
 
@@ -168,9 +166,9 @@ impl Incidents {
     }
 
     /// The incidents of about the last [`RECENT`] ms, and of at most three times that.
-    pub fn recent(&self, incident: Incident, wall: u64) -> Option<Recent> {
+    pub fn recent(&self, incident: Incident, now: Instant) -> Option<Recent> {
         let count = self.count(incident)?;
-        let is_recent = |at: u64| wall.abs_diff(at) < RECENT;
+        let is_recent = |at| millis_between(at, now) < RECENT;
         let previous = count.previous.filter(|_| is_recent(count.current.start));
         let first = previous.unwrap_or(count.current);
         is_recent(count.last).then(|| Recent {
@@ -191,19 +189,21 @@ impl Incidents {
 mod tests {
     use super::*;
 
-    const MINUTE: u64 = 60_000;
+    fn at(minute: u64) -> Instant {
+        Instant::from_nanos(minute * 60_000_000_000)
+    }
 
     #[test]
     fn a_steady_stream_is_counted_over_the_last_minutes_and_forgotten_after_it_ends() {
         let mut incidents = Incidents::default();
         for minute in 0..=61 {
-            incidents.add(Incident::Dropped, 2, minute, minute * MINUTE);
+            incidents.add(Incident::Dropped, 2, minute, at(minute));
         }
-        let recent = |minute| incidents.recent(Incident::Dropped, minute * MINUTE);
+        let recent = |minute| incidents.recent(Incident::Dropped, at(minute));
         let expected = |count, first| Recent {
             count,
-            first: first * MINUTE,
-            last: 61 * MINUTE,
+            first: at(first),
+            last: at(61),
             progress: first,
         };
         assert_eq!(recent(61), Some(expected(14, 55)));
@@ -216,9 +216,9 @@ mod tests {
     #[test]
     fn an_incident_after_a_long_pause_stands_alone() {
         let mut incidents = Incidents::default();
-        incidents.add(Incident::Duplicate, 9, 0, MINUTE);
-        incidents.add(Incident::Duplicate, 1, 0, 60 * MINUTE);
-        let recent = incidents.recent(Incident::Duplicate, 60 * MINUTE);
+        incidents.add(Incident::Duplicate, 9, 0, at(1));
+        incidents.add(Incident::Duplicate, 1, 0, at(60));
+        let recent = incidents.recent(Incident::Duplicate, at(60));
         assert_eq!(recent.map(|it| it.count), Some(1));
     }
 
@@ -226,7 +226,7 @@ mod tests {
     fn only_the_same_message_released_again_and_again_counts_as_redelivered() {
         let mut incidents = Incidents::default();
         for first in [1, 2, 3, 3, 4, 4, 4, 4] {
-            incidents.add_released(MessageId(first), 1);
+            incidents.add_released(MessageId(first), at(1));
         }
         assert_eq!(incidents.total(Incident::Redelivered), 2);
     }

@@ -44,6 +44,7 @@ mod store;
 mod tracer;
 pub mod transaction;
 mod turn;
+mod wall_time;
 pub mod work;
 
 pub use clients::session;

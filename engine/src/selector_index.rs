@@ -5,9 +5,11 @@
 
 use std::hash::Hasher;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::{Equality, Fields, Selector, Value};
+use hind_model::time::Instant;
 use rustc_hash::FxHasher;
 use smallvec::SmallVec;
 
@@ -221,20 +223,18 @@ impl IndexedFields {
 /// Tells a periodic check when an index has been unused for long enough to be dropped.
 #[derive(Debug, Default)]
 pub(crate) struct Idleness {
-    /// The first check since the last use, ms since 1970.
-    since: Option<u64>,
+    /// The first check since the last use.
+    since: Option<Instant>,
 }
 
 impl Idleness {
-    /// In ms.
-    const MAX: u64 = 10 * 60_000;
+    const MAX: Duration = Duration::from_secs(600);
 
     pub fn note_use(&mut self) {
         self.since = None;
     }
 
-    pub fn has_lasted(&mut self, wall: u64) -> bool {
-        // A clock that was set back must not keep an index.
-        wall.abs_diff(*self.since.get_or_insert(wall)) >= Self::MAX
+    pub fn has_lasted(&mut self, now: Instant) -> bool {
+        now.since(*self.since.get_or_insert(now)) >= Self::MAX
     }
 }

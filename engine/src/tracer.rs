@@ -22,6 +22,7 @@ use hind_model::trace::{
 use crate::fate::{Counter, Fate};
 use crate::journal::Position;
 use crate::queue::Queue;
+use crate::wall_time::WallTime;
 
 /// The entries of [`Tracer::steps`], and of [`Tracer::storing`].
 const REMEMBERED_MAX: usize = 65_536;
@@ -355,5 +356,8 @@ fn age(message: &Message, now: Now) -> Option<Duration> {
     let arrival = message.properties.get(INGRESS_TIMESTAMP);
     let arrival = arrival.and_then(|it| u64::try_from(it.as_integer()?).ok());
     let since = arrival.or((message.timestamp > 0).then_some(message.timestamp))?;
-    now.wall.checked_sub(since).map(Duration::from_millis)
+    WallTime::of(now)
+        .stamp()
+        .checked_sub(since)
+        .map(Duration::from_millis)
 }

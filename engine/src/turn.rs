@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 use crate::journal::Storage;
 use crate::journal::record::Record;
 use crate::notice::Notice;
+use crate::wall_time::WallTime;
 
 /// The context of one call of the engine: the time, the storage and the output buffers. The node owns the storage, so that
 /// normal operation, recovery and a backup change durable state in one place.
@@ -22,6 +23,12 @@ pub struct Turn<'a> {
     pub events: &'a mut Vec<(ConnectionId, Event)>,
     /// Output: log events for the host to format.
     pub notices: &'a mut Vec<Notice>,
+}
+
+impl Turn<'_> {
+    pub(crate) const fn wall(&self) -> WallTime {
+        WallTime::of(self.now)
+    }
 }
 
 /// Records that become durable atomically; almost always one or two.

@@ -4,6 +4,7 @@
 use hind_model::id::QueueId;
 use hind_model::ordered::OrderedMap;
 use hind_model::selector::{Fields, Selector};
+use hind_model::time::Instant;
 
 use crate::incident::FilterCounts;
 use crate::selector_index::{Key, SelectorIndex, Term};
@@ -13,8 +14,7 @@ use crate::selector_index::{Key, SelectorIndex, Term};
 pub(crate) struct FilterIndex {
     index: SelectorIndex<QueueId>,
     lookups: u64,
-    /// ms since 1970.
-    last_lookup: u64,
+    last_lookup: Option<Instant>,
     /// For the queues that lookups can rule out, or could.
     ruled_out: OrderedMap<QueueId, RuledOut>,
 }
@@ -24,7 +24,7 @@ pub(crate) struct FilterIndex {
 #[derive(Clone, Copy, Debug, Default)]
 struct RuledOut {
     count: u64,
-    last: u64,
+    last: Option<Instant>,
     /// Every later lookup has ruled the queue out; `None` if none can.
     as_of: Option<u64>,
 }
@@ -65,7 +65,7 @@ impl FilterIndex {
     }
 
     /// Records a message that was routed among these [candidates](FilterIndex::candidates).
-    pub fn count_lookup(&mut self, candidates: &[QueueId], wall: u64) {
+    pub fn count_lookup(&mut self, candidates: &[QueueId], now: Instant) {
         for queue in candidates {
             let known = self.ruled_out(*queue);
             if known.as_of.is_some() {
@@ -73,7 +73,7 @@ impl FilterIndex {
                 self.ruled_out.insert(*queue, RuledOut { as_of, ..known });
             }
         }
-        (self.lookups, self.last_lookup) = (self.lookups + 1, wall);
+        (self.lookups, self.last_lookup) = (self.lookups + 1, Some(now));
     }
 
     /// Adds the messages that a queue's filter would have rejected to those that it has evaluated.
@@ -105,13 +105,13 @@ mod tests {
     #[test]
     fn a_queue_counts_the_messages_for_which_it_was_ruled_out_while_it_had_its_filter() {
         let mut index = FilterIndex::default();
-        let route = |index: &mut FilterIndex, priority: u8, wall: u64| {
+        let route = |index: &mut FilterIndex, priority: u8, now: u64| {
             let message = Message::new("a".into(), Kind::Default, bytes::Bytes::new());
             let candidates = index.candidates(&Message {
                 priority,
                 ..message
             });
-            index.count_lookup(&candidates, wall);
+            index.count_lookup(&candidates, Instant::from_nanos(now));
             Vec::from_iter(candidates.iter().map(|it| it.0))
         };
         let filter = |text| Selector::parse(text).expect("valid");
@@ -125,7 +125,7 @@ mod tests {
         assert_eq!(route(&mut index, 5, 40), [1, 2]);
         let counts = [1, 2, 3].map(|it| index.complete(QueueId(it), FilterCounts::default()));
         assert_eq!(
-            counts.map(|it| (it.rejected, it.last_rejected)),
+            counts.map(|it| (it.rejected, it.last_rejected.map_or(0, Instant::as_nanos))),
             [(2, 20), (0, 0), (2, 40)]
         );
     }

@@ -20,6 +20,7 @@ use crate::journal::record::{
     EntryContent, HistoryBounds, HistoryEntry, HistoryId, HistoryPage, HistoryPlace, HistoryRecord,
     Key, PagePlace, StoredOffset,
 };
+use crate::wall_time::WallTime;
 
 /// A history whose newest time is at most this many ms ahead of the clock repeats that time, instead of going back.
 const SETBACK_MIN: u64 = 1_000;
@@ -116,7 +117,7 @@ impl History {
     /// Whether the clock has been set back since its newest message. The next message must then begin a page.
     #[inline]
     pub(crate) fn is_ahead_of(&self, now: Now) -> bool {
-        self.bounds.time.saturating_sub(now.wall) > SETBACK_MIN
+        self.bounds.time.saturating_sub(WallTime::of(now).stamp()) > SETBACK_MIN
     }
 
     /// The number of consumers for which an offset is stored.
@@ -255,7 +256,7 @@ impl Histories {
     pub(crate) fn reserve<'p>(
         &mut self,
         (id, page): (HistoryId, PageId),
-        wall: u64,
+        time: u64,
         now: Now,
         pages: &'p mut Pages,
     ) -> (HistoryPlace, &'p mut Page) {
@@ -271,9 +272,9 @@ impl Histories {
             place: PagePlace { page, index },
             offset: history.bounds.next,
             time: if is_setback {
-                wall
+                time
             } else {
-                wall.max(history.bounds.time)
+                time.max(history.bounds.time)
             },
         };
         history.extend_to(&at);

@@ -9,7 +9,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::{AddressFullPolicy, AddressSettings};
 use hind_model::id::{AddressId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
-use hind_model::time::Now;
+use hind_model::time::{Instant, Now};
 
 use super::filters::FilterIndex;
 use super::histories::HistoryLink;
@@ -21,6 +21,7 @@ use crate::id_map::{IdMap, IndexedMap};
 use crate::incident::{Incident, Incidents};
 use crate::journal::record::AddressRecord;
 use crate::notice::RateLimitedCondition;
+use crate::wall_time::WallTime;
 
 /// One address: its journal record, its queues, and its run-time state.
 #[derive(Debug)]
@@ -46,7 +47,7 @@ pub struct Address {
     /// Messages that reached none.
     pub unrouted: u64,
     /// When the last of those was sent, in ms since 1970, and its routing type.
-    pub(crate) last_unrouted: Option<(u64, Option<RoutingType>)>,
+    pub(crate) last_unrouted: Option<(Instant, Option<RoutingType>)>,
     /// Messages dropped because the address or the disk was full.
     pub dropped: u64,
     /// Messages of its queues that expired and were dropped, for want of an expiry address.
@@ -119,7 +120,7 @@ impl Address {
 
     /// Starts the delay of auto-deletion.
     pub(crate) fn note_unused(&mut self, now: Now) {
-        self.unused_since = Some(now.wall);
+        self.unused_since = Some(WallTime::of(now).stamp());
         self.usage.left_at = Some(now.monotonic);
     }
 
@@ -351,9 +352,9 @@ impl Addresses {
     }
 
     /// Counts a message that did not reach the queues of an address.
-    pub(crate) fn count_incident(&mut self, id: AddressId, incident: Incident, wall: u64) {
+    pub(crate) fn count_incident(&mut self, id: AddressId, incident: Incident, now: Instant) {
         if let Some(address) = self.by_id.get_mut(id) {
-            address.incidents.add(incident, 1, address.routed, wall);
+            address.incidents.add(incident, 1, address.routed, now);
         }
     }
 

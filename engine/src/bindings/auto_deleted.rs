@@ -4,6 +4,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use hind_model::time::Instant;
+
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::turn::Turn;
@@ -23,8 +25,7 @@ pub(crate) struct Deletion {
     pub queue: Arc<str>,
     pub address: Arc<str>,
     pub messages: u64,
-    /// In ms since 1970.
-    pub at: u64,
+    pub at: Instant,
 }
 
 impl AutoDeleted {
@@ -39,7 +40,7 @@ impl AutoDeleted {
             queue: Arc::clone(&name),
             address: Arc::clone(&address),
             messages,
-            at: turn.now.wall,
+            at: turn.now.monotonic,
         });
         turn.notices.push(Notice::QueueAutoDeleted {
             queue: name,

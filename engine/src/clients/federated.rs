@@ -14,6 +14,8 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::{Link, LinkId, PolicyKind, Scope};
 
+use crate::wall_time::WallTime;
+
 #[derive(Debug, Default)]
 pub(crate) struct Federated {
     /// The connections that [take a reach](Federated::takes_reach), each with its links for single subscriptions.
@@ -52,11 +54,11 @@ impl OfSite {
 }
 
 /// When a message that arrives now was sent, as far as that is known.
-fn sent_at(message: &Message, wall: u64) -> u64 {
+fn sent_at(message: &Message, wall: WallTime) -> u64 {
     if message.timestamp == 0 {
-        wall
+        wall.stamp()
     } else {
-        message.timestamp.min(wall)
+        message.timestamp.min(wall.stamp())
     }
 }
 
@@ -141,10 +143,10 @@ impl Federated {
         connection: ConnectionId,
         link: LinkId,
         is_attached: bool,
-        wall: u64,
+        wall: WallTime,
     ) {
         match self.sites.get_mut(&connection) {
-            Some(site) if is_attached => _ = site.attached.entry(link).or_insert(wall),
+            Some(site) if is_attached => _ = site.attached.entry(link).or_insert(wall.stamp()),
             Some(site) => _ = site.attached.remove(&link),
             None => {}
         }
@@ -186,7 +188,7 @@ impl Federated {
         from: ConnectionId,
         queue: QueueId,
         message: &Message,
-        wall: u64,
+        wall: WallTime,
     ) -> bool {
         let sent = sent_at(message, wall);
         self.sites.get(&from).is_some_and(|site| {
@@ -198,7 +200,7 @@ impl Federated {
 
     /// The [header](hind_model::message::properties::FEDERATED_FROM) for other nodes, if the connection federates addresses: the time
     /// of the message, and the site.
-    pub fn header(&self, from: ConnectionId, message: &Message, wall: u64) -> Option<Vec<u8>> {
+    pub fn header(&self, from: ConnectionId, message: &Message, wall: WallTime) -> Option<Vec<u8>> {
         self.sites
             .get(&from)
             .map(|it| [&sent_at(message, wall).to_be_bytes(), it.node.as_bytes()].concat())

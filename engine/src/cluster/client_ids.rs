@@ -51,7 +51,7 @@ impl Cluster {
     ) {
         let mqtt = &mut self.mqtt;
         if let Some(client) = clients.get_mut(id) {
-            client.attached_at = mqtt.time_after_claims(turn.now.wall);
+            client.attached_at = mqtt.time_after_claims(turn.wall());
             if let Some(session) = client
                 .client_session
                 .and_then(|it| store.client_sessions_mut().get_mut(it))

@@ -21,6 +21,7 @@ use crate::state::State;
 use crate::store::Store;
 use crate::store::facts::Fact;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// How often a draining queue is checked. It lasts at least this long, for the messages that other nodes have forwarded to it.
 const CHECK_PERIOD: Duration = Duration::from_secs(2);
@@ -101,7 +102,7 @@ impl Draining {
 impl Cluster {
     /// Begins to drain a queue whose subscription has no local member left. Returns false if no other node can take its messages.
     pub(crate) fn begin_drain(&mut self, store: &mut Store, id: QueueId, now: Now) -> bool {
-        let precedence = retired(now.wall);
+        let precedence = retired(WallTime::of(now).stamp());
         let is_continued = self.is_continued_elsewhere(store.state(), id, precedence)
             || self.may_have_unknown_member(store, id, now);
         if is_continued {
@@ -118,8 +119,11 @@ impl Cluster {
 
     /// Drains a queue that a restart or a merge has brought without its members. The first check waits for the other nodes.
     pub(crate) fn drain_recovered(&mut self, id: QueueId, now: Now) {
-        self.draining
-            .schedule(id, retired(now.wall), now.monotonic.after(GRACE));
+        self.draining.schedule(
+            id,
+            retired(WallTime::of(now).stamp()),
+            now.monotonic.after(GRACE),
+        );
         self.redistribution.changed.insert(id);
     }
 

@@ -299,7 +299,7 @@ impl Cluster {
         if is_decider(store.settings()) {
             decided_in = Some(self.grouping.epoch);
             let (key, queue) = (key.clone(), queue.clone());
-            let record = store.row_record(Row::Group { key, queue }, turn.now.wall, turn);
+            let record = store.row_record(Row::Group { key, queue }, turn.wall().stamp(), turn);
             store.write(None, &[record], true, turn);
         } else {
             Proposal::new(PROPOSAL, key, &queue).send(store, self, turn);

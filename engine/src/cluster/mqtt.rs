@@ -8,6 +8,7 @@ use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use super::member::MemberId;
+use crate::wall_time::WallTime;
 
 /// The address of the messages that Hind members exchange about MQTT. No queue is bound to it.
 pub(crate) const ADDRESS: &str = "$.hind.internal.mqtt";
@@ -30,8 +31,8 @@ pub(crate) struct SharedMqtt {
 
 impl SharedMqtt {
     /// A time later than every claim that has arrived, whatever the clocks of the nodes.
-    pub fn time_after_claims(&self, wall: u64) -> u64 {
-        wall.max(self.latest_claim.saturating_add(1))
+    pub fn time_after_claims(&self, wall: WallTime) -> u64 {
+        wall.stamp().max(self.latest_claim.saturating_add(1))
     }
 }
 

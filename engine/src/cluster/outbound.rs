@@ -398,7 +398,7 @@ fn new_message(
     message.id = MessageId(store.new_id(turn));
     message.durable = false;
     message.priority = 0;
-    message.timestamp = turn.now.wall;
+    message.timestamp = turn.wall().stamp();
     message.properties = properties.finish();
     message.into()
 }

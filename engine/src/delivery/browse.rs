@@ -160,7 +160,7 @@ fn deliver(
         && (examined < PORTION || browser.cursor.has_buffer())
         && let Some(queue) = store.queue(id)
     {
-        match browser.next(queue, store.pages(), key.0, turn.now.wall) {
+        match browser.next(queue, store.pages(), key.0, turn.wall()) {
             Next::Message(found) => turn.events.push(browser.deliver(key, found.message)),
             Next::Skipped => {}
             stop => return stop,

@@ -267,14 +267,15 @@ impl Consumers {
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
         (consumer.roles, consumer.browses) = (roles, open.browse);
         consumer.standby = standby;
-        consumer.since = turn.now.wall;
+        consumer.since = turn.wall().stamp();
+        consumer.opened_at = turn.now.monotonic;
         consumer.stopped = stopped;
         link_consumer::prepare(router, from, queue_id, &mut consumer, turn);
         let queue = router
             .store
             .queue_mut(queue_id)
             .expect("it was found above");
-        queue.open_consumer((from, id), consumer, turn.now.wall);
+        queue.open_consumer((from, id), consumer, turn.now.monotonic);
         register(
             router.store,
             router.clients,

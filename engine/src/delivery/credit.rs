@@ -12,6 +12,7 @@ use crate::keys::ConsumerKey;
 use crate::paging::depage::is_depaging;
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 impl Consumers {
     /// Adds to a consumer's credit.
@@ -115,7 +116,7 @@ impl Consumers {
         turn: &mut Turn<'_>,
     ) {
         for (key, ticket) in std::mem::take(&mut self.flushes) {
-            if awaits_more(store, clients, key, turn.now.wall) {
+            if awaits_more(store, clients, key, turn.wall()) {
                 self.flushes.push((key, ticket));
             } else if clients.contains(key.0) {
                 clients.answer(store, key.0, Some(ticket), Ok(()), turn);
@@ -125,7 +126,7 @@ impl Consumers {
 }
 
 /// Whether the consumer may receive more without any further send, settlement or credit.
-fn awaits_more(store: &Store, clients: &Clients, key: ConsumerKey, wall: u64) -> bool {
+fn awaits_more(store: &Store, clients: &Clients, key: ConsumerKey, wall: WallTime) -> bool {
     let Some(id) = clients.queue_of(key) else {
         return false;
     };

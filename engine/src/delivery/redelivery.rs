@@ -55,7 +55,7 @@ pub(super) fn redeliver(
     queue.count_incident(
         Incident::Redelivered,
         (attempts >= REDELIVERIES).into(),
-        turn.now.wall,
+        turn.now.monotonic,
     );
     router.store.trace_return(
         QueuedMessage::new(queue_id, message),
@@ -69,7 +69,7 @@ pub(super) fn redeliver(
     let at = if delay.is_zero() {
         0
     } else {
-        turn.now.wall.saturating_add(millis(delay))
+        turn.wall().stamp_after(delay)
     };
     let mark = Mark {
         count: attempts,
@@ -85,6 +85,7 @@ pub(super) fn redeliver(
     if let Some(queue) = router.store.queue_mut(queue_id) {
         queue.set_attempts(message, attempts);
         queue.set_delivery_time(message, at);
+        queue.limit_delay(message, turn.now.monotonic.after(delay));
     }
     router.store.make_ready(queue_id, message, turn.now);
 }

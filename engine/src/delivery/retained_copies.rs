@@ -15,6 +15,7 @@ use crate::routing::{Router, Target};
 use crate::state::State;
 use crate::store::commit::Change;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The queue length at which copying pauses.
 const QUEUE_LEN_MAX: usize = 1_024;
@@ -121,7 +122,7 @@ fn copy_to(
 ) {
     let mut change = Change::new(None, false);
     for id in found {
-        let message = retained_now(router.store.state(), *id, turn.now.wall);
+        let message = retained_now(router.store.state(), *id, turn.wall());
         let copy = message.and_then(|message| copy_for(router, queue, &message, turn));
         if let Some(plan) = copy {
             router.place(plan, &mut change, turn);
@@ -164,7 +165,7 @@ fn copy_for(
 }
 
 /// The retained message with this id, unless it has expired.
-fn retained_now(state: &State, id: MessageId, wall: u64) -> Option<Arc<Message>> {
+fn retained_now(state: &State, id: MessageId, wall: WallTime) -> Option<Arc<Message>> {
     let message = state.retained().get(id)?;
-    (!message.is_expired(wall)).then(|| message.clone())
+    (!message.is_expired(wall.stamp())).then(|| message.clone())
 }

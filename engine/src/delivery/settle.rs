@@ -4,6 +4,7 @@
 use hind_model::command::{Deliveries, Outcome, Reject, Settle, Settling};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
+use hind_model::time::Now;
 use hind_model::trace::Settlement;
 
 use super::redelivery::redeliver;
@@ -34,8 +35,7 @@ pub(crate) fn try_settle(
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
     let queue = consumer_queue(router.clients, (from, id))?;
-    let Some(messages) = take_deliveries(router.store, (from, id), queue, settle, turn.now.wall)?
-    else {
+    let Some(messages) = take_deliveries(router.store, (from, id), queue, settle, turn.now)? else {
         return Ok(());
     };
     if router.store.settings().audit.message && settle.outcome == Outcome::Accepted {
@@ -79,7 +79,7 @@ pub(crate) fn try_reject(
         transaction: None,
         ticket: reject.ticket,
     };
-    let messages = take_deliveries(router.store, key, queue, settle, turn.now.wall)?;
+    let messages = take_deliveries(router.store, key, queue, settle, turn.now)?;
     for message in messages.unwrap_or_default() {
         let (reason, detail) = (DeadReason::Rejected, Some(reject.cause.as_str()));
         dead_letter(
@@ -112,7 +112,7 @@ pub(crate) fn take_deliveries(
     key: ConsumerKey,
     queue: QueueId,
     settle: Settle,
-    wall: u64,
+    now: Now,
 ) -> Result<Option<Settled>, Refusal> {
     let queue = store.queue_mut(queue);
     let queue = queue.ok_or(Refusal::Unknown("queue"))?;
@@ -125,10 +125,10 @@ pub(crate) fn take_deliveries(
     if messages.is_empty() {
         return Err(Refusal::Unknown("delivery"));
     }
-    consumer.unanswered_since = 0;
+    consumer.unanswered_since = None;
     if settle.outcome == Outcome::Accepted {
         consumer.acknowledged += messages.len() as u64;
-        consumer.last_acknowledged = wall;
+        consumer.last_acknowledged = Some(now);
     }
     Ok(Some(queue.taken_of(messages, settle.outcome)))
 }
@@ -299,7 +299,7 @@ fn release_messages(
         if let Some(queue) = store.queue_mut(queue_id) {
             queue.hold(*message);
             if place == 0 {
-                queue.count_release(*message, turn.now.wall);
+                queue.count_release(*message, turn.now.monotonic);
             }
         }
         store.make_ready(queue_id, *message, turn.now);

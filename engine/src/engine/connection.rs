@@ -36,7 +36,7 @@ impl Engine {
         }
         if let Some(client) = self.clients.get_mut(client) {
             client.facts = facts;
-            client.since = turn.now.wall;
+            client.since = turn.wall().stamp();
         }
         audit_connection(&self.store, &self.clients, client, true, turn);
         report_connection(&mut router!(self), client, true, turn);

@@ -44,7 +44,7 @@ impl Engine {
             &self.clients,
             SessionKey::new(from, session),
             &mut send.message,
-            turn.now.wall,
+            turn.wall(),
         );
         match wide_reach(&mut self.store, &self.clients, from, &send) {
             Some(queues) => self.routing.fan_outs.begin_matching(
@@ -53,7 +53,7 @@ impl Engine {
                 SessionKey::new(from, session),
                 send,
                 queues,
-                turn.now.wall,
+                turn.now,
             ),
             None => self.send_now(SessionKey::new(from, session), send, None, turn),
         }
@@ -89,7 +89,7 @@ impl Engine {
         while let Some((caller, send, matches)) =
             self.routing
                 .fan_outs
-                .continue_matching(&mut self.store, &self.clients, turn.now.wall)
+                .continue_matching(&mut self.store, &self.clients, turn.now)
         {
             // A newer connection of the same client may have replaced this one, and repeats the send.
             if self.clients.contains(caller.connection) {
@@ -148,7 +148,7 @@ impl Engine {
             &self.clients,
             SessionKey::new(from, session),
             &mut send.message,
-            turn.now.wall,
+            turn.wall(),
         );
         let admitted = self.termini.admit_transfer(self.store.settings(), link);
         if admitted.is_err() {
@@ -345,13 +345,13 @@ fn count_refusal(
             if !is_answered {
                 note_unrouted(store, id, routing, false, turn);
             } else if let Some(address) = store.address_mut(id) {
-                address.last_unrouted = Some((turn.now.wall, routing));
+                address.last_unrouted = Some((turn.now.monotonic, routing));
             }
         }
         Refusal::AddressFull(name) if let Some(id) = store.addresses().id(split_fqqn(name).0) => {
             store
                 .addresses_mut()
-                .count_incident(id, Incident::Refused, turn.now.wall)
+                .count_incident(id, Incident::Refused, turn.now.monotonic)
         }
         _ => {}
     }

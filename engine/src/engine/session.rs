@@ -34,7 +34,7 @@ impl Engine {
         mut session: Session,
         turn: &mut Turn<'_>,
     ) {
-        session.since = turn.now.wall;
+        session.since = turn.wall().stamp();
         session.has_foreign_client_id = session.client_id.as_deref().is_some_and(|it| {
             !self
                 .clients
@@ -212,8 +212,10 @@ impl Engine {
                 let most = self.store.settings().limits.consumers;
                 let session = self.clients.session_mut(from, id);
                 if let Some(session) = session.filter(|session| session.producers.len() < most) {
-                    let since = turn.now.wall;
-                    session.producers.insert(producer.id, (*producer, since));
+                    let since = turn.wall();
+                    session
+                        .producers
+                        .insert(producer.id, (*producer, since.stamp()));
                 }
             }
             SessionCommand::RemoveProducer(producer) => {

@@ -19,7 +19,7 @@ use crate::transaction::end::continue_settlements;
 pub(super) const TIMERS: &[Timer] = &[
     // Scheduled delivery.
     Timer {
-        deadline: |engine, now| Some(now.at_wall(engine.store.next_alarm()?)),
+        deadline: |engine, now| engine.store.next_alarm(now),
         step: |engine, turn| engine.store.release_scheduled(turn.now),
     },
     // MQTT sessions that a new connection waits to take over.

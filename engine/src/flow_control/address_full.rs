@@ -159,7 +159,7 @@ pub(crate) fn note_dropped(
 ) {
     store
         .addresses_mut()
-        .count_incident(id, Incident::Dropped, turn.now.wall);
+        .count_incident(id, Incident::Dropped, turn.now.monotonic);
     store.count_dropped(|it| &mut it.full);
     let Some(address) = store.address_mut(id) else {
         return;

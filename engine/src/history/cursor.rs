@@ -22,6 +22,7 @@ use crate::queue::page_cursor::Place;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The most bytes that a cursor reads at once, unless a message is larger.
 pub(crate) const CHUNK: u64 = 256 * 1024;
@@ -93,7 +94,7 @@ pub(crate) enum HistoryRead {
 
 impl Cursor {
     /// A cursor at `start`. One at a deleted offset begins with [`HistoryRead::Deleted`]; one at a future offset begins at the end.
-    pub fn new(state: &State, history: &History, start: Start, wall: u64) -> Self {
+    pub fn new(state: &State, history: &History, start: Start, wall: WallTime) -> Self {
         let (first, end) = (history.bounds().first, history.end());
         let since = |time: u64| match offset_before(state, history, time) {
             offset if offset < history.bounds().next => (offset, time),
@@ -107,9 +108,10 @@ impl Cursor {
             Start::Next => (end, 0),
             Start::Offset(offset) => (offset, 0),
             Start::Time(time) => since(time),
-            Start::Age(age) => {
-                since(wall.saturating_sub(age.as_millis().try_into().unwrap_or(wall)))
-            }
+            Start::Age(age) => since(
+                wall.stamp()
+                    .saturating_sub(age.as_millis().try_into().unwrap_or(wall.stamp())),
+            ),
         };
         Self {
             history: history.bounds().id,

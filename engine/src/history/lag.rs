@@ -10,6 +10,7 @@ use crate::address::histories::History;
 use crate::journal::record::StoredOffset;
 use crate::routing::plan::is_read_as_stream;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// Retention is near from this percentage on.
 pub(crate) const NEAR: u64 = 80;
@@ -32,7 +33,7 @@ impl Lag {
         store: &Store,
         (history, settings): (&History, HistorySettings),
         stored: &StoredOffset,
-        wall: u64,
+        wall: WallTime,
     ) -> Self {
         let reader = reader_of(store, stored.id);
         let offset = reader
@@ -46,7 +47,7 @@ impl Lag {
         );
         let millis = time_of(store, history, offset.max(first))
             .filter(|_| messages > 0)
-            .map_or(0, |it| wall.saturating_sub(it));
+            .map_or(0, |it| wall.age_of(it));
         // Its part of some bytes, in percent of their limit.
         let share = |bytes: u64, limit: u64| {
             u128::from(bytes) * u128::from(messages) * 100

@@ -18,6 +18,7 @@ use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::mirrors::offsets::OffsetChange;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The most stored offsets of one user, beside those of MQTT sessions.
 const OF_USER_MAX: usize = 20_000;
@@ -159,12 +160,18 @@ pub(super) fn expire_offsets(
                 store.note_offset((id, name), OffsetChange::Advanced, None);
             }
             0 => {
-                change_owner(store, None, offset, |it| it.idle_since = now.wall, turn);
+                change_owner(
+                    store,
+                    None,
+                    offset,
+                    |it| it.idle_since = WallTime::of(now).stamp(),
+                    turn,
+                );
                 store
                     .histories_mut()
                     .owners
                     .idle
-                    .insert(offset, Age::new(now.wall, now));
+                    .insert(offset, Age::new(WallTime::of(now).stamp(), now));
             }
             since
                 if idle_age(store, offset, since, now).expires(max_idle, now) <= now.monotonic =>

@@ -22,6 +22,7 @@ use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 use crate::work::BINDING;
 
 /// How long the host may take to delete a page and measure the disk again, once the deletion is durable.
@@ -323,7 +324,7 @@ fn expiry_of_oldest(store: &Store, history: &History, now: Now) -> Option<Instan
     let oldest = part_at(history.pages().next()?.0)?;
     let seen = oldest.extended.or(store.started())?;
     // A page from the future would begin to age anew at each start. It is at least as old as the pages after it.
-    let is_future = oldest.extended.is_none() && oldest.last_time > seen.wall;
+    let is_future = oldest.extended.is_none() && oldest.last_time > WallTime::of(seen).stamp();
     let later = history
         .ascending_ranges()
         .take_while(|_| is_future)
@@ -332,7 +333,7 @@ fn expiry_of_oldest(store: &Store, history: &History, now: Now) -> Option<Instan
         .filter_map(|it| part_at(it.start))
         .filter(|it| it.extended.is_none());
     let time = recovered
-        .find(|it| it.first_time <= seen.wall)
+        .find(|it| it.first_time <= WallTime::of(seen).stamp())
         .map_or(oldest.last_time, |it| it.first_time);
     Some(Age::new(time, seen).expires(history.settings.max_age?, now))
 }

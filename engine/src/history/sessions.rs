@@ -168,7 +168,7 @@ pub(crate) fn begin_after_move(
         store.state(),
         store.histories().get(history)?,
         start,
-        turn.now.wall,
+        turn.wall(),
     );
     let stored = store_offset(store, None, &name, &cursor, turn).ok()?;
     let is_of_session = *store.client_sessions().get(record.session)?.client_id == name;

@@ -25,6 +25,7 @@ use crate::routing::cluster::remote_address::has_remote_queues;
 use crate::routing::retroactive::is_retroactive;
 use crate::store::Store;
 use crate::store::facts::Fact;
+use crate::store::mirrors::origins;
 use crate::store::queue_json::is_auto_delete;
 use crate::turn::Turn;
 
@@ -253,12 +254,16 @@ fn is_awaited(router: &Router<'_>, queue: &Queue, is_recovered: bool) -> bool {
     let sessions = router.store.client_sessions();
     // A message creates an anycast queue again, but not a subscription.
     let is_subscription = queue.routing() == RoutingType::Multicast;
+    // Its address would follow, with the messages that it keeps.
+    let is_retroactive = router
+        .store
+        .address(queue.address_id())
+        .is_some_and(|it| it.settings.retroactive_message_count > 0);
     queue.is_internal()
         || queue.is_unroutable()
         || queue.is_stream()
         || queue.is_paused()
-// Its address would follow, with the messages that it keeps.
-|| router.store.address(queue.address_id()).is_some_and(|it| it.settings.retroactive_message_count > 0)
+        || is_retroactive
         || !queue.options().enabled
         || sessions.sharing(queue.name()) > 0
         || sessions.subscribers_of(queue.name()).next().is_some()
@@ -281,8 +286,11 @@ fn is_left_to_source(store: &Store, queue: &Queue) -> bool {
             && contact.is_some_and(|(it, peer)| it.is_connected && it.is_ready(peer))
     };
     let is_needed = queue.is_from_mirror() || queue.routing() == RoutingType::Multicast;
-    // Only Hinds are recorded as sources.
+    // Only Hinds are recorded as sources. An Artemis is known by the ids of its messages.
+    let is_unrecorded =
+        |node: &str| *node != **store.node_id() && sources.iter().all(|it| *it.0 != *node);
     sources.is_empty() && store.cluster_entries().row(RowKey::MirrorTarget).is_some()
+        || origins(store.state()).any(is_unrecorded)
         || sources.iter().any(|(node, standing)| {
             *standing != Standing::TakenOver && (is_needed || !would_announce(node))
         })

@@ -24,6 +24,7 @@ use crate::store::causes::Cause;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// What happened to a dead or expired message.
 #[derive(Debug)]
@@ -188,7 +189,7 @@ impl Copies {
     ) -> Option<Self> {
         let (kind, wall) = (
             reason.map_or(Undeliverable::Expired, |_| Undeliverable::Dead),
-            turn.now.wall,
+            turn.wall(),
         );
         let queue = router.store.queue(queued.queue)?;
         let (original, from_address) = (
@@ -243,11 +244,11 @@ fn undelivered_copy(
     queue: Option<&str>,
     reason: Option<DeadReason>,
     detail: Option<&str>,
-    wall: u64,
+    wall: WallTime,
 ) -> Message {
     let mut copy = match reason {
         Some(reason) => dead_copy_of(original, queue, reason, wall),
-        None => copy_of(original, queue, Some(wall)),
+        None => copy_of(original, queue, Some(wall.stamp())),
     };
     if let Some(detail) = detail {
         let mut properties = copy.properties.without(&[DELIVERY_FAILURE_CAUSE]);

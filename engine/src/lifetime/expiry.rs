@@ -74,7 +74,7 @@ pub(super) fn scan_expired(
             .address(queue.address_id())
             .is_some_and(|it| is_own_expiry_queue(&it.settings, queue));
         let expired = queue.expired(
-            turn.now.wall,
+            turn.wall(),
             if stays { 0 } else { portion },
             store.client_sessions(),
             store.standby_of(id).map(|it| &**it),
@@ -82,7 +82,7 @@ pub(super) fn scan_expired(
         store.spend_each(1 + 4 * expired.len());
         if let Some(queue) = store.queue_mut(id) {
             expired.iter().for_each(|message| queue.hold(*message));
-            queue.drop_idle_indexes(turn.now.wall);
+            queue.drop_idle_indexes(turn.now.monotonic);
         }
         for message in &expired {
             store.mark_expired(id, *message);
@@ -95,7 +95,7 @@ pub(super) fn scan_expired(
     if expire_retained(router, turn) {
         return false;
     }
-    scan_expired_pages(router.store, turn.now.wall);
+    scan_expired_pages(router.store, turn.wall());
     true
 }
 
@@ -107,7 +107,7 @@ fn expire_retained(router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
     let expired = router
         .store
         .retained()
-        .expired(turn.now.wall, RETAINED_PORTION);
+        .expired(turn.wall(), RETAINED_PORTION);
     for id in &expired {
         let (copy, mut unit) = (expired_copy(router, *id, turn), Unit::new());
 
@@ -139,6 +139,6 @@ fn expired_copy(router: &mut Router<'_>, id: MessageId, turn: &mut Turn<'_>) -> 
         router.undelivered_target(&settings, &message, address, Undeliverable::Expired, turn)?;
     // Artemis keeps the message on this queue.
     let queue = format!("$sys.mqtt.retain.{address}");
-    let copy = copy_of(&message, Some(&queue), Some(turn.now.wall));
+    let copy = copy_of(&message, Some(&queue), Some(turn.wall().stamp()));
     Some(router.plan_undelivered(copy, target, name, turn))
 }

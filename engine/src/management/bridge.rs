@@ -149,7 +149,7 @@ pub(super) fn state(of: Look<'_, Bridge>) -> Json {
         Target::Member(target) => Some(&target.member.node_id),
         Target::Configured(_) | Target::Site(_) => None,
     };
-    let trouble = bridge.trouble(of.store, of.clients, of.now.wall);
+    let trouble = bridge.trouble(of.store, of.clients, of.now);
     let refusal = match trouble {
         Some(Trouble::Refused(reason)) => Some(reason),
         _ => None,

@@ -116,9 +116,11 @@ impl BulkOperation {
             return self.visit(router, id, turn);
         };
         match &mut self.task {
-            Task::List(listing) => {
-                listing.add(&found.message, mark.count, mark.scheduled > turn.now.wall)
-            }
+            Task::List(listing) => listing.add(
+                &found.message,
+                mark.count,
+                mark.scheduled > turn.wall().stamp(),
+            ),
             Task::Change(change) if change.delivers() => {
                 deliver_from_page(router.store, queue, place, id, turn);
             }
@@ -140,7 +142,7 @@ impl BulkOperation {
         if entry.place == crate::queue::Place::Delivering {
             return;
         }
-        let is_scheduled = entry.scheduled > turn.now.wall;
+        let is_scheduled = entry.scheduled > turn.wall().stamp();
         match &mut self.task {
             Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
             Task::Change(change) => {
@@ -295,7 +297,7 @@ fn finish_bulk_operation(
         ),
         Task::List(listing) => {
             let is_truncated = listing.is_truncated() || unreadable > 0;
-            (listing.result(turn.now.wall), is_truncated)
+            (listing.result(turn.wall()), is_truncated)
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::links::bridge::Bridge;
 use crate::queue::collector::is_for_federation;
 use crate::queue::{Entry, Place, Queue};
 use crate::store::own_address::is_announced;
+use crate::wall_time::WallTime;
 
 pub(super) const BROKER: &[Attribute<()>] = &[
     get("getSiteStates", broker_connection::states),
@@ -84,7 +85,7 @@ pub(super) const QUEUE: &[Attribute<Queue>] = &[
     }),
     get("getOldestMessageAge", |of| {
         let since = oldest_due(of.at).and_then(due_since);
-        since.map(|at| of.now.wall.saturating_sub(at)).into()
+        since.map(|at| WallTime::of(of.now).age_of(at)).into()
     }),
 ];
 

@@ -2,7 +2,9 @@
 //! The message rates of all queues, for sorting a list by them. They are sampled only while somebody asks for that list.
 
 use hind_model::id::QueueId;
+use hind_model::time::Instant;
 
+use crate::age::millis_between;
 use crate::id_map::IdMap;
 use crate::queue::Queue;
 use crate::store::Store;
@@ -16,8 +18,8 @@ const INTERVAL_MAX: u64 = 120_000;
 #[derive(Debug, Default)]
 pub(super) struct Rates {
     samples: IdMap<QueueId, Sample>,
-    /// When the latest pass began, in ms since 1970.
-    at: u64,
+    /// When the latest pass began.
+    at: Option<Instant>,
     /// The ms between the last two passes, unless that is too long.
     interval: Option<u64>,
     /// While a pass is under way: the last queue that it has sampled, and the samples of the pass before.
@@ -34,10 +36,10 @@ struct Sample {
 
 impl Rates {
     /// Begins a pass over all queues, unless the last one is recent.
-    pub fn begin_sampling(&mut self, wall: u64) {
-        let interval = wall.abs_diff(self.at);
+    pub fn begin_sampling(&mut self, now: Instant) {
+        let interval = self.at.map_or(u64::MAX, |at| millis_between(at, now));
         if self.pass.is_none() && interval >= INTERVAL_MIN {
-            (self.at, self.interval) = (wall, Some(interval).filter(|it| *it <= INTERVAL_MAX));
+            (self.at, self.interval) = (Some(now), Some(interval).filter(|it| *it <= INTERVAL_MAX));
             self.pass = Some((QueueId(0), std::mem::take(&mut self.samples)));
         }
     }

@@ -25,6 +25,7 @@ use crate::store::commit::Change;
 use crate::store::commit::placement::Placement;
 use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// A message on a queue, and the client whose reply waits until a change to it is stored.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +47,7 @@ impl Subject {
         duplicates: Duplicates,
         turn: &mut Turn<'_>,
     ) -> Result<Outcome, Refused> {
-        let copy = copy_with_origin(router, self, turn.now.wall);
+        let copy = copy_with_origin(router, self, turn.wall());
         self.send_to_queue(router, copy, to, duplicates, Some(Fate::Moved), turn)
     }
 
@@ -65,7 +66,7 @@ impl Subject {
             let message = &*entry.message;
             if message.original.is_some() && message.expiration != 0 {
                 // AMQP removes the sender's expiry time only from a message that names its origin.
-                return copy_with_origin(router, self, turn.now.wall);
+                return copy_with_origin(router, self, turn.wall());
             }
             Some(Message {
                 expiration: 0,
@@ -99,7 +100,7 @@ impl Subject {
         let is_routed_anew = *origin.name() == address
             && *origin.address_name() == address
             && !reaches_others(router, origin, routing);
-        let Some(copy) = copy_with_origin(router, self, turn.now.wall) else {
+        let Some(copy) = copy_with_origin(router, self, turn.wall()) else {
             return Ok(Outcome::Unrouted);
         };
         let (mut arrival, only) = (arrival(address_id, Origin::Retry), [queue]);
@@ -123,7 +124,7 @@ impl Subject {
             .into();
         let binding =
             (router.cluster).remote_queue(&address, named.text(properties::ORIGINAL_QUEUE)?)?;
-        let copy = copy_with_origin(router, self, turn.now.wall)?;
+        let copy = copy_with_origin(router, self, turn.wall())?;
         router.plan_move(&Message { address, ..copy }, binding, turn)
     }
 
@@ -289,14 +290,14 @@ fn reaches_others(router: &Router<'_>, origin: &Queue, routing: Option<RoutingTy
 }
 
 /// A copy that names the message as its origin. It keeps the duplicate id, and a schedule that has not ended.
-fn copy_with_origin(router: &Router<'_>, subject: Subject, wall: u64) -> Option<Message> {
+fn copy_with_origin(router: &Router<'_>, subject: Subject, wall: WallTime) -> Option<Message> {
     let (queue, entry) = entry_of(router.store.state(), subject)?;
     let origins = router.cluster.origins(queue, &entry.message);
     let mut copy = copy_of(&entry.message, origins.first()?.as_deref(), None);
     let names = [properties::DUPLICATE_ID, properties::SCHEDULED_DELIVERY];
     let mut kept = copy.properties.without(&names);
     for name in names {
-        let has_ended = name == properties::SCHEDULED_DELIVERY && entry.scheduled <= wall;
+        let has_ended = name == properties::SCHEDULED_DELIVERY && entry.scheduled <= wall.stamp();
         if let Some(value) = entry.message.properties.get(name).filter(|_| !has_ended) {
             kept.push(name, value);
         }

@@ -9,6 +9,7 @@ use hind_model::settings::BrokerFacts;
 use hind_model::time::{Instant, Now};
 
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// The most days that a history keeps, whatever the setting.
 const DAYS_MAX: u64 = 366;
@@ -83,7 +84,7 @@ impl Sampler {
             store.spend(SAMPLING);
             self.after = id;
             if let Some(queue) = store.queue_mut(id) {
-                queue.sample_counters(now.wall, self.days());
+                queue.sample_counters(WallTime::of(now).stamp(), self.days());
             }
         }
         self.schedule(now.monotonic);

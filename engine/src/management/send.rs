@@ -64,7 +64,7 @@ impl Call<'_, '_> {
         message.durable = with.flag(3).unwrap_or(false);
         // Artemis sets no priority here.
         message.priority = 0;
-        message.timestamp = self.turn.now.wall;
+        message.timestamp = self.turn.wall().stamp();
         message.user_id = (with.flag(6) == Some(true)).then(|| {
             let id = self.router.store.random().uuid();
             format!("ID:{id}").into()
@@ -81,7 +81,7 @@ impl Call<'_, '_> {
         };
         // Auto-create the address and queue first, so that the next id is the message's.
         let (router, from, session) = (&mut self.router, self.from, self.session);
-        let wall = self.turn.now.wall;
+        let wall = self.turn.wall();
         stamp_sent(
             router.store,
             router.clients,

@@ -35,7 +35,7 @@ impl MergeTarget {
             {
                 let id = ClientSessionId(store.new_id(turn));
                 let left = match record.left {
-                    0 => turn.now.wall.max(1),
+                    0 => turn.wall().stamp().max(1),
                     left => left,
                 };
                 let record = ClientSessionRecord { id, left, ..record };

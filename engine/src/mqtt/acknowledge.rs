@@ -85,7 +85,7 @@ fn end_packet(
         return Err(UNKNOWN);
     }
     let is_there = store.queue_mut(flight.queue).is_some_and(|queue| {
-        queue.note_packet_acknowledged(from, turn.now.wall);
+        queue.note_packet_acknowledged(from, turn.now);
         queue.entry(flight.message).is_some()
     });
     if store.settings().audit.message {

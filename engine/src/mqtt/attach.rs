@@ -49,9 +49,9 @@ use crate::routing::Router;
 use crate::routing::address_stamps::prepare_will;
 use crate::store::Store;
 use crate::store::commit::removal::{Removal, purge_returned};
-
 use crate::store::mirrors::peers::OwnMessages;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// Wills and expired sessions handled in one turn. After a failover, the wills of all clients are due at once.
 const DUE_PER_TURN: usize = 256;
@@ -213,7 +213,7 @@ impl MqttSessions {
         };
         session.connection = None;
         session.stalled.clear();
-        session.left = turn.now.wall.max(1);
+        session.left = turn.wall().stamp().max(1);
         session.packets.suspend();
         let left = session.kept.then(|| session.left_record());
         let (will_at, ends_at) = times(session, turn.now);
@@ -322,7 +322,7 @@ fn try_attach(
     );
     let may_have_second = present || router.cluster.members.values().any(|it| !it.is_listed());
     if is_first_here && may_have_second && router.cluster.moves_sessions(router.store.settings()) {
-        scatter_packet_ids(router.store, id, turn.now.wall);
+        scatter_packet_ids(router.store, id, turn.wall());
     }
     let packets = router
         .store
@@ -345,8 +345,11 @@ fn try_attach(
 
 /// Continues a session's packet ids at an arbitrary one. After a failure the client can have a second session on another node,
 /// and discards a QoS 2 message of one under an id that the other has not released.
-fn scatter_packet_ids(store: &mut Store, id: ClientSessionId, wall: u64) {
-    let hash = crc32c_append(crc32c(store.node_id().as_bytes()), &wall.to_be_bytes());
+fn scatter_packet_ids(store: &mut Store, id: ClientSessionId, wall: WallTime) {
+    let hash = crc32c_append(
+        crc32c(store.node_id().as_bytes()),
+        &wall.stamp().to_be_bytes(),
+    );
     if let Some(session) = store.client_sessions_mut().get_mut(id) {
         session.packets.continue_after((hash >> 16) as u16);
     }
@@ -376,7 +379,7 @@ fn connect_session(
         return;
     };
     session.connection = Some(from);
-    session.connected_at = turn.now.wall;
+    session.connected_at = turn.wall().stamp();
     (session.left, session.absence) = (0, None);
     session.expiry = expiry;
     session.will = will;
@@ -558,7 +561,7 @@ fn settle_in_flight(store: &mut Store, flight: Flight, turn: &mut Turn<'_>) {
         store.make_ready(flight.queue, flight.message, turn.now);
     } else if let Some(place) = flight.place {
         // From now on it may expire in its page.
-        check_expiry_at(store, flight.queue, place, turn.now.wall);
+        check_expiry_at(store, flight.queue, place, turn.wall().stamp());
     }
 }
 
@@ -572,7 +575,7 @@ pub(crate) fn restart_client_sessions(store: &mut Store, turn: &mut Turn<'_>) {
         };
         let was_connected = session.left == 0;
         if was_connected {
-            session.left = turn.now.wall.max(1);
+            session.left = turn.wall().stamp().max(1);
         }
         let left = was_connected.then(|| session.left_record());
         set_session_timers(store, id, turn.now);

@@ -62,11 +62,11 @@ fn execute_will(
     if let Some(interval) = message.expiration.checked_sub(message.timestamp) {
         // The expiry interval starts at publication (MQTT 5.0, 3.1.3.2.4).
         if message.expiration != 0 {
-            message.expiration = turn.now.wall.saturating_add(interval);
+            message.expiration = turn.wall().stamp().saturating_add(interval);
         }
     }
-    message.timestamp = turn.now.wall;
-    stamp_will(router.store, &mut message, turn.now.wall);
+    message.timestamp = turn.wall().stamp();
+    stamp_will(router.store, &mut message, turn.wall());
     let send = Send {
         message: message.into(),
         retain: will.retain,

@@ -14,6 +14,7 @@ use crate::address::ledger::{Ledger, weight};
 use crate::address::wildcard::{AddressTree, Cursor};
 use crate::id_map::IdMap;
 use crate::journal::record::MessageRecord;
+use crate::wall_time::WallTime;
 
 /// The prefix of the addresses where Artemis stores retained messages and MQTT sessions. It is reserved, because Artemis
 /// would mistake a client's messages there for its own.
@@ -104,8 +105,8 @@ impl Retained {
     }
 
     /// At most `limit` messages that have expired by `wall`.
-    pub(crate) fn expired(&self, wall: u64, limit: usize) -> Vec<MessageId> {
-        let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));
+    pub(crate) fn expired(&self, wall: WallTime, limit: usize) -> Vec<MessageId> {
+        let due = self.expiring.range(..=(wall.stamp(), MessageId(u64::MAX)));
         due.map(|(_, id)| *id).take(limit).collect()
     }
 

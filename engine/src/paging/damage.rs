@@ -154,7 +154,7 @@ pub(crate) fn skip_unreadable(
         purpose,
         from: place.unwrap_or_default(),
 
-        wall: turn.now.wall,
+        wall: turn.wall(),
     };
     pass.advance_cursor(store, to);
 }

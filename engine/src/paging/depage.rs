@@ -27,6 +27,7 @@ use crate::queue::page_cursor::{Place, Purpose};
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// Bytes read at once, unless a message is larger.
 const CHUNK: u64 = 1024 * 1024;
@@ -54,7 +55,7 @@ pub(crate) struct Pass {
     pub from: Place,
 
     /// The time, ms since 1970.
-    pub wall: u64,
+    pub wall: WallTime,
 }
 
 /// What [`decode_chunk`] has found.
@@ -136,7 +137,7 @@ impl Depager {
             return false;
         }
         leave_in_pages(store, id);
-        let Some((purpose, mut place)) = next_read(store, id, turn.now.wall) else {
+        let Some((purpose, mut place)) = next_read(store, id, turn.wall()) else {
             if has_unread(store.state(), id) {
                 note_reads_held(store, id, turn);
             } else {
@@ -148,7 +149,7 @@ impl Depager {
         };
         match purpose {
             Purpose::Next => {}
-            Purpose::Due => place = begin_due_read(store, id, place.page, turn.now.wall),
+            Purpose::Due => place = begin_due_read(store, id, place.page, turn.wall()),
             Purpose::Search if skip_summarized(store, id, place) => return true,
             Purpose::Search => {}
         }
@@ -232,7 +233,7 @@ impl Depager {
             purpose,
             from,
 
-            wall: turn.now.wall,
+            wall: turn.wall(),
         };
         let mut entries = Entries::new(page_id, offset, bytes, last);
         let Some(mut filter) = PassFilter::new(store.state(), pass) else {
@@ -275,14 +276,14 @@ impl Depager {
 }
 
 /// Whether the queue will get more messages from its pages without any client action.
-pub(crate) fn is_depaging(store: &Store, id: QueueId, wall: u64) -> bool {
+pub(crate) fn is_depaging(store: &Store, id: QueueId, wall: WallTime) -> bool {
     let queue = store.queue(id);
     let reading = queue.is_some_and(|queue| queue.cursor().reading.is_some());
     reading || store.to_depage().contains(id) || next_read(store, id, wall).is_some()
 }
 
 /// What a queue reads next.
-fn next_read(store: &Store, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
+fn next_read(store: &Store, id: QueueId, wall: WallTime) -> Option<(Purpose, Place)> {
     let queue = store.queue(id)?;
     let cursor = queue.cursor();
     if cursor.due.page != PageId(0) {
@@ -316,7 +317,7 @@ fn next_read(store: &Store, id: QueueId, wall: u64) -> Option<(Purpose, Place)> 
 }
 
 /// Returns where the read for the due messages of a page continues.
-fn begin_due_read(store: &mut Store, id: QueueId, page: PageId, wall: u64) -> Place {
+fn begin_due_read(store: &mut Store, id: QueueId, page: PageId, wall: WallTime) -> Place {
     let place = store.queue_mut(id).map(|it| it.begin_due_read(page, wall));
     let place = place.unwrap_or_default();
     let known = store.page(page).map_or(0, |it| it.offset_of(place.index));
@@ -374,7 +375,7 @@ fn read_from_memory(
         queue: id,
         purpose,
         from: place,
-        wall: turn.now.wall,
+        wall: turn.wall(),
     };
     let Some((page, mut filter)) = store
         .page(place.page)
@@ -485,8 +486,8 @@ impl Pass {
 }
 
 /// Schedules reads of pages with expired messages, so that these expire without being consumed.
-pub(crate) fn scan_expired_pages(store: &mut Store, wall: u64) {
-    let expired = |page: &Page| page.expires != 0 && page.expires <= wall;
+pub(crate) fn scan_expired_pages(store: &mut Store, wall: WallTime) {
+    let expired = |page: &Page| page.expires != 0 && page.expires <= wall.stamp();
 
     let pages = store.pages().iter().filter(|(_, page)| expired(page));
     let due: Vec<_> = pages

@@ -121,25 +121,25 @@ impl PageStore {
             HistoryLink::Off => return None,
             HistoryLink::Unknown => self.link_history(store, address, turn)?,
         };
-        self.place_in(store, id, turn.now.wall, turn)
+        self.place_in(store, id, turn.wall().stamp(), turn)
     }
 
-    /// Assigns the next offset of a history to a message of the time `wall`. The caller must commit the entry.
+    /// Assigns the next offset of a history to a message of the time `time`. The caller must commit the entry.
     #[inline]
     pub(crate) fn place_in(
         &mut self,
         store: &mut Store,
         id: HistoryId,
-        wall: u64,
+        time: u64,
         turn: &mut Turn<'_>,
     ) -> Option<Box<HistoryPlace>> {
         let history = store.histories().get(id)?;
         let open = history.open.filter(|_| !history.is_ahead_of(turn.now));
-        let page = match open.filter(|it| takes(store, it, wall)) {
+        let page = match open.filter(|it| takes(store, it, time)) {
             Some(open) => open.id,
-            None => self.open_history_page(store, id, wall, turn)?,
+            None => self.open_history_page(store, id, time, turn)?,
         };
-        let (at, page) = store.reserve_in_history((id, page), wall, turn.now);
+        let (at, page) = store.reserve_in_history((id, page), time, turn.now);
         if !std::mem::replace(&mut page.has_new_entries, true) {
             page.held.insert(at.place.index);
             self.appends.first_places.push(at.place);
@@ -207,7 +207,7 @@ impl PageStore {
         &mut self,
         store: &mut Store,
         history: HistoryId,
-        wall: u64,
+        time: u64,
         turn: &mut Turn<'_>,
     ) -> Option<PageId> {
         let address = &store.histories().get(history)?.bounds().address;
@@ -232,11 +232,11 @@ impl PageStore {
             let (page, part) = store.pages().of_history(id)?;
             // A salvaged journal may lack its last entries.
             let is_whole = part.first + u64::from(page.messages) == of.bounds().next;
-            Some(open_since(id, part.first_time)).filter(|it| is_whole && takes(store, it, wall))
+            Some(open_since(id, part.first_time)).filter(|it| is_whole && takes(store, it, time))
         });
         let open = resumed.unwrap_or_else(|| {
             newest.into_iter().for_each(|it| self.close_soon(store, it));
-            open_since(PageId(FIRST_HISTORY_PAGE.0 + store.new_id(turn)), wall)
+            open_since(PageId(FIRST_HISTORY_PAGE.0 + store.new_id(turn)), time)
         });
         store.histories_mut().get_mut(history)?.open = Some(open);
         self.appends.to_review.push(history);
@@ -361,12 +361,12 @@ impl PageStore {
     }
 }
 
-/// Whether an open page takes a message at `wall`.
+/// Whether an open page takes a message at `time`.
 #[inline]
-fn takes(store: &Store, open: &OpenPage, wall: u64) -> bool {
+fn takes(store: &Store, open: &OpenPage, time: u64) -> bool {
     let page = store
         .pages()
         .get(open.id)
         .filter(|it| it.stage == Stage::Open);
-    wall <= open.time_max && page.is_some_and(|it| it.history_bytes() < open.bytes_max)
+    time <= open.time_max && page.is_some_and(|it| it.history_bytes() < open.bytes_max)
 }

@@ -8,15 +8,15 @@ use super::depage::{Pass, ReadMessage};
 use super::depage_limit::{depage_window, has_prefetched, may_depage};
 use super::non_destructive::reveal_up_to;
 use crate::address::ledger::Ledger;
+use crate::journal::record::{Mark, MessageRecord, PagePlace};
 use crate::keys::ConsumerKey;
 use crate::queue::Entry;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::packet_id::reserve_again;
 use crate::state::State;
-
-use crate::journal::record::{Mark, MessageRecord, PagePlace};
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The connection that sent a paged message; 0 if unknown.
 pub(crate) fn origin_of(state: &State, place: PagePlace) -> ConnectionId {
@@ -44,10 +44,10 @@ pub(super) fn evict(store: &mut Store, id: QueueId, message: MessageId) -> Optio
 }
 
 /// Has a message in a page read at `wall`, if the expiry scan has passed over it. That scan does not come back.
-pub(crate) fn check_expiry_at(store: &mut Store, id: QueueId, place: PagePlace, wall: u64) {
+pub(crate) fn check_expiry_at(store: &mut Store, id: QueueId, place: PagePlace, time: u64) {
     let queue = store.queue(id);
     if queue.is_some_and(|it| place.index < it.cursor().parts.unscanned(place.page)) {
-        leave_until(store, id, position_of(store.state(), place), wall);
+        leave_until(store, id, position_of(store.state(), place), time);
     }
 }
 
@@ -150,7 +150,7 @@ impl Pass {
     /// Leaves a message in its page if it is not due yet and memory is short.
     fn leaves_scheduled(self, store: &mut Store, at: Place, message: &Message, mark: Mark) -> bool {
         let is_for_now = is_handed_over(store.state(), self.queue)
-            || mark.scheduled <= self.wall
+            || mark.scheduled <= self.wall.stamp()
             || may_hold_scheduled(store, self.queue);
         if !is_for_now {
             leave_behind(store, self.queue, at, message, mark.scheduled);
@@ -212,7 +212,7 @@ impl Pass {
         if reserve_again(store, id, message, turn) {
             return;
         }
-        if has_expired(store.state(), id, &record.message, turn.now.wall)
+        if has_expired(store.state(), id, &record.message, turn.wall())
             && !store.stands_by(id, &record.message)
         {
             store.mark_expired(id, message);
@@ -237,8 +237,8 @@ pub(crate) fn mark_of_absent(
 
 /// Whether a message has expired. One that a client may already have does not expire, and is sent again in order
 /// [MQTT-4.3.3-7].
-fn has_expired(state: &State, id: QueueId, message: &Message, wall: u64) -> bool {
-    message.is_expired(wall) && !state.client_sessions().is_away(id, message.id)
+fn has_expired(state: &State, id: QueueId, message: &Message, wall: WallTime) -> bool {
+    message.is_expired(wall.stamp()) && !state.client_sessions().is_away(id, message.id)
 }
 
 /// Whether all messages of the queue are due, because it is being handed to another node.

@@ -61,7 +61,7 @@ pub(crate) fn deliver_from_page(
             store,
             queue,
             position_of(store.state(), place),
-            turn.now.wall,
+            turn.wall().stamp(),
         );
         store.mark_to_depage(queue);
     }

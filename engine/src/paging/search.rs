@@ -9,9 +9,9 @@ use super::intake::evict;
 use super::pass_filter::search_budget;
 use crate::journal::record::Mark;
 use crate::queue::Place;
-use crate::queue::page_cursor::Place as InPage;
-use crate::queue::page_cursor::Purpose;
+use crate::queue::page_cursor::{Place as InPage, Purpose};
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// Prepares the search that reads at `place` next, and moves it past the blocks that have nothing for it. Returns whether it has
 /// moved.
@@ -46,7 +46,7 @@ pub(super) fn skip_summarized(store: &mut Store, id: QueueId, place: InPage) -> 
             queue: id,
             purpose: Purpose::Search,
             from: place,
-            wall: 0,
+            wall: WallTime::EPOCH,
         };
         pass.advance_cursor(store, to);
         store.mark_to_depage(id);

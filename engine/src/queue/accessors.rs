@@ -167,11 +167,6 @@ impl Queue {
         self.filter_broken
     }
 
-    /// When its last consumer closed, in ms since 1970.
-    pub(crate) fn unused_since(&self) -> Option<u64> {
-        self.unused_since
-    }
-
     /// The connection whose messages do not enter.
     pub(crate) fn no_local_of(&self) -> Option<ConnectionId> {
         self.no_local_of

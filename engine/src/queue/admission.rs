@@ -5,6 +5,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::ConnectionId;
 use hind_model::message::Message;
 use hind_model::selector::Selector;
+use hind_model::time::Instant;
 
 use super::{Queue, WithPublisher};
 
@@ -98,8 +99,8 @@ impl Queue {
     }
 
     /// Counts the result of its filter for a routed message.
-    pub(crate) fn count_filtered(&mut self, has_matched: bool, wall: u64) {
-        self.incidents.add_filtered(has_matched, wall);
+    pub(crate) fn count_filtered(&mut self, has_matched: bool, now: Instant) {
+        self.incidents.add_filtered(has_matched, now);
     }
 
     /// Whether it is enabled, and is not a `purge-on-no-consumers` queue without consumers.

@@ -20,6 +20,7 @@ use super::{Place, Queue};
 use crate::address::pages::Pages;
 use crate::keys::ConsumerKey;
 use crate::selector_index::Term;
+use crate::wall_time::WallTime;
 
 /// A browser of one queue.
 ///
@@ -91,10 +92,10 @@ impl Browser {
         queue: &Queue,
         pages: &Pages,
         own: ConnectionId,
-        wall: u64,
+        wall: WallTime,
     ) -> Next {
         let selects = |message: &Message| {
-            !message.is_expired(wall)
+            !message.is_expired(wall.stamp())
                 && self.selector.as_ref().is_none_or(|it| it.matches(message))
                 && self.roles.as_ref().is_none_or(|it| it.permits(message))
         };
@@ -144,12 +145,12 @@ fn origin_if_deliverable(
     queue: &Queue,
     pages: &Pages,
     found: &Found,
-    wall: u64,
+    wall: WallTime,
 ) -> Option<ConnectionId> {
     if let Some(entry) = queue.entry(found.message.id) {
         let is_deliverable = match entry.place {
             Place::Ready | Place::Ahead => true,
-            Place::Held => entry.paged.is_none() && entry.scheduled <= wall,
+            Place::Held => entry.paged.is_none() && entry.scheduled <= wall.stamp(),
             Place::Scheduled | Place::Delivering => false,
         };
         return is_deliverable.then_some(entry.origin);
@@ -157,7 +158,7 @@ fn origin_if_deliverable(
     let place = found.place?;
     let page = pages.get(place.page)?;
     let mark = page.share(queue.id())?.marks.get(&place.index);
-    mark.is_none_or(|it| it.scheduled <= wall)
+    mark.is_none_or(|it| it.scheduled <= wall.stamp())
         .then(|| page.origins.of(place.index))
 }
 

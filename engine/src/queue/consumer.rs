@@ -11,6 +11,7 @@ use hind_model::id::{
 use hind_model::message::Message;
 use hind_model::ordered::OrderedSet;
 use hind_model::selector::Selector;
+use hind_model::time::{Instant, Now};
 use smallvec::SmallVec;
 
 use super::Queue;
@@ -18,8 +19,8 @@ use super::naming::Naming;
 use super::role_filter::RoleFilter;
 use super::standby::Standby;
 use crate::address::ledger::Ledger;
-
 use crate::capacity::release_capacity;
+
 pub use crate::keys::ConsumerKey;
 
 /// The messages of settled deliveries; usually one.
@@ -68,16 +69,15 @@ pub struct Consumer {
     pub(crate) resumed: VecDeque<DeliveryId>,
     /// When the consumer was opened, ms since 1970.
     pub since: u64,
+    pub(crate) opened_at: Instant,
     /// The number and size of the messages delivered to it.
     pub delivered: Ledger,
     /// How many of them it has accepted, including in open transactions.
     pub acknowledged: u64,
-    /// The time of the last delivery, ms since 1970; 0 = never.
-    pub(crate) last_delivered: u64,
-    /// The time of the last acknowledgement, ms since 1970; 0 = never.
-    pub(crate) last_acknowledged: u64,
-    /// The time of the first delivery since it last settled one, ms since 1970; 0 = none.
-    pub(crate) unanswered_since: u64,
+    pub(crate) last_delivered: Option<Now>,
+    pub(crate) last_acknowledged: Option<Now>,
+    /// The first delivery since it last settled one.
+    pub(crate) unanswered_since: Option<Instant>,
     /// How many messages it had settled at the previous slow consumer check.
     pub(super) settled_at_check: Option<u64>,
     /// Messages that must not be redelivered to this consumer.
@@ -116,9 +116,10 @@ impl Consumer {
             since: 0,
             delivered: Ledger::default(),
             acknowledged: 0,
-            last_delivered: 0,
-            last_acknowledged: 0,
-            unanswered_since: 0,
+            opened_at: Instant::default(),
+            last_delivered: None,
+            last_acknowledged: None,
+            unanswered_since: None,
             settled_at_check: None,
 
             declined: OrderedSet::new(),
@@ -180,11 +181,24 @@ impl Consumer {
     }
 
     /// Records the time of a delivery, which the client settles unless it is pre-settled.
-    pub(super) fn note_delivery(&mut self, awaits_outcome: bool, wall: u64) {
-        self.last_delivered = wall;
-        if awaits_outcome && self.unanswered_since == 0 {
-            self.unanswered_since = wall;
+    pub(super) fn note_delivery(&mut self, awaits_outcome: bool, now: Now) {
+        self.last_delivered = Some(now);
+        if awaits_outcome && self.unanswered_since.is_none() {
+            self.unanswered_since = Some(now.monotonic);
         }
+    }
+
+    pub(crate) fn delivered_at(&self) -> Option<Instant> {
+        self.last_delivered.map(|it| it.monotonic)
+    }
+
+    pub(crate) fn acknowledged_at(&self) -> Option<Instant> {
+        self.last_acknowledged.map(|it| it.monotonic)
+    }
+
+    /// When it last received or acknowledged a message.
+    pub(crate) fn last_progress(&self) -> Option<Instant> {
+        self.delivered_at().max(self.acknowledged_at())
     }
 
     /// Deducts the credit for one message.

@@ -3,6 +3,7 @@
 
 use hind_model::id::ConnectionId;
 use hind_model::message::Message;
+use hind_model::time::Instant;
 
 use super::Queue;
 use super::consumer::Consumer;
@@ -131,10 +132,9 @@ impl Queue {
     }
 
     /// Drops the indexes of messages that no selector has needed for a while.
-    pub(crate) fn drop_idle_indexes(&mut self, wall: u64) {
-        self.message_index
-            .take_if(|it| it.idleness.has_lasted(wall));
-        if !self.cursor.summaries.is_empty() && self.cursor.summaries.idleness.has_lasted(wall) {
+    pub(crate) fn drop_idle_indexes(&mut self, now: Instant) {
+        self.message_index.take_if(|it| it.idleness.has_lasted(now));
+        if !self.cursor.summaries.is_empty() && self.cursor.summaries.idleness.has_lasted(now) {
             self.cursor.summaries = Default::default();
         }
     }

@@ -8,6 +8,7 @@ use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId};
 use hind_model::message::properties::CONNECTION_CLIENT_ID;
 use hind_model::message::{Message, Qos};
 use hind_model::selector::{Fields, Value};
+use hind_model::time::Now;
 
 use super::dispatch::{Dispatched, Guarded};
 use super::naming::without_former_name;
@@ -67,7 +68,7 @@ impl Queue {
         &mut self,
         key: ConsumerKey,
         id: MessageId,
-        wall: u64,
+        now: Now,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
         dispatched: &mut Dispatched,
@@ -113,7 +114,7 @@ impl Queue {
             None => without_former_name(message),
         };
         consumer.charge(renamed.as_ref().unwrap_or(&entry.message));
-        consumer.note_delivery(!matches!(terms, Terms::BySending), wall);
+        consumer.note_delivery(!matches!(terms, Terms::BySending), now);
         let (delivery, packet, record) = match terms {
             Terms::ByDelivery => (consumer.unsettled.push(id), None, None),
             // The client must settle a large message once it has read the body.
@@ -268,13 +269,13 @@ impl Queue {
     }
 
     /// Records that an MQTT client has acknowledged a packet of this queue.
-    pub(crate) fn note_packet_acknowledged(&mut self, by: ConnectionId, wall: u64) {
+    pub(crate) fn note_packet_acknowledged(&mut self, by: ConnectionId, now: Now) {
         let consumer = match self.consumers.len() {
             1 => self.consumers.iter_mut().next(),
             _ => self.consumers.range_mut((by, ConsumerId(0))..).next(),
         };
         if let Some((_, consumer)) = consumer.filter(|(key, _)| key.0 == by) {
-            (consumer.last_acknowledged, consumer.unanswered_since) = (wall, 0);
+            (consumer.last_acknowledged, consumer.unanswered_since) = (Some(now), None);
         }
     }
 

@@ -8,6 +8,7 @@ use hind_model::command::Settling;
 use hind_model::event::{Delivery, Event, Packet};
 use hind_model::id::{ConnectionId, DeliveryId};
 use hind_model::message::{Message, Qos};
+use hind_model::time::Now;
 
 use super::Queue;
 use super::deliver::qos_of;
@@ -19,7 +20,7 @@ impl Queue {
     pub(crate) fn deliver_directly(
         &mut self,
         message: &Arc<Message>,
-        wall: u64,
+        now: Now,
         sessions: &mut ClientSessions,
     ) -> Option<(ConnectionId, Event)> {
         let is_busy = !self.entries.is_empty() || self.consumers.len() != 1 || self.is_suspended();
@@ -57,7 +58,7 @@ impl Queue {
             packet = Some(Packet { id, qos, again });
         }
         consumer.charge(message);
-        consumer.note_delivery(packet.is_some(), wall);
+        consumer.note_delivery(packet.is_some(), now);
         let is_exhausted = !consumer.can_receive();
         self.counters.added += 1;
         self.counters.acknowledged += 1;

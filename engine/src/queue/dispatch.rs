@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hind_model::event::{Delivery, Event};
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
+use hind_model::time::Now;
 
 use super::Queue;
 use super::consumer::Consumer;
@@ -14,6 +15,7 @@ use super::standby::Standby;
 use crate::journal::record::Record;
 use crate::keys::ConsumerKey;
 use crate::mqtt_state::ClientSessions;
+use crate::wall_time::WallTime;
 
 /// The most deliveries in one round of dispatch.
 const DELIVERIES_MAX: usize = 2_048;
@@ -77,7 +79,7 @@ impl Queue {
     /// Delivers ready messages to consumers with credit until either runs out or the round reaches its limit.
     pub(crate) fn dispatch(
         &mut self,
-        wall: u64,
+        now: Now,
         limits: RoundLimits,
         standby: Option<&Arc<Standby>>,
         sessions: &mut ClientSessions,
@@ -85,7 +87,7 @@ impl Queue {
     ) -> Dispatched {
         let mut dispatched = Dispatched::default();
         if !self.is_suspended() || self.try_end_dispatch_delay() {
-            self.deliver_ready(wall, limits, sessions, events, &mut dispatched);
+            self.deliver_ready(now, limits, sessions, events, &mut dispatched);
         }
         if self.replaces_messages() && !dispatched.unfinished {
             self.take_replaced(standby, &mut dispatched.replaced);
@@ -109,7 +111,7 @@ impl Queue {
 
     fn deliver_ready(
         &mut self,
-        wall: u64,
+        now: Now,
         limits: RoundLimits,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
@@ -136,12 +138,14 @@ impl Queue {
                 let owner = sessions.owner_of(self.record.id, id);
                 owner.is_some() && owner == of.client_session
             };
-            if entry.message.is_expired(wall) && !was_sent(&self.consumers[&key]) {
+            if entry.message.is_expired(WallTime::of(now).stamp())
+                && !was_sent(&self.consumers[&key])
+            {
                 self.hold(id);
                 dispatched.expired.push(id);
                 continue;
             }
-            self.deliver(key, id, wall, sessions, events, dispatched);
+            self.deliver(key, id, now, sessions, events, dispatched);
         }
         dispatched.unfinished = true;
     }

@@ -3,42 +3,33 @@
 //! `delay-before-dispatch` has passed. With `group-rebalance-pause-dispatch`, a rebalance also waits until all
 //! deliveries are settled.
 
+use hind_model::time::Instant;
+
 use super::Queue;
 
 /// The timer of `delay-before-dispatch`. Whether dispatch is delayed is in [`Pauses`](super::pause::Pauses).
 #[derive(Debug, Default)]
 pub(super) struct DispatchDelay {
-    /// When the queue stops waiting for more consumers, ms since 1970.
-    pub until: Option<u64>,
+    /// When the queue stops waiting for more consumers.
+    pub until: Option<Instant>,
     /// Whether that time has passed.
     is_over: bool,
 }
 
 impl Queue {
-    /// When the next scheduled message is due, in memory or in a page, or the dispatch delay ends; ms since 1970.
-    pub(crate) fn next_scheduled(&self) -> Option<u64> {
-        if self.is_rescheduling() {
-            return Some(0);
-        }
-        let in_memory = self.scheduled.first().map(|(at, _)| *at);
-        let times = in_memory.into_iter().chain(self.cursor.next_due());
-        times.chain(self.dispatch_delay.until).min()
-    }
-
-    /// When the queue stops waiting for more consumers, ms since 1970.
-    pub(crate) fn dispatch_delay_end(&self) -> Option<u64> {
+    /// When the queue stops waiting for more consumers.
+    pub(crate) fn dispatch_delay_end(&self) -> Option<Instant> {
         self.dispatch_delay.until
     }
 
     /// Starts the `delay-before-dispatch` timer if the consumer that was just added is the first.
-    pub(crate) fn start_dispatch_delay(&mut self, wall: u64) {
+    pub(crate) fn start_dispatch_delay(&mut self, now: Instant) {
         if let Some(delay) = self.options.delay_before_dispatch
             && self.pauses.dispatch_delay
             && self.dispatch_delay.until.is_none()
             && !self.dispatch_delay.is_over
         {
-            let delay = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
-            self.dispatch_delay.until = Some(wall.saturating_add(delay));
+            self.dispatch_delay.until = Some(now.after(delay));
         }
     }
 
@@ -56,8 +47,8 @@ impl Queue {
     }
 
     /// Stops the timer if it has expired.
-    pub(super) fn expire_dispatch_delay(&mut self, wall: u64) {
-        if self.dispatch_delay.until.is_some_and(|until| until <= wall) {
+    pub(super) fn expire_dispatch_delay(&mut self, now: Instant) {
+        if self.dispatch_delay.until.is_some_and(|until| until <= now) {
             self.dispatch_delay.until = None;
             self.dispatch_delay.is_over = true;
         }

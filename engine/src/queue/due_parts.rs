@@ -68,9 +68,9 @@ impl PageCursor {
         self.crowded.contains(&place.page) && before.any(|(_, part)| part.is_crowded)
     }
 
-    /// Makes the messages of a page from `from` to `end` due at `wall`, so that the read finds when each expires.
-    pub(super) fn scan_for_expiry(&mut self, from: Place, end: u32, wall: u64) {
-        self.leave(from, wall);
+    /// Makes the messages of a page from `from` to `end` due at `until`, so that the read finds when each expires.
+    pub(super) fn scan_for_expiry(&mut self, from: Place, end: u32, until: u64) {
+        self.leave(from, until);
         let part = self.part_for(from);
         part.end = end.max(part.end);
         self.parts.scanned.insert(from.page, end);
@@ -100,18 +100,18 @@ impl PageCursor {
         part
     }
 
-    /// Begins to read the first parts of a page that are due by `wall`, or else the first crowded one. The read determines when
+    /// Begins to read the first parts of a page that are due by `until`, or else the first crowded one. The read determines when
     /// their messages are due next.
-    pub(super) fn begin_due(&mut self, page: PageId, wall: u64) {
+    pub(super) fn begin_due(&mut self, page: PageId, until: u64) {
         let first = |is_wanted: &dyn Fn(&Part) -> bool| {
             let found = self.parts.of(page).find(|(_, part)| is_wanted(part));
             found.map(|(index, part)| (index, part.offset))
         };
-        let first = first(&|it| it.due <= wall).or_else(|| first(&|it| it.is_crowded));
+        let first = first(&|it| it.due <= until).or_else(|| first(&|it| it.is_crowded));
         let (index, offset) = first.unwrap_or_default();
         let (parts, mut end) = (&mut self.parts.parts, index);
         while let Some((&at, &part)) = parts.range((page, index)..=(page, u32::MAX)).next()
-            && (at.1 == index || part.due <= wall && at.1 < end.saturating_add(PART_MESSAGES))
+            && (at.1 == index || part.due <= until && at.1 < end.saturating_add(PART_MESSAGES))
         {
             parts.remove(&at);
             end = end.max(part.end);

@@ -33,7 +33,7 @@ impl Queue {
     /// Replaces the exclusive consumer by the oldest with the highest priority that has requested it, if there is one.
     pub(super) fn choose_exclusive(&mut self) {
         let requesting = self.consumers.iter().filter(|(_, it)| it.is_exclusive);
-        let first = requesting.min_by_key(|(_, it)| (Reverse(it.priority), it.since));
+        let first = requesting.min_by_key(|(_, it)| (Reverse(it.priority), it.opened_at));
         self.exclusive = first.map(|(key, _)| *key);
     }
 

@@ -6,13 +6,14 @@ use hind_model::id::MessageId;
 use super::standby::Standby;
 use super::{Place, Queue};
 use crate::mqtt_state::ClientSessions;
+use crate::wall_time::WallTime;
 
 impl Queue {
     /// At most `limit` messages that have expired by `wall` and are not being delivered. A message in flight to one of
     /// `sessions` counts as being delivered, even while its client is disconnected.
     pub(crate) fn expired(
         &self,
-        wall: u64,
+        wall: WallTime,
         limit: usize,
         sessions: &ClientSessions,
         standby: Option<&Standby>,
@@ -20,7 +21,7 @@ impl Queue {
         if standby.is_some_and(|it| it.covers_expiring(self)) {
             return Vec::new();
         }
-        let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));
+        let due = self.expiring.range(..=(wall.stamp(), MessageId(u64::MAX)));
         let idle = due.filter(|(_, id)| {
             let entry = self.entries.get(*id);
             entry.is_some_and(|entry| {

@@ -8,6 +8,7 @@ use hind_model::id::MessageId;
 use hind_model::message::Message;
 
 use super::{Place, Queue};
+use crate::wall_time::WallTime;
 
 /// Later than any scheduled time. [`u64::MAX`] itself marks a part of a page in which nothing is due.
 const END_OF_TIME: u64 = u64::MAX - 1;
@@ -44,7 +45,7 @@ impl Queue {
     }
 
     /// Schedules such messages again, among the next `limit` entries. Returns the number of examined entries.
-    pub(crate) fn reschedule(&mut self, wall: u64, limit: usize) -> usize {
+    pub(crate) fn reschedule(&mut self, wall: WallTime, limit: usize) -> usize {
         let Some((after, last)) = self.rescheduling.as_deref().copied() else {
             return 0;
         };
@@ -59,7 +60,7 @@ impl Queue {
             .filter(|_| ids.len() == limit)
             .map(|id| Box::new((*id, last)));
         for &id in &ids {
-            if self.entries[id].place == Place::Ready && self.entries[id].scheduled > wall {
+            if self.entries[id].place == Place::Ready && self.entries[id].scheduled > wall.stamp() {
                 self.hold(id);
                 self.release(id, wall);
             }
@@ -76,15 +77,15 @@ impl Queue {
     }
 
     /// The time up to which scheduled messages are due at `wall`, ms since 1970.
-    pub(crate) const fn due_until(&self, wall: u64) -> u64 {
+    pub(crate) const fn due_until(&self, wall: WallTime) -> u64 {
         match self.is_handed_over {
             true => END_OF_TIME,
-            false => wall,
+            false => wall.stamp(),
         }
     }
 
     /// Releases the messages that are reserved for clients which may resume, and returns how many entries it has examined.
-    pub(crate) fn release_reserved(&mut self) -> usize {
+    pub(crate) fn release_reserved(&mut self, wall: WallTime) -> usize {
         if !self.consumers.is_empty() || self.delivering.all.messages == 0 {
             return 0;
         }
@@ -95,7 +96,7 @@ impl Queue {
         for id in reserved {
             self.unreserve(id);
             self.hold(id);
-            self.release(id, END_OF_TIME);
+            self.release(id, wall);
         }
         self.len()
     }
@@ -106,24 +107,28 @@ mod tests {
     use hind_model::id::QueueId;
     use hind_model::message::Kind;
 
-    use super::*;
+    use hind_model::time::Now;
 
     #[test]
     fn after_a_hand_over_schedules_return_in_portions_and_dispatch_waits_for_the_last() {
         let mut queue = Queue::unnamed(QueueId(1));
+        let wall = WallTime::of(Now {
+            wall: 100,
+            ..Now::default()
+        });
         queue.begin_hand_over();
         for id in 1..=10 {
             let mut message = Message::new("q".into(), Kind::Text, bytes::Bytes::new());
             message.id = MessageId(id);
             queue.put(Arc::new(message), 0, id % 2 * 500);
-            queue.release(MessageId(id), 100);
+            queue.release(MessageId(id), wall);
         }
         assert_eq!(queue.ready_len(), 10);
         queue.end_hand_over(MessageId(10));
         for examined in [4, 4, 2] {
             assert!(queue.is_suspended());
             assert_eq!(queue.next_scheduled(), Some(0), "the timer fires at once");
-            assert_eq!(queue.reschedule(100, 4), examined);
+            assert_eq!(queue.reschedule(wall, 4), examined);
         }
         assert!(!queue.is_suspended());
         assert_eq!((queue.ready_len(), queue.next_scheduled()), (5, Some(500)));

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ConnectionId, MessageId};
-use hind_model::time::Now;
+use hind_model::time::{Instant, Now};
 
 use super::Queue;
 use super::browse::Browser;
 use super::consumer::Consumer;
 use crate::address::usage::Usage;
 use crate::keys::ConsumerKey;
+use crate::wall_time::WallTime;
 
 impl Queue {
     /// Binds the queue to its address.
@@ -66,12 +67,12 @@ impl Queue {
     }
 
     /// Adds a consumer that a client has opened.
-    pub(crate) fn open_consumer(&mut self, key: ConsumerKey, consumer: Consumer, wall: u64) {
+    pub(crate) fn open_consumer(&mut self, key: ConsumerKey, consumer: Consumer, now: Instant) {
         let is_alone = self.consumers.is_empty() && self.routing() == RoutingType::Multicast;
         self.no_local_of = (is_alone && consumer.no_local).then_some(key.0);
         self.add_consumer(key, consumer);
-        self.start_dispatch_delay(wall);
-        (self.unused_since, self.usage) = (None, Usage::default());
+        self.start_dispatch_delay(now);
+        self.usage = Usage::default();
     }
 
     /// Adds a browser.
@@ -119,7 +120,7 @@ impl Queue {
 
     /// Records that its last consumer has left.
     pub(crate) fn note_unused(&mut self, now: Now) {
-        self.unused_since = Some(now.wall);
+        self.unused_since = Some(WallTime::of(now).stamp());
         self.usage.left_at = Some(now.monotonic);
     }
 

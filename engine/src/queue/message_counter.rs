@@ -33,27 +33,27 @@ pub(crate) struct Totals {
 }
 
 impl MessageCounter {
-    pub fn new(wall: u64) -> Self {
+    pub fn new(time: u64) -> Self {
         Self {
-            first_hour: wall / HOUR_MS,
+            first_hour: time / HOUR_MS,
             ..Self::default()
         }
     }
 
     /// Adds what has happened since the last sample, and forgets all but the last `days` days.
-    pub fn sample(&mut self, counters: &Counters, wall: u64, days: u64) {
+    pub fn sample(&mut self, counters: &Counters, time: u64, days: u64) {
         // A count that has fallen was reset by an operator.
         let since = |now: u64, before| now.checked_sub(before).unwrap_or(now);
         let added = since(counters.added, self.added);
         if since(counters.acknowledged, self.acknowledged) > 0 {
-            self.totals.last_acknowledge = wall;
+            self.totals.last_acknowledge = time;
         }
         (self.added, self.acknowledged) = (counters.added, counters.acknowledged);
-        self.totals.last_sample = wall;
-        let hour = wall / HOUR_MS;
+        self.totals.last_sample = time;
+        let hour = time / HOUR_MS;
         if added > 0 {
             self.totals.count += added;
-            self.totals.last_add = wall;
+            self.totals.last_add = time;
             match self.history.back_mut() {
                 // The clock may have been set back.
                 Some((last, count)) if *last >= hour => *count += added,
@@ -67,15 +67,15 @@ impl MessageCounter {
         }
     }
 
-    pub fn reset_history(&mut self, wall: u64) {
-        self.first_hour = wall / HOUR_MS;
+    pub fn reset_history(&mut self, time: u64) {
+        self.first_hour = time / HOUR_MS;
         self.history = VecDeque::new();
     }
 
     /// The last `days` days at most, each as its day since 1970 and the messages of each hour. An hour before the history or
-    /// after `wall` has `None`.
-    pub fn days(&self, wall: u64, days: u64) -> impl Iterator<Item = (u64, [Option<u64>; 24])> {
-        let now = (wall / HOUR_MS).max(self.first_hour);
+    /// after `time` has `None`.
+    pub fn days(&self, time: u64, days: u64) -> impl Iterator<Item = (u64, [Option<u64>; 24])> {
+        let now = (time / HOUR_MS).max(self.first_hour);
         let first = (now / 24 + 1).saturating_sub(days);
         (first.max(self.first_hour / 24)..=now / 24).map(move |day| {
             let hours = std::array::from_fn(|of_day| {
@@ -91,9 +91,9 @@ impl MessageCounter {
 
 impl Queue {
     /// Its message counter, which is created now if it has none.
-    pub(crate) fn start_message_counter(&mut self, wall: u64) -> &mut MessageCounter {
+    pub(crate) fn start_message_counter(&mut self, time: u64) -> &mut MessageCounter {
         self.message_counter
-            .get_or_insert_with(|| Box::new(MessageCounter::new(wall)))
+            .get_or_insert_with(|| Box::new(MessageCounter::new(time)))
     }
 
     /// Its message counter, if it has been started.
@@ -102,10 +102,10 @@ impl Queue {
     }
 
     /// Adds a sample of the queue's counters to its message counter, which keeps `days` of history.
-    pub(crate) fn sample_counters(&mut self, wall: u64, days: u64) {
+    pub(crate) fn sample_counters(&mut self, time: u64, days: u64) {
         let counters = self.counters;
-        self.start_message_counter(wall)
-            .sample(&counters, wall, days);
+        self.start_message_counter(time)
+            .sample(&counters, time, days);
     }
 }
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 mod accessors;
 pub(crate) mod admission;
-mod alarm;
+pub(crate) mod alarm;
 pub(crate) mod browse;
 pub(crate) mod collector;
 pub mod consumer;
@@ -65,6 +65,7 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
+use hind_model::time::Instant;
 
 use crate::address::usage::Usage;
 use crate::compat::with_released_fields;
@@ -72,6 +73,8 @@ use crate::id_map::IdMap;
 use crate::incident::Incidents;
 use crate::journal::record::QueueRecord;
 use crate::keys::ConsumerKey;
+use crate::wall_time::WallTime;
+use alarm::Alarm;
 use browse::Browser;
 use consumer::Consumer;
 use dispatch_delay::DispatchDelay;
@@ -174,7 +177,9 @@ with_released_fields! {
         /// Created by its first sample or listing.
         message_counter: Option<Box<message_counter::MessageCounter>>,
         /// When the queue's timer for scheduled messages fires, ms since 1970.
-        alarm: Option<u64>,
+        alarm: Alarm,
+/// The ends of pending redelivery delays, each with the delivery time that the message got.
+redeliveries: OrderedMap<(Instant, MessageId), u64>,
         pauses: Pauses,
         dispatch_delay: DispatchDelay,
         /// The consumer that receives all messages.
@@ -242,7 +247,8 @@ impl Queue {
             counters: Counters::default(),
             incidents: Incidents::default(),
             message_counter: None,
-            alarm: None,
+            alarm: Alarm::default(),
+            redeliveries: OrderedMap::new(),
             cursor: LazyCursor::default(),
             pauses: Pauses::default(),
             dispatch_delay: DispatchDelay::default(),
@@ -411,13 +417,13 @@ impl Queue {
     }
 
     /// Makes a held or scheduled message ready, or schedules it and returns its delivery time.
-    pub(crate) fn release(&mut self, id: MessageId, wall: u64) -> Option<u64> {
-        let wall = self.due_until(wall);
+    pub(crate) fn release(&mut self, id: MessageId, wall: WallTime) -> Option<u64> {
+        let until = self.due_until(wall);
         let entry = self.entries.get_mut(id)?;
         if matches!(entry.place, Place::Ready | Place::Ahead | Place::Delivering) {
             return None;
         }
-        if entry.scheduled > wall {
+        if entry.scheduled > until {
             if entry.place != Place::Scheduled {
                 self.waiting.add(&entry.message);
             }
@@ -442,8 +448,7 @@ impl Queue {
     }
 
     /// Releases at most `limit` scheduled messages that are due, and returns their number.
-    pub(crate) fn release_due(&mut self, wall: u64, limit: usize) -> usize {
-        self.expire_dispatch_delay(wall);
+    pub(crate) fn release_due(&mut self, wall: WallTime, limit: usize) -> usize {
         let until = self.due_until(wall);
         let due = self.scheduled.range(..=(until, MessageId(u64::MAX)));
         let due: Vec<MessageId> = due.map(|(_, id)| *id).take(limit).collect();

@@ -112,9 +112,9 @@ impl PageCursor {
     }
 
     /// The first page with a message that is due.
-    pub fn due_page(&self, wall: u64) -> Option<PageId> {
+    pub fn due_page(&self, until: u64) -> Option<PageId> {
         let mut behind = self.behind.iter();
-        behind.find(|(_, at)| **at <= wall).map(|(page, _)| *page)
+        behind.find(|(_, at)| **at <= until).map(|(page, _)| *page)
     }
 }
 

@@ -9,6 +9,7 @@ use hind_model::time::Instant;
 
 use super::Queue;
 use super::page_cursor::{Place, Purpose};
+use crate::wall_time::WallTime;
 
 impl Queue {
     /// Records a read from `place`, and returns its minimum length.
@@ -38,7 +39,7 @@ impl Queue {
     }
 
     /// Starts to look for the messages in a page that are due by `wall`, unless that has begun. Returns where the read continues.
-    pub(crate) fn begin_due_read(&mut self, page: PageId, wall: u64) -> Place {
+    pub(crate) fn begin_due_read(&mut self, page: PageId, wall: WallTime) -> Place {
         if self.cursor.due.page != page {
             let until = self.due_until(wall);
             self.cursor.begin_due(page, until);
@@ -57,8 +58,8 @@ impl Queue {
     }
 
     /// Has the messages of a page from `from` to `end` read, to find when each expires.
-    pub(crate) fn scan_for_expiry(&mut self, from: Place, end: u32, wall: u64) {
-        self.cursor.scan_for_expiry(from, end, wall);
+    pub(crate) fn scan_for_expiry(&mut self, from: Place, end: u32, wall: WallTime) {
+        self.cursor.scan_for_expiry(from, end, wall.stamp());
     }
 
     /// Marks a due message that must wait for capacity in the depage window.

@@ -5,6 +5,7 @@
 use hind_model::id::MessageId;
 
 use super::{Place, Queue};
+use crate::wall_time::WallTime;
 
 impl Queue {
     /// Makes a message ready after one of its records was applied, unless it is scheduled.
@@ -53,7 +54,7 @@ impl Queue {
 
     /// After replay: makes every held message ready, or schedules it. `count` includes the paged messages, of which
     /// `first_paged` is the oldest; without any, it is the highest id.
-    pub(crate) fn release_replayed(&mut self, count: u64, first_paged: MessageId, wall: u64) {
+    pub(crate) fn release_replayed(&mut self, count: u64, first_paged: MessageId, wall: WallTime) {
         // Replay has counted messages that it removed again, and no paged ones.
         self.counters.added = count;
         let by_age = first_paged == MessageId(u64::MAX) && !self.options.last_value;

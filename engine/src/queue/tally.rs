@@ -3,6 +3,7 @@
 
 use hind_model::id::MessageId;
 use hind_model::message::Message;
+use hind_model::time::Instant;
 
 use super::Queue;
 use crate::address::ledger::Ledger;
@@ -106,10 +107,10 @@ impl Queue {
 
     /// Counts messages that leave the queue.
     #[inline]
-    pub(crate) fn count_fate(&mut self, fate: Fate, count: u64, wall: u64) {
+    pub(crate) fn count_fate(&mut self, fate: Fate, count: u64, now: Instant) {
         *self.counters.of(fate.counter()) += count;
         if fate != Fate::Acknowledged {
-            self.count_incident(Incident::Left(fate), count, wall);
+            self.count_incident(Incident::Left(fate), count, now);
         }
     }
 
@@ -119,14 +120,14 @@ impl Queue {
     }
 
     /// Counts messages that did not reach a consumer as they should.
-    pub(crate) fn count_incident(&mut self, incident: Incident, count: u64, wall: u64) {
+    pub(crate) fn count_incident(&mut self, incident: Incident, count: u64, now: Instant) {
         let acknowledged = self.counters.acknowledged;
-        self.incidents.add(incident, count, acknowledged, wall);
+        self.incidents.add(incident, count, acknowledged, now);
     }
 
     /// Records that a consumer has released messages, of which `first` is the oldest.
-    pub(crate) fn count_release(&mut self, first: MessageId, wall: u64) {
-        self.incidents.add_released(first, wall);
+    pub(crate) fn count_release(&mut self, first: MessageId, now: Instant) {
+        self.incidents.add_released(first, now);
     }
 
     /// Sets the count of added messages to zero.

@@ -22,6 +22,7 @@ use crate::clients::session::role::Role;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::keys::SessionKey;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// What is known about the sender of a message.
 #[derive(Debug, Default)]
@@ -47,18 +48,18 @@ impl<'a> Producer<'a> {
         store: &'a Store,
         stamps: Stamps,
         stamp: Stamp,
-        wall: u64,
+        wall: WallTime,
     ) -> Option<BrokerValue<'a>> {
         match stamp {
             _ if !stamps.has(stamp) => None,
-            Stamp::ArrivalTime => Some(BrokerValue::Time(wall)),
+            Stamp::ArrivalTime => Some(BrokerValue::Time(wall.stamp())),
             Stamp::NodeId => Some(BrokerValue::Text(store.node_id())),
             Stamp::ClientId => self.client_id.map(BrokerValue::Text),
             Stamp::SourceAddress => self.source.as_deref().map(BrokerValue::Text),
         }
     }
 
-    fn stamp(&self, store: &Store, stamps: Stamps, message: &mut Message, wall: u64) {
+    fn stamp(&self, store: &Store, stamps: Stamps, message: &mut Message, wall: WallTime) {
         let changes = Stamp::ALL.map(|it| (it.property(), self.value(store, stamps, it, wall)));
         message.set_broker_properties(&changes);
     }
@@ -81,7 +82,7 @@ pub(crate) fn stamp_sent(
     clients: &Clients,
     caller: SessionKey,
     message: &mut Arc<Message>,
-    wall: u64,
+    wall: WallTime,
 ) {
     if store.settings().address_settings.has_stamps() {
         stamp_unless_forwarded(store, clients, caller, message, wall);
@@ -94,7 +95,7 @@ fn stamp_unless_forwarded(
     clients: &Clients,
     caller: SessionKey,
     message: &mut Arc<Message>,
-    wall: u64,
+    wall: WallTime,
 ) {
     if let Some(stamps) = stamps_of(store, &message.address)
         && !is_from_other_node(store, clients, caller, message)
@@ -131,7 +132,7 @@ pub(crate) fn prepare_will(
 }
 
 /// Stamps a will that has passed [`prepare_will`], as it is published.
-pub(crate) fn stamp_will(store: &Store, will: &mut Message, wall: u64) {
+pub(crate) fn stamp_will(store: &Store, will: &mut Message, wall: WallTime) {
     let Some(stamps) = stamps_of(store, &will.address) else {
         return;
     };
@@ -153,7 +154,7 @@ pub(super) fn stamp_copy(
     origin: &str,
     from: Option<ConnectionId>,
     copy: &mut Message,
-    wall: u64,
+    wall: WallTime,
 ) {
     let Some(stamps) = stamps_of(store, &copy.address) else {
         return;

@@ -339,7 +339,7 @@ fn publish_to(
     turn: &mut Turn<'_>,
 ) {
     advisory.durable = false;
-    advisory.timestamp = turn.now.wall;
+    advisory.timestamp = turn.wall().stamp();
     let mut chosen = Vec::new();
     for id in queues {
         let Some(queue) = store.queue(*id) else {

@@ -93,7 +93,7 @@ impl Router<'_> {
         // Before a bridge's header is removed, because the producer's id does not count beside that.
         let duplicate = duplicate_record(self.store.settings(), own)
             .filter(|_| arrival.duplicates != Duplicates::Ignore);
-        let named = prepare(own, id, settings, arrival, turn.now.wall);
+        let named = prepare(own, id, settings, arrival, turn.wall());
         let given = Given {
             queues: given.queues.or(named.as_deref()),
             ..given

@@ -16,6 +16,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::command::Send;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
+use hind_model::time::Now;
 
 use super::plan::limit_expiration;
 use super::stamp::stamp_with;
@@ -27,6 +28,7 @@ use crate::store::Store;
 use crate::store::chosen::Chosen;
 use crate::store::commit::fan_out::queues_at_once;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The sends to thousands of queues that are in progress. Each phase takes them in order, so all queues get them in the
 /// same order.
@@ -80,7 +82,7 @@ impl FanOuts {
         &mut self,
         store: &mut Store,
         clients: &Clients,
-        wall: u64,
+        now: Now,
     ) -> Option<(SessionKey, Send, Matches)> {
         let job = self.matching.front_mut()?;
         let from = job.caller.connection;
@@ -97,7 +99,7 @@ impl FanOuts {
             let publisher = || clients.get(from)?.client_id();
             let exclusion = queue.exclusion(&job.stamped, job.send.routing, Some(from), publisher);
             if let Some(has_matched) = queue.filter_result(exclusion) {
-                queue.count_filtered(has_matched, wall);
+                queue.count_filtered(has_matched, now.monotonic);
             }
             let found = exclusion.is_none().then(|| Match {
                 address: queue.address_id(),
@@ -177,10 +179,12 @@ impl FanOuts {
         caller: SessionKey,
         send: Send,
         queues: Arc<[QueueId]>,
-        wall: u64,
+        now: Now,
     ) {
         let settings = store.settings_for(&send.message.address);
-        let arrival = settings.enable_ingress_timestamp.then_some(wall);
+        let arrival = settings
+            .enable_ingress_timestamp
+            .then_some(WallTime::of(now).stamp());
         let mut stamped = stamp_with(
             store,
             clients,
@@ -192,7 +196,7 @@ impl FanOuts {
         let own = Arc::make_mut(&mut stamped);
         // Its id will be higher than that at which any queue became durable.
         own.id = MessageId(u64::MAX);
-        limit_expiration(own, &settings, wall);
+        limit_expiration(own, &settings, WallTime::of(now));
         clients.begin_job(Some(caller.connection));
         self.matching.push_back(Matching {
             caller,

@@ -18,6 +18,7 @@ use hind_model::message::properties::{
 use hind_model::message::{Message, PropertiesBuilder, Value};
 use hind_model::ordered::OrderedMap;
 use hind_model::site::LinkStamp;
+use hind_model::time::Instant;
 
 use super::cluster::delivery_count;
 use super::cluster::relay::{relay, relayed_from};
@@ -108,7 +109,7 @@ pub(crate) fn receive(
             return Ok(());
         }
         Resolved::Unwanted => {
-            count_unrouted(router.store, &send.message, turn.now.wall);
+            count_unrouted(router.store, &send.message, turn.now.monotonic);
             router.store.write(Some(from), &unit, true, turn);
             return Ok(());
         }
@@ -461,10 +462,10 @@ fn dead_letter(
     let settings = router.store.settings_for(name);
     let target = router.undelivered_target(&settings, &message, name, Undeliverable::Dead, turn);
     let plan = target.map(|(target, address)| {
-        let copy = dead_copy_of(&message, None, DeadReason::Unroutable, turn.now.wall);
+        let copy = dead_copy_of(&message, None, DeadReason::Unroutable, turn.wall());
         router.plan_undelivered(copy, target, address, turn)
     });
-    count_unrouted(router.store, &message, turn.now.wall);
+    count_unrouted(router.store, &message, turn.now.monotonic);
     let Some(plan) = plan.filter(Plan::is_placed) else {
         router.store.count_dropped(|it| &mut it.dead);
         let last = router.clients.get_mut(from).map(|it| &mut it.last_dropped);
@@ -480,10 +481,10 @@ fn dead_letter(
 }
 
 /// Counts a forwarded message whose queues are gone or no longer take it.
-fn count_unrouted(store: &mut Store, message: &Message, wall: u64) {
+fn count_unrouted(store: &mut Store, message: &Message, now: Instant) {
     if let Some(address) = store.addresses().id(split_fqqn(&message.address).0) {
         store
             .addresses_mut()
-            .count_incident(address, Incident::Unrouted, wall);
+            .count_incident(address, Incident::Unrouted, now);
     }
 }

@@ -237,9 +237,9 @@ impl Router<'_> {
         mut properties: PropertiesBuilder,
         turn: &mut Turn<'_>,
     ) {
-        let wall = turn.now.wall;
+        let wall = turn.wall();
         properties.push(TYPE, Value::Text(kind));
-        let now = i64::try_from(wall).unwrap_or(i64::MAX);
+        let now = i64::try_from(wall.stamp()).unwrap_or(i64::MAX);
         properties.push(TIMESTAMP, Value::Long(now));
         let name = self
             .store
@@ -249,7 +249,7 @@ impl Router<'_> {
             .clone();
         let mut message = Message::new(name, Kind::Default, Bytes::from_static(&[0; 4]));
         message.priority = 0;
-        message.timestamp = wall;
+        message.timestamp = wall.stamp();
         message.properties = properties.finish();
         let plan = self.plan_own(message, Target::address(address), turn);
         self.commit(plan, Change::new(None, false), turn);

@@ -22,6 +22,7 @@ use crate::queue::WithPublisher;
 use crate::queue::collector::subscription_mark;
 use crate::store::chosen::Named;
 use crate::turn::{Turn, Unit};
+use crate::wall_time::WallTime;
 
 impl Router<'_> {
     /// As [`Router::send`], for a message that still has the forwarding headers of its link from another site.
@@ -60,7 +61,7 @@ impl Router<'_> {
     }
 
     /// Takes the subscriptions from the plan of a link's message for a whole address that get it by a link of their own.
-    pub(super) fn leave_to_own_links(&self, sender: &Sender<'_>, plan: &mut Plan, wall: u64) {
+    pub(super) fn leave_to_own_links(&self, sender: &Sender<'_>, plan: &mut Plan, wall: WallTime) {
         let (federated, hop, from) = (&self.clients.federated, &mut plan.first, sender.from);
         let is_marked = federated.takes_reach(from);
         if hop.arrival.target.queue.is_some()

@@ -110,7 +110,7 @@ impl Router<'_> {
         }
         for (id, has_matched) in &advances.filters {
             if let Some(queue) = self.store.queue_mut(*id) {
-                queue.count_filtered(*has_matched, turn.now.wall);
+                queue.count_filtered(*has_matched, turn.now.monotonic);
             }
         }
         for (id, candidates) in &advances.lookups {
@@ -119,7 +119,7 @@ impl Router<'_> {
                 .address_mut(*id)
                 .and_then(|it| it.filters.as_mut())
             {
-                filters.count_lookup(candidates, turn.now.wall);
+                filters.count_lookup(candidates, turn.now.monotonic);
             }
         }
         if !advances.namesakes.is_empty() || !advances.groups.is_empty() {
@@ -185,7 +185,7 @@ impl Router<'_> {
             self.store.addresses_mut().count_incident(
                 hop.arrival.target.address,
                 Incident::Duplicate,
-                turn.now.wall,
+                turn.now.monotonic,
             );
             if let Some(client) = change.cause().client {
                 self.store.wait_for_original(client, turn);
@@ -291,7 +291,7 @@ pub(super) fn count(store: &mut Store, hop: &Hop, is_kept: bool, turn: &mut Turn
     if hop.is_taken {
         store
             .addresses_mut()
-            .count_incident(id, Incident::Diverted, turn.now.wall);
+            .count_incident(id, Incident::Diverted, turn.now.monotonic);
     }
     let is_diverted = || {
         hop.copies
@@ -301,7 +301,7 @@ pub(super) fn count(store: &mut Store, hop: &Hop, is_kept: bool, turn: &mut Turn
     if hop.outcome == Outcome::Duplicate {
         store
             .addresses_mut()
-            .count_incident(id, Incident::Duplicate, turn.now.wall);
+            .count_incident(id, Incident::Duplicate, turn.now.monotonic);
     } else if hop.is_dropped {
         let fill = (hop.limits.disk != Admission::Drop).then(|| store.fill(id));
         note_dropped(store, id, fill, turn);
@@ -328,7 +328,7 @@ pub(crate) fn note_unrouted(
 ) {
     store
         .addresses_mut()
-        .count_incident(id, Incident::Unrouted, turn.now.wall);
+        .count_incident(id, Incident::Unrouted, turn.now.monotonic);
     let notifications = &store.settings().management.notification_address;
     let is_notification = store
         .address(id)
@@ -337,7 +337,7 @@ pub(crate) fn note_unrouted(
         return;
     };
     address.unrouted += 1;
-    address.last_unrouted = Some((turn.now.wall, routing));
+    address.last_unrouted = Some((turn.now.monotonic, routing));
     let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
 
     let is_expected = is_expected || is_topic || is_notification || address.record.temporary;

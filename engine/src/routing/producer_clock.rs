@@ -12,6 +12,7 @@ use super::Router;
 use super::origin::Custody;
 use super::sender::Sender;
 use crate::incident::LateProducer;
+use crate::wall_time::WallTime;
 
 /// The network and the client's buffers explain a smaller lag, in ms.
 const LAG_MIN: u64 = 1_000;
@@ -33,8 +34,8 @@ impl Router<'_> {
         if sent_at == 0 || sender.custody != Custody::Producer {
             return;
         }
-        let lag = now.wall.saturating_sub(sent_at);
-        if lag >= LAG_MIN.max(message.expiration.saturating_sub(now.wall)) {
+        let lag = WallTime::of(now).age_of(sent_at);
+        if lag >= LAG_MIN.max(message.expiration.saturating_sub(WallTime::of(now).stamp())) {
             self.note_late_producer(sender, address, lag, now);
         }
     }

@@ -82,7 +82,7 @@ impl ReplayRoute {
             &self.source,
             None,
             &mut copy,
-            turn.now.wall,
+            turn.wall(),
         );
         let send = Send {
             message: copy.into(),

@@ -20,6 +20,7 @@ use crate::queue::naming::with_former_name;
 use crate::queue_operation::packet_id::{free_reused_packet, is_duplicate_packet, record_packet};
 use crate::store::commit::Change;
 use crate::turn::{Turn, Unit};
+use crate::wall_time::WallTime;
 
 impl Router<'_> {
     /// Carries out a send outside a transaction, atomically with the records in `unit`.
@@ -74,7 +75,7 @@ impl Router<'_> {
             send.message,
             sender,
             target,
-            turn.now.wall,
+            turn.wall(),
         );
         let mut plan = self.compute_plan(
             message,
@@ -83,7 +84,7 @@ impl Router<'_> {
             turn,
         );
         self.admit(&plan)?;
-        self.continue_from_link(sender, &mut plan, turn.now.wall);
+        self.continue_from_link(sender, &mut plan, turn.wall());
         self.note_admitted(sender.from, &plan.first, turn);
 
         let is_synced = self.store.settings().sync_non_transactional;
@@ -99,7 +100,7 @@ impl Router<'_> {
 
     /// Adds what another site or node has told of its message.
     #[inline]
-    fn continue_from_link(&self, sender: &Sender<'_>, plan: &mut Plan, wall: u64) {
+    fn continue_from_link(&self, sender: &Sender<'_>, plan: &mut Plan, wall: WallTime) {
         plan.attempts = sender.attempts;
         if sender.custody == Custody::Link {
             self.leave_to_own_links(sender, plan, wall);
@@ -167,7 +168,7 @@ impl Router<'_> {
             send.message,
             sender,
             target,
-            turn.now.wall,
+            turn.wall(),
         );
         // A duplicate id refuses the whole commit.
         let arrival = Arrival {

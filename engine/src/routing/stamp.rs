@@ -15,6 +15,7 @@ use super::forwarded::has_headers;
 use super::sender::Sender;
 use crate::clients::Clients;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// Whether the message will have a validated user: the broker adds the session's user, or the message already has one.
 pub(super) fn has_validated_user(
@@ -37,7 +38,7 @@ pub(crate) fn stamp(
     mut message: Arc<Message>,
     sender: &Sender<'_>,
     target: Target,
-    wall: u64,
+    wall: WallTime,
 ) -> Arc<Message> {
     let Sender { from, session, .. } = *sender;
     if target.queue.is_some() && clients.role_of(from, session).moves_to_queues() {
@@ -52,7 +53,7 @@ pub(crate) fn stamp(
         message,
         from,
         session,
-        arrival.then_some(wall),
+        arrival.then_some(wall.stamp()),
     )
 }
 

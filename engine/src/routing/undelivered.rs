@@ -17,6 +17,7 @@ use crate::queue::Queue;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// Begins the names of the queues on which `CopyKahaDb.java` lets scheduled topic messages wait. On any other queue, a producer
 /// must not decide when its message leaves the expiry address.
@@ -70,7 +71,7 @@ impl Router<'_> {
         name: Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Plan {
-        let copy = self.readdress(copy, name, turn.now.wall);
+        let copy = self.readdress(copy, name, turn.wall());
         self.plan_accepted(
             copy,
             Arrival::of(target, Origin::DeadLetter),
@@ -80,7 +81,12 @@ impl Router<'_> {
     }
 
     /// Gives a copy another address, and the stamps of that address.
-    pub(crate) fn readdress(&self, mut copy: Message, name: Arc<str>, wall: u64) -> Arc<Message> {
+    pub(crate) fn readdress(
+        &self,
+        mut copy: Message,
+        name: Arc<str>,
+        wall: WallTime,
+    ) -> Arc<Message> {
         let origin = std::mem::replace(&mut copy.address, name);
         stamp_copy(self.store, self.clients, &origin, None, &mut copy, wall);
         copy.into()
@@ -174,7 +180,7 @@ pub(crate) fn dead_copy_of(
     message: &Message,
     queue: Option<&str>,
     reason: DeadReason,
-    wall: u64,
+    wall: WallTime,
 ) -> Message {
     let mut copy = copy_with(message, queue, &[]);
     copy.set_broker_properties(&[
@@ -182,13 +188,13 @@ pub(crate) fn dead_copy_of(
             properties::DEAD_REASON,
             Some(BrokerValue::Text(reason.word())),
         ),
-        (properties::DEAD_TIME, Some(BrokerValue::Time(wall))),
+        (properties::DEAD_TIME, Some(BrokerValue::Time(wall.stamp()))),
     ]);
     copy
 }
 
-fn time(wall: u64) -> Value<'static> {
-    Value::Long(i64::try_from(wall).unwrap_or(i64::MAX))
+fn time(stamp: u64) -> Value<'static> {
+    Value::Long(i64::try_from(stamp).unwrap_or(i64::MAX))
 }
 
 fn copy_with(message: &Message, queue: Option<&str>, added: &[(&str, Value<'_>)]) -> Message {

@@ -121,12 +121,12 @@ impl Store {
     pub(crate) fn reserve_in_history(
         &mut self,
         at: (HistoryId, PageId),
-        wall: u64,
+        time: u64,
         now: Now,
     ) -> (HistoryPlace, &mut Page) {
         self.state
             .histories
-            .reserve(at, wall, now, &mut self.state.pages)
+            .reserve(at, time, now, &mut self.state.pages)
     }
 
     /// Notes that a message has a packet id, and was not sent on its session's present connection.
@@ -165,7 +165,7 @@ impl Store {
         let standby = self.standby_of(id).cloned();
         let queue = self.state.queues.get_mut(id)?;
         Some(queue.dispatch(
-            turn.now.wall,
+            turn.now,
             limits,
             standby.as_ref(),
             &mut self.state.client_sessions,

@@ -6,6 +6,7 @@ use hind_model::id::MessageId;
 use super::Store;
 use crate::journal::record::Record;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The number of ids that one journal record reserves.
 const ID_BLOCK: u64 = 1 << 20;
@@ -22,14 +23,14 @@ impl Store {
     pub(crate) fn resume_ids(&mut self, turn: &mut Turn<'_>) {
         self.next_id = self.state.next_free_id();
         // Here the clock does not separate this run from one that a restore has lost.
-        if self.next_id >= turn.now.wall.saturating_mul(IDS_PER_MS)
+        if self.next_id >= turn.wall().stamp().saturating_mul(IDS_PER_MS)
             && self.peer_sites().next().is_some()
         {
             self.skip_randomly(self.next_id);
         }
         self.mirrors.first_id = MessageId(self.next_id);
         if self.has_runs() {
-            self.separate_ids(turn.now.wall);
+            self.separate_ids(turn.wall());
         }
         self.break_run(self.state.highest_id(), turn);
         self.renew_incarnation(turn);
@@ -40,9 +41,9 @@ impl Store {
     /// The journal alone does not guarantee that: in a split brain, or after a restore from a backup, two runs continue from
     /// one counter. A mirror, or a target that takes no named transfers, would then drop a new message as a duplicate, and a member
     /// would name the wrong queue. So the ids start from the time of the first call.
-    pub(crate) fn separate_ids(&mut self, wall: u64) {
+    pub(crate) fn separate_ids(&mut self, wall: WallTime) {
         if self.id_gap.is_none() {
-            self.next_id = self.next_id.max(wall.saturating_mul(IDS_PER_MS));
+            self.next_id = self.next_id.max(wall.stamp().saturating_mul(IDS_PER_MS));
             self.id_gap = Some((self.state.highest_id(), self.next_id));
         }
     }
@@ -52,7 +53,7 @@ impl Store {
     pub(crate) fn skip_ids_of_peer(&mut self, used: u64, turn: &mut Turn<'_>) {
         let last = self.last_id();
         if self.id_gap.take().is_some() {
-            self.separate_ids(turn.now.wall);
+            self.separate_ids(turn.wall());
             if used >= self.next_id && self.peer_sites().next().is_some() {
                 self.skip_randomly(used);
             }

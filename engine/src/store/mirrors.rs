@@ -44,6 +44,7 @@ use crate::journal::record::{HistoryId, IdBits, IdBlock};
 use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
 use crate::store::state::State;
+use crate::wall_time::WallTime;
 use acting::{Acting, Following, LinkedQueue};
 use moves::Moves;
 use mqtt::{MqttChange, MqttItem};
@@ -280,7 +281,7 @@ impl Source {
     }
 
     /// The events that the target has not confirmed, and the age of the oldest in milliseconds.
-    pub fn lag(&self, state: &State, wall: u64) -> (u64, u64) {
+    pub fn lag(&self, state: &State, wall: WallTime) -> (u64, u64) {
         let events = state.message_count(self.queue);
         let oldest = state
             .queues
@@ -288,14 +289,7 @@ impl Source {
             .and_then(|it| it.entries().next());
         let oldest = oldest.and_then(|(_, entry)| MirrorEvent::of(&entry.message));
         let since = oldest.map_or(self.confirmed_time, |it| it.time);
-        (
-            events,
-            if events == 0 {
-                0
-            } else {
-                wall.saturating_sub(since)
-            },
-        )
+        (events, if events == 0 { 0 } else { wall.age_of(since) })
     }
 }
 
@@ -452,6 +446,14 @@ pub(crate) fn origin_hash(node: &str) -> u64 {
 /// The name of the cache for the events of an origin.
 pub(crate) fn cache_of(origin: &str) -> String {
     [CACHE_PREFIX, origin, "/"].concat()
+}
+
+/// The nodes whose messages have arrived by a mirror.
+pub(crate) fn origins(state: &State) -> impl Iterator<Item = &str> {
+    state
+        .duplicates()
+        .names_after(CACHE_PREFIX)
+        .filter_map(|it| it.strip_suffix('/'))
 }
 
 /// The highest id of a node that has arrived by a mirror.

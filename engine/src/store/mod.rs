@@ -91,7 +91,7 @@ pub(crate) struct Store {
     /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
     transacted: OrderedMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
-    alarms: OrderedSet<(u64, QueueId)>,
+    alarms: schedule::Alarms,
     /// The first id and the random number of each stored [incarnation](incarnations), oldest first.
     incarnations: Arc<[(u64, u64)]>,
     next_id: u64,
@@ -131,7 +131,7 @@ impl Store {
             dropped: Dropped::default(),
             staging: OrderedMap::new(),
             transacted: OrderedMap::new(),
-            alarms: OrderedSet::new(),
+            alarms: schedule::Alarms::default(),
             incarnations: Arc::default(),
             next_id: 1,
             id_margin: 0,

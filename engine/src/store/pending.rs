@@ -9,6 +9,7 @@ use hind_model::time::Now;
 
 use super::Store;
 use crate::capacity::release_capacity;
+use crate::wall_time::WallTime;
 
 #[derive(Debug, Default)]
 pub(super) struct Pending {
@@ -63,7 +64,7 @@ impl Store {
         let Some(queue) = self.state.queues.get_mut(id) else {
             return;
         };
-        match queue.release(message, now.wall) {
+        match queue.release(message, WallTime::of(now)) {
             Some(_) => self.set_alarm(id),
             None if !queue.needs_dispatch()
                 && self.state.pages.is_empty()

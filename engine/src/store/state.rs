@@ -57,6 +57,7 @@ use crate::settings::store_and_forward::{
     HELD_EVENTS, KEPT, is_store_and_forward, make_lossless, of_held_events, of_mirror,
 };
 use crate::settings::{ClusteredSettings, Settings};
+use crate::wall_time::WallTime;
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
 use bridge_id_cache::is_bridge_cache;
@@ -66,9 +67,10 @@ use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
 use owners::Owners;
 use prepared::PreparedBranches;
-pub use queues::Queues;
 use remote_bindings::StoredBindings;
 use settings::MergedSettings;
+
+pub use queues::Queues;
 
 with_released_fields! {
     /// The durable state of a node. The same queues also hold the volatile state: non-durable queues and messages, delivery state
@@ -669,7 +671,7 @@ impl State {
     }
 
     /// After replay: makes every held message ready, or schedules it.
-    pub(crate) fn release_all(&mut self, wall: u64) {
+    pub(crate) fn release_all(&mut self, wall: WallTime) {
         let ids: Vec<QueueId> = self.queues.by_id().map(Queue::id).collect();
         for id in ids {
             let count = self.message_count(id);

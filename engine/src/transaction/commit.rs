@@ -119,8 +119,7 @@ impl Transactions {
             return Err(refusal);
         }
         let kept = keep::to_keep(router.store, router.clients, key, settle.deliveries);
-        let Some(messages) = take_deliveries(router.store, key, queue, settle, turn.now.wall)?
-        else {
+        let Some(messages) = take_deliveries(router.store, key, queue, settle, turn.now)? else {
             return Ok(());
         };
         keep::remember(router.store, key, queue, kept, &messages, turn);

@@ -46,7 +46,7 @@ impl LargeCommits {
         if commits {
             let (id, kind) = (PreparedId(store.new_id(turn)), PartKind::Last);
             let last_part = BranchName::Part(CommitPart { kind, ..name });
-            unit.push(last_part.record(id, turn.now.wall, Vec::new()));
+            unit.push(last_part.record(id, turn.wall().stamp(), Vec::new()));
             parts.push(id);
         }
         let sync = store.settings().sync_transactional;
@@ -76,8 +76,8 @@ pub(super) fn write_link(
     assert_eq!(link.0 + 1, branch.0, "a link precedes its branch");
     store.set_owner(branch.0, owner, turn);
     let unit = [
-        BranchName::Part(name).record(link, turn.now.wall, Vec::new()),
-        BranchName::Client(xid).record(branch, turn.now.wall, Vec::new()),
+        BranchName::Part(name).record(link, turn.wall().stamp(), Vec::new()),
+        BranchName::Client(xid).record(branch, turn.wall().stamp(), Vec::new()),
     ];
     let sync = store.settings().sync_transactional;
     store.write(Some(from), &unit, sync, turn);

@@ -139,7 +139,7 @@ pub(super) fn write_prepared(
     } = preparation;
     let mut change = Change::new(Some(from), store.settings().sync_transactional);
     change.write_first(unit);
-    change.write_last([name.record(id, turn.now.wall, acknowledged)]);
+    change.write_last([name.record(id, turn.wall().stamp(), acknowledged)]);
     store.commit_unpaging(change, &unpaged, turn);
     store.state_mut().keep_volatile_operations(id, volatile);
 

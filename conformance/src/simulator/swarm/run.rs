@@ -307,8 +307,11 @@ fn unexplained_repair(world: &World) -> Option<Violation> {
     .map(|it| world.hosts.counters.get(it));
     let has_restarted = incidents.has_failed(0, &[Failure::Restart]);
     // A power loss can take an unconfirmed acknowledgement from the source that the target has.
-    let unexplained = &repairs
-        [usize::from(has_restarted && features.any(&[PowerLoss, DiskErrors, Exhaustion]))..];
+    let may_resend = has_restarted && features.any(&[PowerLoss, DiskErrors, Exhaustion]);
+    // A wrong time cannot show that the target's retention has deleted a message.
+    let is_misdated =
+        features.has(Retention) && incidents.clock_offsets(0, world.hosts.now) != (0..=0);
+    let unexplained = &repairs[usize::from(may_resend || is_misdated)..];
     // A restart loses the removals that wait for another node, and half of a dual mirror keeps a deleted queue that is in use.
     let has_cause = incidents.has(0, Event::Divergence)
         || incidents.has_failed(

@@ -72,7 +72,7 @@ pub(super) fn source_on(
     }
     Source {
         queue,
-        tags: Tags::new(router.store.random().number() ^ turn.now.wall),
+        tags: Tags::new(router.store.random().number() ^ turn.wall().stamp()),
         unsettled: Unsettled::default(),
         outcome: Outcome::Released,
     }

@@ -80,7 +80,7 @@ impl Streams {
             .get(history)
             .ok_or(Refusal::Unknown("history"))?;
         let mut reader = Box::new(Reader {
-            cursor: Cursor::new(store.state(), history, options.start, turn.now.wall),
+            cursor: Cursor::new(store.state(), history, options.start, turn.wall()),
             user,
             offset: None,
             session: clients.client_session_of(from),

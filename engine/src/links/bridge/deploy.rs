@@ -52,7 +52,7 @@ impl Bridges {
         deployment: BridgeDeployment,
         turn: &mut Turn<'_>,
     ) {
-        router.store.separate_ids(turn.now.wall);
+        router.store.separate_ids(turn.wall());
         self.has_group_change |= group_name(&deployment.peers).is_some();
         let deployment = Arc::new(deployment);
         for number in 0..deployment.concurrency {

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Recognises a bridge that reaches its target and still forwards nothing.
 
+use hind_model::time::Now;
+
 use super::link::{Bridge, Control};
+use crate::age::millis_between;
 use crate::clients::Clients;
 use crate::queue::Queue;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// A connected bridge counts as blocked after this many ms without a confirmation.
 const BLOCKED_AFTER: u64 = 5_000;
@@ -35,12 +39,12 @@ impl Refusals {
 }
 
 impl Bridge {
-    /// What keeps the bridge from forwarding at the time `wall`, in ms since 1970.
-    pub fn trouble(&self, store: &Store, clients: &Clients, wall: u64) -> Option<Trouble<'_>> {
+    /// What keeps the bridge from forwarding.
+    pub fn trouble(&self, store: &Store, clients: &Clients, now: Now) -> Option<Trouble<'_>> {
         let queue = store.queues().named(&self.queue);
         let queue = queue.filter(|_| self.control == Control::Started)?;
         if self.connected_to().is_some() {
-            if self.is_blocked(queue, wall) {
+            if self.is_blocked(queue, now) {
                 return Some(Trouble::Blocked);
             }
             // A bridge whose next message is refused connects again and again, so a connection proves nothing yet.
@@ -52,22 +56,22 @@ impl Bridge {
         (*count >= REFUSED_AFTER).then_some(Trouble::Refused(reason))
     }
 
-    fn is_blocked(&self, queue: &Queue, wall: u64) -> bool {
+    fn is_blocked(&self, queue: &Queue, now: Now) -> bool {
         let mut consumers = queue.consumers().iter();
         let own = consumers.find(|(key, _)| Some(key.0) == self.connection());
         let Some((_, consumer)) = own else {
             return false;
         };
-        let is_old = |at: u64| wall.saturating_sub(at) >= BLOCKED_AFTER;
-        let is_idle = is_old(consumer.last_delivered);
+        let is_old = |at| millis_between(at, now.monotonic) >= BLOCKED_AFTER;
+        let is_idle = consumer.delivered_at().is_none_or(is_old);
         let is_waiting = match consumer.unsettled.iter().next() {
             // The bridge takes new messages for as long as its window has room, so the age of the first one counts too.
             Some(first) => {
                 let sent = queue.entry(first).map_or(0, |it| it.message.timestamp);
-                is_idle || sent > 0 && is_old(sent)
+                is_idle || sent > 0 && WallTime::of(now).age_of(sent) >= BLOCKED_AFTER
             }
             None => is_idle && queue.ready_len() > 0 && !consumer.can_receive(),
         };
-        is_waiting && is_old(consumer.since.max(consumer.last_acknowledged))
+        is_waiting && is_old(consumer.acknowledged_at().unwrap_or(consumer.opened_at))
     }
 }

@@ -439,7 +439,7 @@ impl Peer {
             self.connection,
             id,
             matches!(state.stage, Stage::Attached | Stage::Idle) && !matches!(next, Next::Forget),
-            turn.now.wall,
+            turn.wall(),
         );
         if let Next::Forget = next {
             clients

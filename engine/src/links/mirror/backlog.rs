@@ -262,7 +262,7 @@ fn event_of(
         To::Queues(queues),
         extension,
         None,
-        turn.now.wall,
+        turn.wall(),
     );
     Some(wrap_send(store, source, message, &event, recording))
 }

@@ -163,7 +163,7 @@ impl Conflict {
     ) {
         store
             .addresses_mut()
-            .count_incident(address, Incident::Duplicate, turn.now.wall);
+            .count_incident(address, Incident::Duplicate, turn.now.monotonic);
         let mut change = Change::new(None, true);
         for queue in &self.refusing {
             change.remove(Removal::Early(

@@ -110,7 +110,7 @@ impl Mirrors {
         }
         // The entry raises the store to the level of its marks.
         if store.cluster_entries().row(RowKey::MirrorTarget).is_none() {
-            let record = store.row_record(Row::MirrorTarget, turn.now.wall, turn);
+            let record = store.row_record(Row::MirrorTarget, turn.wall().stamp(), turn);
             store.write(Some(caller.connection), &[record], true, turn);
         }
         self.links.insert(

@@ -172,7 +172,7 @@ pub(super) fn announce(
         MqttItem::Session(client_id) => session_event(store, index, client_id, change, turn),
         MqttItem::Retained(_) if change.is_offer && absent(store, item).is_some() => None,
         MqttItem::Retained(address) => {
-            let deleted_at = turn.now.wall.max(change.deleted_timestamp);
+            let deleted_at = turn.wall().stamp().max(change.deleted_timestamp);
             retained_event(store, index, address, via, deleted_at, turn)
         }
     };
@@ -232,7 +232,7 @@ fn session_event(
         addendum: Addendum(&addendum),
         via: change.via.as_deref().unwrap_or_default(),
         extension: source.extension(Traits::default().with(Traits::REPEATED, change.is_offer)),
-        ..MirrorEvent::new(Action::Session, turn.now.wall)
+        ..MirrorEvent::new(Action::Session, turn.wall().stamp())
     };
     let owner = store
         .client_sessions()
@@ -283,7 +283,7 @@ pub(super) fn retained_event(
         To::Address,
         extension,
         via,
-        turn.now.wall,
+        turn.wall(),
     ))
 }
 

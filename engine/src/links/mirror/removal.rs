@@ -193,7 +193,7 @@ impl Removals {
         }
         self.note_held(&pending);
         let row = Row::MirrorAcknowledgement(pending);
-        unit.push(store.row_record(row, turn.now.wall, turn));
+        unit.push(store.row_record(row, turn.wall().stamp(), turn));
         store.write(None, &unit, true, turn);
     }
 

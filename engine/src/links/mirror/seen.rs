@@ -141,7 +141,7 @@ pub(super) fn repeat_deletion(
         id: store.new_id(turn),
         queues: (of == Deleted::Queue).then_some(name).into_iter().collect(),
         addendum: Addendum(&addendum),
-        ..MirrorEvent::new(action, turn.now.wall)
+        ..MirrorEvent::new(action, turn.wall().stamp())
     };
     send_command(store, index, event.command(&link, body.into()), turn);
     true

@@ -27,13 +27,14 @@ use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::mirrors::mqtt::{MqttChange, MqttItem};
 use crate::turn::{Turn, Unit};
+use crate::wall_time::WallTime;
 
 /// A target keeps a session this many seconds longer than its source, which tells it of the end, or of a return just before.
 const GRACE: u32 = 24 * 3_600;
 
 /// [`GRACE`], plus the whole hours by which the source's clock may be behind. That clock has dated the client's departure.
 fn grace(event: &MirrorEvent<'_>, now: Now) -> u32 {
-    let hours = now.wall.saturating_sub(event.time) / 3_600_000;
+    let hours = WallTime::of(now).age_of(event.time) / 3_600_000;
     GRACE.saturating_add(u32::try_from(hours * 3_600).unwrap_or(u32::MAX))
 }
 

@@ -53,7 +53,7 @@ impl Jobs {
         settings: &Mirror,
         turn: &mut Turn<'_>,
     ) -> Self {
-        store.separate_ids(turn.now.wall);
+        store.separate_ids(turn.wall());
         store.reserve_ids_ahead(turn);
         let (state, queue) = (store.state(), queue_name(name));
         let is_lost = settings.durable && state.queues().named(&queue).is_none();
@@ -110,7 +110,7 @@ impl Jobs {
             is_sync: settings.sync && suspended_at.is_none(),
             confirmed: MessageId(0),
             held_from: None,
-            confirmed_time: turn.now.wall,
+            confirmed_time: turn.wall().stamp(),
             barrier: Position(0),
             sent_ahead: OrderedSet::new(),
             is_extended,
@@ -296,7 +296,7 @@ pub(super) fn progress_record(store: &mut Store, index: usize, turn: &mut Turn<'
             None => completion(&source.settings),
         },
     };
-    store.row_record(row, turn.now.wall, turn)
+    store.row_record(row, turn.wall().stamp(), turn)
 }
 
 /// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.
@@ -324,7 +324,7 @@ pub(super) fn review_sync(store: &mut Store, clients: &Clients, turn: &mut Turn<
                 .is_some_and(is_late)
                 .then_some(MirrorNotice::SyncTimedOut(timeout))
         } else {
-            let (events, millis) = source.lag(store.state(), turn.now.wall);
+            let (events, millis) = source.lag(store.state(), turn.wall());
             let has_caught_up = events == 0 || u128::from(millis) < timeout.as_millis() / 4;
             has_caught_up.then_some(MirrorNotice::SyncResumed)
         };

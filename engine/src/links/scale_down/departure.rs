@@ -191,7 +191,7 @@ impl Departure {
             return None;
         };
         if let Some(drain) = self.drain.take() {
-            drain.end(parts.router.store, turn.now.wall);
+            drain.end(parts.router.store, turn.wall());
         }
         let stops = self.stops;
         Some(ScaleDownEnd { is_complete, stops })
@@ -245,7 +245,7 @@ impl Departure {
             log(ScaleDownEvent::Progress { moved: self.moved }, turn);
         }
         if let Some(drain) = self.drain.take_if(|_| self.link.state != LinkState::Busy) {
-            drain.end(store, turn.now.wall);
+            drain.end(store, turn.wall());
         }
         let is_lost = std::mem::replace(&mut progress.losses, self.link.losses) != self.link.losses;
         if is_lost && !matches!(self.stage, Stage::Target | Stage::Clients | Stage::Sessions) {

@@ -12,6 +12,7 @@ use crate::clients::Clients;
 use crate::paging::non_destructive::restart_depaging;
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// A queue that the link's machine consumes from.
 #[derive(Debug)]
@@ -49,7 +50,7 @@ impl Drain {
         let queue = store.queue_mut(id)?;
 
         queue.begin_hand_over();
-        let examined = queue.release_reserved();
+        let examined = queue.release_reserved(turn.wall());
         let (name, acknowledged) = (Arc::clone(queue.name()), queue.counters().acknowledged);
         store.spend_each(examined);
         link.begin(store, clients, Step::Drain(name, destination), turn);
@@ -74,7 +75,7 @@ impl Drain {
         if let Some(queue) = store.queue_mut(self.queue) {
             let before = std::mem::replace(&mut self.acknowledged, queue.counters().acknowledged);
             moved = self.acknowledged.saturating_sub(before);
-            let released = queue.release_due(turn.now.wall, portion);
+            let released = queue.release_due(turn.wall(), portion);
             if released > 0 {
                 store.spend_each(2 * released);
                 store.mark_dirty(self.queue);
@@ -89,7 +90,7 @@ impl Drain {
     }
 
     /// The step is done, or its connection is gone.
-    pub fn end(self, store: &mut Store, wall: u64) {
+    pub fn end(self, store: &mut Store, wall: WallTime) {
         store.end_hand_over(self.queue, wall);
     }
 }

@@ -75,7 +75,7 @@ impl Forgetting {
             .get(&self.member)
             .filter(|it| it.is_forgotten);
         let Some((connection, node)) = member.map(|it| (it.connection, it.node_id.clone())) else {
-            router.store.end_hand_over(self.queue, turn.now.wall);
+            router.store.end_hand_over(self.queue, turn.wall());
             return false;
         };
         while !router.store.is_exhausted() && self.move_oldest(router, turn).is_some() {}

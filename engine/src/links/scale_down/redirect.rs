@@ -182,7 +182,7 @@ impl Redirect {
             self.in_doubt_since = Some(turn.now.monotonic);
         }
         if let Some(drain) = self.drain.take_if(|_| self.link.state != LinkState::Busy) {
-            drain.end(store, turn.now.wall);
+            drain.end(store, turn.wall());
             self.in_doubt_since
                 .take_if(|_| self.link.state == LinkState::Idle);
         }
@@ -204,7 +204,7 @@ impl Redirect {
     /// Ends the redirect, complete or not.
     pub fn end(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {
         if let Some(drain) = self.drain.take() {
-            drain.end(parts.router.store, turn.now.wall);
+            drain.end(parts.router.store, turn.wall());
         }
         self.link.close(parts.dialer, turn);
         (parts.bridges).pause_member(&mut parts.router, &self.departed, false, turn);

@@ -29,7 +29,7 @@ pub(super) fn put(
     link: Option<ConnectionId>,
     turn: &mut Turn<'_>,
 ) {
-    let record = store.row_record(Row::ScaleDown { node, target }, turn.now.wall, turn);
+    let record = store.row_record(Row::ScaleDown { node, target }, turn.wall().stamp(), turn);
     store.write(link, &[record], true, turn);
 }
 

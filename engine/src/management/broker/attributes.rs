@@ -13,6 +13,7 @@ use crate::management::facts::Backup;
 use crate::management::operation::{Attribute, Look};
 use crate::management::{acceptor, metrics};
 use crate::queue::Queue;
+use crate::wall_time::WallTime;
 
 pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getAcceptors", |of| {
@@ -89,7 +90,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getConnectionCount", |of| of.clients.client_count().into()),
     get("getConnectors", |of| Json::List(connectors::all(of.store))),
     get("getConnectorsAsJSON", |of| connectors::as_json(of.store)),
-    get("getCurrentTimeMillis", |of| of.now.wall.into()),
+    get("getCurrentTimeMillis", |of| {
+        WallTime::of(of.now).stamp().into()
+    }),
     get("getDiskStoreUsage", |of| {
         let (total, free) = of.management.disk;
         if total == 0 {
@@ -214,7 +217,7 @@ fn millis(duration: Duration) -> Json {
 fn uptime(of: Look<'_, ()>) -> Duration {
     match of.store.started() {
         Some(started) => of.now.monotonic.since(started.monotonic),
-        None => Duration::from_millis(of.now.wall.saturating_sub(of.management.started)),
+        None => Duration::from_millis(WallTime::of(of.now).age_of(of.management.started)),
     }
 }
 

@@ -21,9 +21,9 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
             return Ok(Json::Null);
         }
         call.management.sampler.disable();
-        call.change_counters(|counter, wall| {
+        call.change_counters(|counter, time| {
             counter.totals = Totals::default();
-            counter.reset_history(wall);
+            counter.reset_history(time);
         })
     }),
     operation("resetAllMessageCounters", |call, (), _| {
@@ -63,7 +63,7 @@ impl Call<'_, '_> {
             .spend_each(self.router.store.queues().count() / 4);
         for queue in self.router.store.queues_mut().by_id_mut() {
             if let Some(counter) = queue.message_counter_mut() {
-                change(counter, self.turn.now.wall);
+                change(counter, self.turn.wall().stamp());
             }
         }
         Ok(Json::Null)

@@ -13,6 +13,7 @@ use crate::store::Store;
 use crate::store::mirrors::Source;
 use crate::store::mirrors::figures::MirrorFigures;
 use crate::store::mirrors::peers::{Contact, OwnMessages};
+use crate::wall_time::WallTime;
 
 /// The events of a mirror that are examined for its figures.
 const SAMPLE: usize = 20_000;
@@ -211,7 +212,7 @@ fn site(store: &Store, node: Option<&str>, mirror: Option<&Source>, now: Now) ->
             "outgoing",
             mirror.map_or(Json::Null, |it| {
                 figures(
-                    &MirrorFigures::of(store.state(), it, SAMPLE, now.wall),
+                    &MirrorFigures::of(store.state(), it, SAMPLE, WallTime::of(now)),
                     is_behind.1,
                 )
             }),

@@ -9,6 +9,7 @@ use crate::links::bridge::{Bridge, Control};
 use crate::links::federation::{LinkState, Peer, PolicyState, Stage};
 use crate::management::explain::wording::excerpt;
 use crate::management::operation::Look;
+use crate::wall_time::WallTime;
 
 /// The most links in one list.
 const LISTED_MAX: usize = 1_000;
@@ -131,7 +132,7 @@ fn mirror(of: Look<'_, ()>, connection: &str) -> Option<Json> {
         .iter()
         .find(|it| *it.name == *connection)?;
     let (all, last) = (&source.comparisons, &source.comparisons.last);
-    let (messages, millis) = source.lag(of.store.state(), of.now.wall);
+    let (messages, millis) = source.lag(of.store.state(), WallTime::of(of.now));
     Some(Json::object([
         ("lagMessages", messages.into()),
         ("lagMillis", millis.into()),

@@ -13,6 +13,7 @@ use super::scan::ScanPosition;
 use crate::management::details::{Extent, content, to_details};
 use crate::management::message::{shown, to_composite, to_map};
 use crate::management::operation::Outcome;
+use crate::wall_time::WallTime;
 
 /// A call of a scan ends when the bodies of its messages have this many bytes in memory.
 const SCANNED_BYTES_MAX: usize = 512 * 1024;
@@ -209,7 +210,7 @@ impl Listing {
     }
 
     /// The result; `wall` is the time in ms since 1970.
-    pub fn result(mut self, wall: u64) -> Outcome {
+    pub fn result(mut self, wall: WallTime) -> Outcome {
         let text = |json: Json| Json::from(json.to_string());
         Ok(match self.form {
             Form::Body(part) => part.outcome()?,
@@ -220,7 +221,7 @@ impl Listing {
             Form::FirstTimestamp => self.rows.pop().into(),
             Form::FirstAge => {
                 let sent = self.rows.pop().and_then(|it| it.as_number());
-                sent.map(|it| wall.saturating_sub(it.unsigned_abs())).into()
+                sent.map(|it| wall.age_of(it.unsigned_abs())).into()
             }
             Form::Count => self.counts.values().sum::<u64>().into(),
             Form::CountByOrigin => self.origins.into_json(),

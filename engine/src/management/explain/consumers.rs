@@ -7,6 +7,7 @@ use hind_model::id::ConnectionId;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject, forwarding, holders, mirrors, sites};
+use crate::age::millis_between;
 use crate::keys::ConsumerKey;
 use crate::queue::consumer::Consumer;
 use crate::queue::{Entry, Queue};
@@ -92,7 +93,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
         report.add("wrong-routing-type", text, remedy);
     }
     let messages = counted(of.messages, "message");
-    let last = match queue.unused_since() {
+    let last = match queue.usage().left_at {
         Some(at) => format!(" The last one left {} ago.", duration(of.age(at))),
         None => String::new(),
     };
@@ -129,7 +130,7 @@ fn dispatch_delay(of: Subject<'_>, report: &mut Report) {
     );
     if present < needed as usize && needed > 1 {
         let until = match queue.dispatch_delay_end() {
-            Some(at) => format!(", or in {}", duration(at.saturating_sub(of.wall))),
+            Some(at) => format!(", or in {}", duration(millis_between(of.now.monotonic, at))),
             None => String::new(),
         };
         let text = format!(
@@ -276,11 +277,6 @@ fn selector_mismatch(of: Subject<'_>, entry: &Entry, report: &mut Report) {
     report.add("selector-mismatch", text, remedy);
 }
 
-/// When a consumer last received or acknowledged a message; 0 if never.
-fn last_progress(consumer: &Consumer) -> u64 {
-    consumer.last_delivered.max(consumer.last_acknowledged)
-}
-
 impl<'a> Subject<'a> {
     pub(super) fn consumers(&self) -> impl Iterator<Item = (ConsumerKey, &'a Consumer)> + use<'a> {
         let consumers = self.queue.consumers().iter().take(self.examined_max());
@@ -293,7 +289,9 @@ impl<'a> Subject<'a> {
     }
 
     pub(super) fn is_idle(&self, consumer: &Consumer) -> bool {
-        self.age(last_progress(consumer)) >= STUCK_AFTER
+        consumer
+            .last_progress()
+            .is_none_or(|at| self.age(at) >= STUCK_AFTER)
     }
 
     pub(super) fn is_stuck(&self, consumer: &Consumer) -> bool {
@@ -344,7 +342,7 @@ impl<'a> Subject<'a> {
         if !self.is_stuck(consumer) {
             return "does not accept the next message".to_owned();
         }
-        let idle = duration(self.age(last_progress(consumer).max(consumer.since)));
+        let idle = duration(self.age(consumer.last_progress().unwrap_or(consumer.opened_at)));
         match self.held_by(consumer) {
             0 if consumer.stalled => format!(
                 "has had its Receive Maximum filled for {idle} by other subscriptions or unfinished QoS 2 exchanges"

@@ -55,7 +55,7 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
     };
     let error = bridge.last_error.as_deref().map(excerpt);
     let error = error.map_or_else(String::new, |it| format!(" Last error: {it}"));
-    let trouble = bridge.trouble(of.store, of.clients, of.wall);
+    let trouble = bridge.trouble(of.store, of.clients, of.now);
     // A passive broker refuses the cluster bridge to its node, which matters only when messages wait.
     if let Some(Trouble::Refused(reason)) = trouble
         && (of.messages > 0 || !matches!(bridge.target, Target::Member(_)))

@@ -15,7 +15,7 @@ use crate::incident::{Incident, RECENT, REDELIVERIES, Recent};
 use crate::routing::undelivered::Undeliverable;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
-    let recent = |incident| of.queue.incidents().recent(incident, of.wall);
+    let recent = |incident| of.queue.incidents().recent(incident, of.now.monotonic);
     dead_lettered(of, report);
     filtered(of, report);
     if let Some(it) = recent(Incident::Left(Fate::Expired)) {
@@ -93,7 +93,11 @@ fn producer_clock(of: Subject<'_>, report: &mut Report) {
 }
 
 fn removed(of: Subject<'_>, report: &mut Report) {
-    let recent = |fate| of.queue.incidents().recent(Incident::Left(fate), of.wall);
+    let recent = |fate| {
+        of.queue
+            .incidents()
+            .recent(Incident::Left(fate), of.now.monotonic)
+    };
     let at_source = "at the source of a mirror";
     #[rustfmt::skip]
     let fates = [
@@ -178,7 +182,7 @@ fn dead_lettered(of: Subject<'_>, report: &mut Report) {
         (DeadReason::Operator, "by an operator"),
     ] {
         let incident = Incident::Left(Fate::DeadLettered(reason));
-        let Some(it) = of.queue.incidents().recent(incident, of.wall) else {
+        let Some(it) = of.queue.incidents().recent(incident, of.now.monotonic) else {
             continue;
         };
         let (what, to) = (
@@ -215,19 +219,21 @@ fn destination(of: Subject<'_>, cause: Undeliverable) -> String {
 
 fn filtered(of: Subject<'_>, report: &mut Report) {
     let (queue, counts) = (of.queue, of.store.state().filter_counts(of.queue));
-    let is_recent = |at| at != 0 && of.age(at) < RECENT;
+    let is_recent = |at| of.age(at) < RECENT;
     let filter = excerpt(&queue.record().filter);
     let text = if queue.has_broken_filter() {
         format!("The queue's filter is invalid, and matches no message: {filter}")
-    } else if queue.filter().is_some() && is_recent(counts.last_rejected) {
+    } else if queue.filter().is_some()
+        && let Some(rejected_at) = counts.last_rejected.filter(|at| is_recent(*at))
+    {
         let matched = match counts.last_matched {
-            0 => "It has matched none".to_owned(),
-            at => format!("It last matched one {} ago", duration(of.age(at))),
+            None => "It has matched none".to_owned(),
+            Some(at) => format!("It last matched one {} ago", duration(of.age(at))),
         };
         format!(
             "The queue's filter has rejected {} since the start, the last {} ago. {matched}: {filter}",
             counted(counts.rejected, "message"),
-            duration(of.age(counts.last_rejected))
+            duration(of.age(rejected_at))
         )
     } else {
         return;
@@ -237,7 +243,7 @@ fn filtered(of: Subject<'_>, report: &mut Report) {
         of.shell.update(queue.name(), "filter-string", "".into())
     );
     report.add_if(
-        !is_recent(counts.last_matched),
+        !counts.last_matched.is_some_and(is_recent),
         "filter-mismatch",
         text,
         remedy,
@@ -246,7 +252,7 @@ fn filtered(of: Subject<'_>, report: &mut Report) {
 
 pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
     let name = &address.record.name;
-    let recent = |incident| address.incidents.recent(incident, of.wall);
+    let recent = |incident| address.incidents.recent(incident, of.now.monotonic);
     let routed_since = |it: Recent| address.routed.saturating_sub(it.progress);
     for (incident, cause, consequence) in [
         (

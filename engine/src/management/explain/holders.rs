@@ -39,10 +39,12 @@ impl<'a> Subject<'a> {
 
     /// For how many ms a consumer that holds messages has settled none.
     pub(super) fn unanswered_for(&self, consumer: &Consumer) -> u64 {
-        self.age(match consumer.unanswered_since {
-            0 => consumer.last_delivered.max(consumer.last_acknowledged),
-            since => since,
-        })
+        self.age(
+            consumer
+                .unanswered_since
+                .or(consumer.last_progress())
+                .unwrap_or(consumer.opened_at),
+        )
     }
 
     fn session_of(&self, consumer: &Consumer) -> Option<&'a ClientSession> {
@@ -93,7 +95,7 @@ pub(super) fn check_offline(of: Subject<'_>, report: &mut Report) {
         Some(session) => {
             let since = match session.left {
                 0 => String::new(),
-                at => format!(" for {}", duration(of.age(at))),
+                at => format!(" for {}", duration(of.wall.age_of(at))),
             };
             let end = match session.ends_at {
                 Some(at) => format!(

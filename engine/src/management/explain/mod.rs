@@ -30,14 +30,17 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::json::Json;
+use hind_model::time::Instant;
 
 use super::facts::Backup;
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Look};
 use super::query::Availability;
 use crate::address::registry::Address;
+use crate::age::millis_between;
 use crate::cluster::binding::RemoteBinding;
 use crate::queue::Queue;
+use crate::wall_time::WallTime;
 use cause::Class;
 use inquiry::Question;
 use report::Report;
@@ -74,7 +77,7 @@ pub(super) struct Scene<'a> {
     look: Look<'a, ()>,
     shell: Shell<'a>,
     /// The time, in ms since 1970.
-    wall: u64,
+    wall: WallTime,
     /// The checks examine little, and search nothing beyond the queue.
     is_quick: bool,
 }
@@ -110,7 +113,7 @@ impl<'a> Scene<'a> {
         Self {
             look,
             shell: Shell::default(),
-            wall: look.now.wall,
+            wall: WallTime::of(look.now),
             is_quick: false,
         }
     }
@@ -127,9 +130,9 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// The milliseconds since a time.
-    fn age(&self, at: u64) -> u64 {
-        self.wall.saturating_sub(at)
+    /// The ms since a moment of this run.
+    fn age(&self, at: Instant) -> u64 {
+        millis_between(at, self.now.monotonic)
     }
 
     fn subject(self, queue: &'a Queue) -> Option<Subject<'a>> {

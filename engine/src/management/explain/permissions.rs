@@ -33,7 +33,14 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
         let (address, part) = split_fqqn(name);
         *address == **queue.address_name() && part.is_none_or(|it| *it == **queue.name())
     };
-    let denied = recent(of.store, of.clients, concerns, user, of.wall, report);
+    let denied = recent(
+        of.store,
+        of.clients,
+        concerns,
+        user,
+        of.wall.stamp(),
+        report,
+    );
     let fqqn = queue.fqqn().into();
     let asker = Asker::named(of.store, of.clients, user);
     for (permission, name, is_unused) in [
@@ -72,12 +79,26 @@ pub(super) fn check_missing(of: Scene<'_>, queue: &str, user: Option<&str>, repo
         let (address, part) = split_fqqn(name);
         part.unwrap_or(address) == queue
     };
-    recent(of.store, of.clients, concerns, user, of.wall, report);
+    recent(
+        of.store,
+        of.clients,
+        concerns,
+        user,
+        of.wall.stamp(),
+        report,
+    );
 }
 
 /// The latest denials, on any address.
 pub(super) fn check_recent(of: Scene<'_>, report: &mut Report) {
-    recent(of.store, of.clients, |_| true, None, of.wall, report);
+    recent(
+        of.store,
+        of.clients,
+        |_| true,
+        None,
+        of.wall.stamp(),
+        report,
+    );
 }
 
 /// Reports the recent denials that would happen again, and returns their permissions.

@@ -27,13 +27,13 @@ fn exclusive(of: Subject<'_>) -> Option<String> {
 
 /// The consumer of the highest priority that has had a message since one of a lower priority last did.
 fn preferred(of: Subject<'_>) -> Option<String> {
-    let served = of.consumers().filter(|(_, it)| it.last_delivered > 0);
-    let (key, first) = served.max_by_key(|(_, it)| (it.priority, it.last_delivered))?;
+    let served = of.consumers().filter(|(_, it)| it.delivered_at().is_some());
+    let (key, first) = served.max_by_key(|(_, it)| (it.priority, it.delivered_at()))?;
     let passed_over = of
         .consumers()
-        .filter(|(_, it)| it.priority < first.priority && it.last_delivered < first.last_delivered);
+        .filter(|(_, it)| it.priority < first.priority && it.delivered_at() < first.delivered_at());
     let (other_key, other) =
-        passed_over.min_by_key(|(_, it)| (it.last_delivered, Reverse(it.priority)))?;
+        passed_over.min_by_key(|(_, it)| (it.delivered_at(), Reverse(it.priority)))?;
     let selector = first
         .selector
         .as_ref()

@@ -75,7 +75,9 @@ pub(super) fn check_messages(of: Scene<'_>, address: &str, is_unused: bool, repo
     let has_unconsumed = |it: &Address| {
         let queues = it.queues.iter().take(16);
         let mut queues = queues.filter_map(|id| of.store.queue(*id));
-        it.incidents.recent(Incident::Unrouted, of.wall).is_some()
+        it.incidents
+            .recent(Incident::Unrouted, of.now.monotonic)
+            .is_some()
             || queues.any(|it| !it.is_empty() && it.consumers().is_empty())
     };
     let mut others = of.store.addresses().iter().take(EXAMINED_MAX);

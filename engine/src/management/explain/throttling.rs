@@ -28,7 +28,7 @@ pub(super) fn check_broker(of: Scene<'_>, report: &mut Report) {
 }
 
 fn slowed(of: Scene<'_>, user: &SlowedUser, report: &mut Report) {
-    let age = of.age(user.until);
+    let age = of.wall.age_of(user.until);
     if age >= RECENT {
         return;
     }
@@ -51,7 +51,7 @@ fn slowed(of: Scene<'_>, user: &SlowedUser, report: &mut Report) {
 fn check_clients(of: Scene<'_>, is_fault: bool, report: &mut Report) {
     let throttling = &of.management.throttling;
     let last = |it: &Throttled| {
-        let age = Some(of.age(it.at)).filter(|age| it.count > 0 && *age < RECENT)?;
+        let age = Some(of.wall.age_of(it.at)).filter(|age| it.count > 0 && *age < RECENT)?;
         Some(format!(
             "the last {} ago from {}",
             duration(age),

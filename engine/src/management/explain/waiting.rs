@@ -42,10 +42,10 @@ fn suspect_transaction(of: Subject<'_>, report: &mut Report) {
 pub(super) fn check_forgotten_branch(of: Scene<'_>, report: &mut Report) {
     const FORGOTTEN_AFTER: u64 = 60_000;
     let oldest = of.store.prepared().of_clients().next();
-    if let Some((record, _)) = oldest.filter(|(it, _)| of.age(it.at) >= FORGOTTEN_AFTER)
+    if let Some((record, _)) = oldest.filter(|(it, _)| of.wall.age_of(it.at) >= FORGOTTEN_AFTER)
         && !report.has("prepared-transaction")
     {
-        let age = duration(of.age(record.at));
+        let age = duration(of.wall.age_of(record.at));
         let text = format!(
             "An XA transaction has been prepared for {age}. Its messages wait for its outcome."
         );
@@ -59,7 +59,7 @@ fn timed(of: Subject<'_>, report: &mut Report) {
         of.shell
             .manage(&of.resource(), "deliverScheduledMessages", &["".into()])
     };
-    let due_in = |at: u64| duration(at.saturating_sub(of.wall));
+    let due_in = |at: u64| duration(at.saturating_sub(of.wall.stamp()));
     let total = counted(of.queue.waiting().all.messages, "message");
     let fresh = scheduled().find(|it| it.attempts == 0);
     if let Some(entry) = fresh {
@@ -92,7 +92,7 @@ fn prepared(of: Subject<'_>, report: &mut Report) {
     let mut budget = EXAMINED_MAX;
     for (record, _) in branches.of_clients().take(of.examined_max()) {
         // A transaction manager commits a branch at once.
-        if of.age(record.at) < STUCK_AFTER || budget == 0 {
+        if of.wall.age_of(record.at) < STUCK_AFTER || budget == 0 {
             return;
         }
         let parts = || branches.contents(record.id).map(|(_, part)| part);
@@ -107,7 +107,7 @@ fn prepared(of: Subject<'_>, report: &mut Report) {
         if let Some(what) = operations.find_map(|it| it) {
             let text = format!(
                 "Messages were {what} in an XA transaction that has been prepared for {}, and wait for its outcome.",
-                duration(of.age(record.at))
+                duration(of.wall.age_of(record.at))
             );
             return report.add("prepared-transaction", text, resolve(of.scene, &record.xid));
         }

@@ -12,6 +12,7 @@ use crate::links::mirror::is_compared;
 use crate::management::operation::Look;
 use crate::paging::history::history_settings;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// The most histories, or stored offsets, in one result.
 const ROWS_MAX: usize = 1_000;
@@ -81,7 +82,7 @@ pub(in crate::management) fn consumer_states(of: Look<'_, ()>) -> Json {
 }
 
 fn consumer(of: Look<'_, ()>, history: (&History, HistorySettings), stored: &StoredOffset) -> Json {
-    let lag = Lag::of(of.store, history, stored, of.now.wall);
+    let lag = Lag::of(of.store, history, stored, WallTime::of(of.now));
     Json::object([
         ("consumer", (&stored.name).into()),
         ("offset", stored.offset.into()),

@@ -161,7 +161,7 @@ impl Call<'_, '_> {
             history,
             end,
             selection,
-            self.turn.now.wall,
+            self.turn.wall(),
         )?;
         let (id, route) = (
             self.router.store.new_id(self.turn),
@@ -182,7 +182,7 @@ impl Call<'_, '_> {
         if let Some(queue) = denied.anycast(self.router.store) {
             self.caller_with(Permission::Browse, queue)?;
         }
-        let (history, wall) = (history(self.router.store, &address)?, self.turn.now.wall);
+        let (history, wall) = (history(self.router.store, &address)?, self.turn.wall());
         let scan = Scan::new(
             self.router.store.state(),
             history,
@@ -223,7 +223,7 @@ impl Call<'_, '_> {
     /// `setStoredOffset(address, consumer, position)`: the offset. A new name goes to its first user.
     fn set_stored_offset(&mut self, address: &Arc<str>, consumer: &str, start: Start) -> Outcome {
         StreamOptions::among([(stream::CONSUMER, consumer)])?;
-        let (store, wall) = (&*self.router.store, self.turn.now.wall);
+        let (store, wall) = (&*self.router.store, self.turn.wall());
         let history = history(store, address)?;
         if let Some(stored) = store.histories().offset(history, consumer) {
             self.check_unused(stored.id, consumer, "set")?;

@@ -82,7 +82,7 @@ impl Replay {
             route,
             identity,
             is_dry_run,
-            began: turn.now.wall,
+            began: turn.wall().stamp(),
             messages: 0,
             bytes: 0,
             unrouted: 0,

@@ -19,6 +19,7 @@ use crate::queue::role_filter::RoleFilter;
 use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The messages that an operator asks for. Both bounds are inclusive.
 #[derive(Debug)]
@@ -70,12 +71,13 @@ impl Scan {
         history: &History,
         end: u64,
         selection: Selection,
-        wall: u64,
+        wall: WallTime,
     ) -> Result<Self, Failure> {
         let absolute = |bound| match bound {
-            Start::Age(age) => {
-                Start::Time(wall.saturating_sub(age.as_millis().try_into().unwrap_or(wall)))
-            }
+            Start::Age(age) => Start::Time(
+                wall.stamp()
+                    .saturating_sub(age.as_millis().try_into().unwrap_or(wall.stamp())),
+            ),
             other => other,
         };
         let from = absolute(selection.from.unwrap_or(Start::First));

@@ -60,7 +60,7 @@ impl Call<'_, '_> {
             return self.start_bulk_operation(id, Task::List(listing));
         };
         listing.add(&entry.message, entry.attempts, false);
-        listing.result(self.turn.now.wall)
+        listing.result(self.turn.wall())
     }
 
     /// `browseMessageBody(id, offset)`: a list of the part that starts there, or an empty one.
@@ -101,7 +101,7 @@ impl Call<'_, '_> {
                 for entry in held.take(ROWS_MAX).filter_map(|id| queue.entry(id)) {
                     listing.add(&entry.message, entry.attempts, false);
                 }
-                return listing.result(self.turn.now.wall);
+                return listing.result(self.turn.wall());
             }
             other => {
                 let why = format!("Invalid state {other}; expected ready, scheduled or delivering");

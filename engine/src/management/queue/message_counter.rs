@@ -41,10 +41,10 @@ struct Listing {
 
 impl Call<'_, '_> {
     fn counter(&mut self, id: QueueId) -> Result<&mut MessageCounter, Failure> {
-        let wall = self.turn.now.wall;
+        let wall = self.turn.wall();
         let queue = self.router.store.queue_mut(id);
         let queue = queue.ok_or_else(|| Failure::new("The queue no longer exists"))?;
-        Ok(queue.start_message_counter(wall))
+        Ok(queue.start_message_counter(wall.stamp()))
     }
 
     fn list_counter(&mut self, id: QueueId) -> Result<Listing, Failure> {
@@ -107,8 +107,8 @@ impl Call<'_, '_> {
     }
 
     fn history(&mut self, id: QueueId) -> Result<Vec<Day>, Failure> {
-        let (wall, days) = (self.turn.now.wall, self.management.sampler.days());
-        let days = self.counter(id)?.days(wall, days);
+        let (wall, days) = (self.turn.wall(), self.management.sampler.days());
+        let days = self.counter(id)?.days(wall.stamp(), days);
         let days: Vec<_> = days.map(|(day, hours)| (short_date(day), hours)).collect();
         self.router.store.spend_each(8 * days.len());
         Ok(days)

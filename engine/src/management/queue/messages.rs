@@ -177,7 +177,7 @@ impl Call<'_, '_> {
             listing.add(&entry.message, entry.attempts, false);
         }
         self.is_truncated = listing.is_truncated();
-        listing.result(self.turn.now.wall)
+        listing.result(self.turn.wall())
     }
 
     /// The unsettled messages of each consumer, by the consumer's name.

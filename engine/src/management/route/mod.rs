@@ -26,6 +26,7 @@ use crate::routing::plan::admission::Obstacle;
 use crate::routing::plan::naming::Requester;
 use crate::routing::plan::{self, Arrival, Given, Planner, prepare};
 use crate::store::duplicate_id::duplicate_record;
+use crate::wall_time::WallTime;
 use probe::Probe;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[operation("explainRoute", explain)];
@@ -62,7 +63,7 @@ struct DryRun<'a> {
 
 /// `explainRoute(address, options)`.
 fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
-    let probe = Probe::read(with.name(0)?, with.text(1), call.turn.now.wall)?;
+    let probe = Probe::read(with.name(0)?, with.text(1), call.turn.wall())?;
     let look = call.look(&());
     let mut dry_run = DryRun {
         look,
@@ -107,7 +108,7 @@ impl DryRun<'_> {
             MessageId(u64::MAX),
             settings,
             arrival,
-            self.look.now.wall,
+            WallTime::of(self.look.now),
         );
         let id = duplicate_record(self.look.store.settings(), &probe.message);
         let message = Arc::new(message);

@@ -8,6 +8,7 @@ use hind_model::json::Json;
 use hind_model::message::{Body, Kind, Message, PropertiesBuilder, Value};
 
 use crate::failure::Failure;
+use crate::wall_time::WallTime;
 
 /// The longest options, in bytes.
 const OPTIONS_MAX: usize = 16 << 10;
@@ -26,7 +27,7 @@ pub(super) struct Probe {
 impl Probe {
     /// # Errors
     /// The options are too long or malformed.
-    pub fn read(address: Arc<str>, options: Option<&str>, wall: u64) -> Result<Self, Failure> {
+    pub fn read(address: Arc<str>, options: Option<&str>, wall: WallTime) -> Result<Self, Failure> {
         let options = options.filter(|it| !it.trim().is_empty()).unwrap_or("{}");
         if options.len() > OPTIONS_MAX || address.len() > ADDRESS_MAX {
             let limits =
@@ -41,7 +42,7 @@ impl Probe {
             routing: None,
             user: None,
         };
-        probe.message.timestamp = wall;
+        probe.message.timestamp = wall.stamp();
         for (name, value) in &options {
             probe.set(name, value).ok_or_else(|| {
                 invalid(&format!(

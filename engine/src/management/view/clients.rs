@@ -20,6 +20,7 @@ use crate::clients::Clients;
 use crate::clients::session::facts::{ConnectionFacts, OPENWIRE};
 use crate::management::operation::Look;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// A connection, as lists show it.
 #[derive(Clone, Debug)]
@@ -405,8 +406,12 @@ pub(in crate::management) fn consumer_rows(
                         .messages
                         .saturating_sub(in_transit as u64),
                 },
-                last_delivered: consumer.last_delivered,
-                last_acknowledged: consumer.last_acknowledged,
+                last_delivered: consumer
+                    .last_delivered
+                    .map_or(0, |it| WallTime::of(it).stamp()),
+                last_acknowledged: consumer
+                    .last_acknowledged
+                    .map_or(0, |it| WallTime::of(it).stamp()),
             }
         })
     })

@@ -46,7 +46,7 @@ impl Call<'_, '_> {
         let mut listing = QUEUE_STATES.listing(with)?;
         listing.row_units = explain::QUICK_UNITS;
         let rates = &mut self.management.rates;
-        rates.begin_sampling(self.turn.now.wall);
+        rates.begin_sampling(self.turn.now.monotonic);
         if rates.continue_sampling(self.router.store) {
             return self.start_list(listing);
         }

@@ -54,10 +54,7 @@ impl<'a, 't> Exchange<'a, 't> {
 
     /// The wall time, but later than every time that a member has reported.
     pub fn cluster_time(&self) -> u64 {
-        self.router
-            .cluster
-            .mqtt
-            .time_after_claims(self.turn.now.wall)
+        self.router.cluster.mqtt.time_after_claims(self.turn.wall())
     }
 
     pub fn wake_at(&mut self, at: Instant) {

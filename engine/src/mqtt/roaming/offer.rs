@@ -133,7 +133,7 @@ impl<'a> Offer<'a> {
                 };
                 let left = Some(self.session.left)
                     .filter(|it| *it > 0)
-                    .unwrap_or(exchange.turn.now.wall);
+                    .unwrap_or(exchange.turn.wall().stamp());
                 begin_after_move(
                     exchange.router.store,
                     exchange.router.pages,

@@ -482,7 +482,7 @@ fn release(id: QueueId, name: &Arc<str>, exchange: &mut Exchange<'_, '_>) {
     exchange
         .router
         .store
-        .end_hand_over(id, exchange.turn.now.wall);
+        .end_hand_over(id, exchange.turn.wall());
     // The session may be arriving again.
     if (exchange.router.cluster.mqtt.precedences.get(name)).is_some_and(|it| *it < 0) {
         exchange.set_precedence(name, 0);

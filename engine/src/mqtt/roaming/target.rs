@@ -271,7 +271,7 @@ impl Target {
                 // Mirrors have had it under the name of its own queue.
                 let mut copy = message.clone();
                 it.router.store.keep_identity(message, &mut copy);
-                let scheduled = scheduled_time(message).filter(|at| *at > it.turn.now.wall);
+                let scheduled = scheduled_time(message).filter(|at| *at > it.turn.wall().stamp());
                 Placement::moved(
                     it.router.store,
                     copy,

@@ -141,7 +141,7 @@ pub(crate) fn route_forwards(
 ) {
     let site = from
         .filter(|_| origin == Origin::Federation)
-        .and_then(|it| router.clients.federated.header(it, message, turn.now.wall));
+        .and_then(|it| router.clients.federated.header(it, message, turn.wall()));
     let is_carrier =
         site.is_some() && from.is_some_and(|it| router.clients.federated.takes_reach(it));
     for (member, mut ids) in forwards.members {
@@ -188,7 +188,7 @@ impl Router<'_> {
         id: QueueId,
         turn: &mut Turn<'_>,
     ) -> Option<Placement> {
-        let scheduled = scheduled_time(message).filter(|at| *at > turn.now.wall);
+        let scheduled = scheduled_time(message).filter(|at| *at > turn.wall().stamp());
         let scheduled = scheduled.unwrap_or(0);
         let Some(binding) = self.cluster.bindings.get(id) else {
             let copy = Message {
@@ -282,7 +282,7 @@ fn await_forwarded(
         .queues
         .logged
         .first()
-        .filter(|_| is_sync && may_wait && copy.scheduled <= turn.now.wall)
+        .filter(|_| is_sync && may_wait && copy.scheduled <= turn.wall().stamp())
         && store
             .mirrors_mut()
             .in_transit

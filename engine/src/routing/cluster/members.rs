@@ -182,7 +182,7 @@ pub(crate) fn name_prefix(settings: &ClusteredSettings, connection: usize) -> St
 
 /// The store-and-forward queue of this name, created if it is missing.
 pub(super) fn ensure_queue(store: &mut Store, name: &Arc<str>, turn: &mut Turn<'_>) -> QueueId {
-    store.separate_ids(turn.now.wall);
+    store.separate_ids(turn.wall());
     let id = ensure_own_queue(
         store,
         name,

@@ -320,7 +320,7 @@ fn move_message(
     else {
         return false;
     };
-    if original.is_expired(turn.now.wall) {
+    if original.is_expired(turn.wall().stamp()) {
         queue.hold(message);
         router.store.mark_expired(id, message);
         return true;

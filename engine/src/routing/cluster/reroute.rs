@@ -132,7 +132,7 @@ impl Rerouting {
             router.undelivered_target(&settings, message, sent_to, Undeliverable::Dead, turn)?;
         let copy = Message {
             address,
-            ..dead_copy_of(message, queue, DeadReason::Unroutable, turn.now.wall)
+            ..dead_copy_of(message, queue, DeadReason::Unroutable, turn.wall())
         };
         // The copy stays on this node, because the one that it was waiting for may be a candidate.
         let plan = router.plan_own(copy, target, turn);

@@ -12,6 +12,7 @@ use super::view::View;
 use super::{Arrival, Copied, Hop, NotCopied, Planner};
 use crate::address::divert::{Divert, DivertRouting, round_robin};
 use crate::routing::address_stamps::stamp_copy;
+use crate::wall_time::WallTime;
 
 /// The maximum number of copies that diverts make of one message. Beyond it, a copy stays on the queues of the address that
 /// it has reached.
@@ -112,7 +113,7 @@ impl Planner<'_> {
             address,
             arrival.from,
             &mut copy,
-            self.now.wall,
+            WallTime::of(self.now),
         );
         Ok(self.route_copy(
             copy,

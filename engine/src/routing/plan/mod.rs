@@ -38,6 +38,7 @@ use crate::store::Store;
 use crate::store::chosen::Named;
 use crate::store::duplicate_id::SeenId;
 use crate::store::received_sends::SendId;
+use crate::wall_time::WallTime;
 use admission::Limits;
 use diverts::Path;
 use groups::{Assignment, is_grouped};
@@ -267,7 +268,7 @@ impl<'a> Planner<'a> {
             .view
             .address(arrival.target.address)
             .map(|it| &*it.settings);
-        prepare(&mut copy, id, settings, arrival, self.now.wall);
+        prepare(&mut copy, id, settings, arrival, WallTime::of(self.now));
         self.route(copy.into(), arrival, Given::default())
     }
 
@@ -323,7 +324,12 @@ impl<'a> Planner<'a> {
             .view
             .undelivered_target(&settings, message, &name, Undeliverable::Dead);
         let hop = target.ok_or(NotCopied::Missing(None)).map(|target| {
-            let mut copy = dead_copy_of(message, None, DeadReason::Unroutable, self.now.wall);
+            let mut copy = dead_copy_of(
+                message,
+                None,
+                DeadReason::Unroutable,
+                WallTime::of(self.now),
+            );
             let origin = std::mem::replace(&mut copy.address, to.into());
             stamp_copy(
                 self.view.store,
@@ -331,7 +337,7 @@ impl<'a> Planner<'a> {
                 &origin,
                 None,
                 &mut copy,
-                self.now.wall,
+                WallTime::of(self.now),
             );
             self.route_copy(copy, Arrival::of(target, Origin::DeadLetter))
         });
@@ -368,7 +374,7 @@ pub(crate) fn prepare(
     id: MessageId,
     settings: Option<&AddressSettings>,
     arrival: Arrival,
-    wall: u64,
+    wall: WallTime,
 ) -> Option<Named> {
     message.id = id;
     if arrival.origin.is_replica() {
@@ -393,9 +399,8 @@ pub(crate) fn is_read_as_stream(store: &Store, address: &str) -> bool {
 
 /// Applies the expiry settings of an address. `expiry-delay` overrides `min-expiry-delay` and `max-expiry-delay` (manual,
 /// chapter Message Expiry).
-pub(super) fn limit_expiration(message: &mut Message, settings: &AddressSettings, wall: u64) {
-    let after =
-        |delay: Duration| wall.saturating_add(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
+pub(super) fn limit_expiration(message: &mut Message, settings: &AddressSettings, wall: WallTime) {
+    let after = |delay: Duration| wall.stamp_after(delay);
     let mut expiration = message.expiration;
     if settings.no_expiry {
         expiration = 0;

@@ -219,7 +219,7 @@ fn stage_binding(
             via: via.unwrap_or_default(),
             queues: queue.as_deref().into_iter().collect(),
             extension,
-            ..MirrorEvent::new(action, turn.now.wall)
+            ..MirrorEvent::new(action, turn.wall().stamp())
         };
         stage_event(
             store,

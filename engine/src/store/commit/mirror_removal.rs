@@ -109,7 +109,7 @@ impl Remover<'_> {
                 (source.confirmed, source.held_from) = (message.id, inner.and_then(transaction_of));
             }
             let time = event.map(|it| it.time);
-            source.confirmed_time = time.unwrap_or(turn.now.wall);
+            source.confirmed_time = time.unwrap_or(turn.wall().stamp());
             match fate {
                 Fate::Acknowledged => {
                     (source.heard_at, source.is_loss_logged) = (turn.now.monotonic, false)
@@ -188,7 +188,7 @@ impl Remover<'_> {
                     queues: [&*name].into(),
                     extension: source
                         .extension(Traits::default().with(Traits::CHANGED, fate == Fate::Replaced)),
-                    ..MirrorEvent::new(action, turn.now.wall)
+                    ..MirrorEvent::new(action, turn.wall().stamp())
                 };
                 let mut command = event.command(&address, Bytes::new());
                 command.durable = is_durable;

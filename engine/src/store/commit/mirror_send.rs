@@ -21,6 +21,7 @@ use crate::store::mirrors::Source;
 use crate::store::mirrors::history::Recording;
 use crate::store::mirrors::subscriptions::{Completeness, KnownSubscriptions};
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The most queues that an event names without need. Beyond it, the target finds them by the address.
 const NAMED_MAX: usize = 1_000;
@@ -108,7 +109,7 @@ pub(crate) fn send_event(
     to: To<'_>,
     extension: Option<Extension<'_>>,
     via: Option<&str>,
-    wall: u64,
+    wall: WallTime,
 ) -> Message {
     wrap_send(
         store,
@@ -127,7 +128,7 @@ pub(crate) fn describe_send<'a>(
     to: To<'_>,
     extension: Option<Extension<'_>>,
     via: Option<&'a str>,
-    wall: u64,
+    wall: WallTime,
 ) -> MirrorEvent<'a> {
     let identity = MirrorId::of(message);
     let mut event = MirrorEvent {
@@ -139,7 +140,7 @@ pub(crate) fn describe_send<'a>(
             number: it.number,
             ..Extension::default()
         }),
-        ..MirrorEvent::new(Action::Send, wall)
+        ..MirrorEvent::new(Action::Send, wall.stamp())
     };
     match to {
         To::Address => {}
@@ -312,7 +313,7 @@ fn mirror_message(
             to,
             extension,
             cause.via,
-            turn.now.wall,
+            turn.wall(),
         )
         .wrap_with(Addendum(&addendum), message);
         events.extend(place_event(store, index, event, cause, turn));
@@ -380,7 +381,7 @@ fn supplement_request(
             To::History,
             source.extension(traits),
             None,
-            turn.now.wall,
+            turn.wall(),
         )
     };
     event.wrap_with(Addendum(&addendum), message)

@@ -120,7 +120,7 @@ fn stage_end(
     let source = &store.mirrors.sources[index];
     let event = MirrorEvent {
         extension: source.extension(Traits::default()),
-        ..MirrorEvent::new(Action::Transaction, turn.now.wall)
+        ..MirrorEvent::new(Action::Transaction, turn.wall().stamp())
     };
     let mut command = event.command(&queue_name(&source.name), Bytes::new());
     command.durable = !unit.is_empty();

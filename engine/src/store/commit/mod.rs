@@ -244,7 +244,7 @@ impl Store {
         }
         for record in unit {
             if self.mirrors.is_on() {
-                self.note_mqtt_change(record, cause.via, turn.now.wall);
+                self.note_mqtt_change(record, cause.via, turn.wall());
                 if let Record::History(record) = record {
                     self.note_history_record(record, cause.via);
                 }

@@ -400,7 +400,7 @@ pub(super) fn deliver_directly(
     turn: &mut Turn<'_>,
 ) -> bool {
     let has_capacity = turn.events.len() < DIRECT_EVENTS_MAX;
-    let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
+    let is_ready = message.body.large().is_none() && !message.is_expired(turn.wall().stamp());
     let is_ready = is_ready && !store.must_note_consumption(message);
     // Plugins and the tracer report the deliveries of dispatch.
     let is_ready = is_ready && has_capacity && !store.plugins().reports_deliveries();
@@ -413,7 +413,7 @@ pub(super) fn deliver_directly(
             let state = &mut store.state;
             state.queues.get_mut(queue)?.deliver_directly(
                 message,
-                turn.now.wall,
+                turn.now,
                 &mut state.client_sessions,
             )
         })

@@ -7,6 +7,7 @@ use hind_model::id::{AddressId, ClientSessionId, MessageId, PacketId, PageId, Qu
 use hind_model::message::Message;
 use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::MirrorId;
+use hind_model::time::Instant;
 
 use super::mirror_command::mirror_deletion;
 use crate::fate::{Counter, Fate};
@@ -135,7 +136,7 @@ impl Remover<'_> {
             return;
         };
         let (is_logged, paged) = (of.logs(&entry.message), entry.paged);
-        of.count_fate(fate, 1, turn.now.wall);
+        of.count_fate(fate, 1, turn.now.monotonic);
         if of.replaces_messages() {
             self.leave_values(queued);
         }
@@ -171,7 +172,7 @@ impl Remover<'_> {
         let Some(paged) = queue.entry(queued.message).map(|it| it.paged) else {
             return;
         };
-        queue.count_fate(Fate::Acknowledged, 1, turn.now.wall);
+        queue.count_fate(Fate::Acknowledged, 1, turn.now.monotonic);
         if queue.replaces_messages() {
             self.leave_values(queued);
         }
@@ -189,7 +190,7 @@ impl Remover<'_> {
         fate: Fate,
         turn: &mut Turn<'_>,
     ) {
-        self.count_unread(queued.queue, fate, 1, turn.now.wall);
+        self.count_unread(queued.queue, fate, 1, turn.now.monotonic);
         if let Some(identity) = identity {
             let is_durable = self
                 .store
@@ -223,7 +224,12 @@ impl Remover<'_> {
             self.store
                 .append(self.cause, &std::mem::take(self.unit), false, turn);
         }
-        self.count_unread(queue, fate, count - only_paged(self.store), turn.now.wall);
+        self.count_unread(
+            queue,
+            fate,
+            count - only_paged(self.store),
+            turn.now.monotonic,
+        );
     }
 
     fn erase_page(
@@ -314,7 +320,7 @@ impl Remover<'_> {
                     Incident::Left(Fate::QueueDeleted),
                     count,
                     address.routed,
-                    turn.now.wall,
+                    turn.now.monotonic,
                 );
             }
             self.unit
@@ -333,9 +339,9 @@ impl Remover<'_> {
     }
 
     /// Counts messages that leave their pages without being read.
-    fn count_unread(&mut self, id: QueueId, fate: Fate, count: u64, wall: u64) {
+    fn count_unread(&mut self, id: QueueId, fate: Fate, count: u64, now: Instant) {
         if let Some(queue) = self.store.queue_mut(id) {
-            queue.count_fate(fate, count, wall);
+            queue.count_fate(fate, count, now);
         }
         if let Some(source) = self
             .store

@@ -15,6 +15,7 @@ use crate::journal::record::Standing;
 use crate::journal::record::sites::ActiveSite;
 use crate::queue::standby::Standby;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// The most queues whose links take the other site's messages on demand.
 pub(crate) const LINKED_MAX: usize = 4_096;
@@ -91,12 +92,12 @@ impl Store {
         queue: QueueId,
         id: PageId,
         page: &Page,
-        wall: u64,
+        wall: WallTime,
     ) -> bool {
         /// By then, in ms, a connected site has removed its expired messages, so the rest are this site's.
         const OVERDUE: u64 = 60_000;
         self.standby_of(queue).is_some_and(|standby| {
-            let is_overdue = page.expires.saturating_add(OVERDUE) < wall
+            let is_overdue = page.expires.saturating_add(OVERDUE) < wall.stamp()
                 && self.mirrors.contacts.values().any(|it| it.is_connected);
             standby.covers_own(page.first)
                 || !is_overdue

@@ -63,7 +63,7 @@ impl Store {
             && let Some(node) = source.target.as_deref().filter(|it| self.is_dual_with(it))
         {
             let claim = DuplicateClaim {
-                time: turn.now.wall,
+                time: turn.wall().stamp(),
                 seen: highest_received(&self.state, node).unwrap_or(0),
                 address: Arc::clone(&accepted.address),
                 checksum: crc32c(&accepted.id),

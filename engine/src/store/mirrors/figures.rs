@@ -10,6 +10,7 @@ use super::Source;
 use crate::journal::layout::{Reader, Sink};
 use crate::journal::record::sites::{pack_flags, read_flags};
 use crate::state::State;
+use crate::wall_time::WallTime;
 
 /// The figures of one mirror.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -33,7 +34,7 @@ pub(crate) struct MirrorFigures {
 
 impl MirrorFigures {
     /// Examines at most `sample` events, and estimates the rest from those.
-    pub fn of(state: &State, source: &Source, sample: usize, wall: u64) -> Self {
+    pub fn of(state: &State, source: &Source, sample: usize, wall: WallTime) -> Self {
         let (events, lag_ms) = source.lag(state, wall);
         let (mut missing, mut examined) = (OrderedSet::new(), 0);
         for (id, entry) in state

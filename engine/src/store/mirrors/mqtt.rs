@@ -8,6 +8,7 @@ use hind_model::id::ClientSessionId;
 
 use crate::journal::record::Record;
 use crate::store::Store;
+use crate::wall_time::WallTime;
 
 /// A part of MQTT's state, which is mirrored as a whole.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -48,7 +49,7 @@ impl Store {
         &mut self,
         record: &Record,
         via: Option<&str>,
-        wall: u64,
+        wall: WallTime,
     ) {
         let sessions = self.state.client_sessions();
         match record {
@@ -72,7 +73,7 @@ impl Store {
                     .state
                     .retained()
                     .get(*id)
-                    .filter(|it| !it.is_expired(wall))
+                    .filter(|it| !it.is_expired(wall.stamp()))
                 {
                     let (item, timestamp) = (MqttItem::retained(&it.address), it.timestamp);
                     self.change_of(item, via).deleted_timestamp = timestamp;

@@ -97,19 +97,22 @@ impl Store {
         if queues.peek().is_none() || !self.assigns_ranks(turn) {
             return None;
         }
-        let (clock, wall) = (self.rank_clock().unwrap_or_default(), turn.now.wall);
-        let is_scheduled = placement.scheduled > wall;
+        let (clock, wall) = (self.rank_clock().unwrap_or_default(), turn.wall());
+        let is_scheduled = placement.scheduled > wall.stamp();
         // It replaces the present values even if a clock was wrong, or an operator has delivered a scheduled one early.
         let present =
             queues.filter_map(|it| Rank::of(&it.last_value_of(&placement.message)?.properties));
         let present = present.filter(|it| is_scheduled || it.is_scheduled);
         Some(Rank {
             time: wall
+                .stamp()
                 .saturating_add(clock.lead)
                 .saturating_mul(TICKS)
                 .max(clock.last.saturating_add(1)),
             node: crc32c::crc32c(self.node_id.as_bytes()),
-            due: present.fold(wall.max(placement.scheduled), |due, it| due.max(it.due)),
+            due: present.fold(wall.stamp().max(placement.scheduled), |due, it| {
+                due.max(it.due)
+            }),
             is_scheduled,
         })
     }
@@ -132,7 +135,7 @@ impl Store {
         let RankClock { last, lead } = before.unwrap_or_default();
         let last = last.max(time);
         let millis = last / TICKS;
-        let lead = lead.max(millis.saturating_sub(turn.now.wall + ROUNDING));
+        let lead = lead.max(millis.saturating_sub(turn.wall().stamp() + ROUNDING));
         self.mirrors.rank_clock = Some(RankClock { last, lead });
         if before.is_none_or(|it| it.last / TICKS < millis) {
             let record = self.row_record(Row::RankClock { millis, lead }, 0, turn);

@@ -66,7 +66,7 @@ fn widen_span(store: &mut Store, page: PageId, message: MirrorId<'_>, turn: &mut
     span.first = span.first.min(message.id);
     span.last = span.last.max(message.id.saturating_add(AHEAD));
     let row = Row::MirrorSpan(page, span.clone());
-    let record = store.row_record(row, turn.now.wall, turn);
+    let record = store.row_record(row, turn.wall().stamp(), turn);
     store.write(None, &[record], false, turn);
 }
 

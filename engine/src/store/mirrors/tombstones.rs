@@ -83,7 +83,7 @@ impl Store {
             address,
             seen,
         };
-        unit.push(self.row_record(Row::Tombstone(tombstone), turn.now.wall, turn));
+        unit.push(self.row_record(Row::Tombstone(tombstone), turn.wall().stamp(), turn));
     }
 
     /// A tombstone with its time, if it counts against a peer. One from before this site last caught up does not: the lost data may have

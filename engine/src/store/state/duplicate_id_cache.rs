@@ -81,6 +81,14 @@ impl DuplicateIdCaches {
         self.by_address.get(address)?.by_id.keys().next_back()
     }
 
+    /// The names of the caches that begin with `prefix`, without it.
+    pub(crate) fn names_after(&self, prefix: &str) -> impl Iterator<Item = &str> {
+        let from = (Bound::Included(prefix), Bound::Unbounded);
+        self.by_address
+            .range::<str, _>(from)
+            .map_while(move |(name, _)| name.strip_prefix(prefix))
+    }
+
     /// The number of caches whose names begin with `prefix`, and the name of the one whose newest id is the oldest.
     pub(crate) fn least_recent(&self, prefix: &str) -> (usize, Option<&Arc<str>>) {
         let from = (Bound::Included(prefix), Bound::Unbounded);

@@ -242,3 +242,30 @@ fn a_redelivery_delay_goes_on_over_a_crash_and_counts_are_written_so_often_only(
     broker.pass(1);
     assert_eq!(broker.told(2), ["1 x #1 again 2"]);
 }
+
+#[test]
+fn a_redelivery_delay_and_a_dispatch_delay_end_on_time_after_the_clock_is_set_back() {
+    const YEAR: u64 = 365 * 86_400_000;
+    let delay = Some(Duration::from_millis(500));
+    let settings = AddressSettingsOverrides {
+        redelivery_delay: delay,
+        default_consumers_before_dispatch: Some(2),
+        default_delay_before_dispatch: Some(delay),
+        ..AddressSettingsOverrides::default()
+    };
+    let mut broker = Broker::with(&[("q", settings)]);
+    broker.now.wall += 2 * YEAR;
+    broker.connect(1, "a");
+    broker.send(1, message("q", "x"), Some(Anycast));
+    broker.consume(1, 1, "q", None);
+    broker.told(1);
+    for (delivery, expected) in [(1, "1 x #1"), (2, "1 x #2 again 1")] {
+        broker.now.wall -= YEAR;
+        broker.pass(499);
+        assert!(broker.told(1).is_empty());
+        broker.pass(1);
+        assert_eq!(broker.told(1), [expected]);
+        broker.settle(1, 1, delivery, Outcome::Failed);
+        broker.told(1);
+    }
+}

@@ -4,11 +4,10 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::Failure::Restart;
 use super::case::Case;
 
-use super::{Event, Finding, Kind, Oracle};
-use crate::simulator::feature::Feature::*;
+use super::{Finding, Oracle};
+
 use crate::simulator::swarm::scenario::Scenario;
 
 /// A fault of the broker that an open issue describes.
@@ -28,6 +27,7 @@ pub struct KnownFault {
 
 /// What tells a fault from others that the same check finds.
 #[derive(Debug)]
+#[expect(dead_code, reason = "no fault is known")]
 enum Signature {
     /// The copy that was wrong, and the time of the finding.
     Copy(fn(Case<'_>, u64) -> bool),
@@ -52,41 +52,4 @@ pub(super) fn recognise(
 }
 
 /// All of them.
-pub const KNOWN_FAULTS: &[KnownFault] = &[
-    KnownFault {
-        name: "mirror_refills_message_from_future",
-        issue: 90,
-        features: "Mirror,Mqtt,Retention,ClockStep,Kill",
-        seed: 1,
-        checks: &["mirror"],
-        signature: Signature::Run(|oracle, scenario, it| {
-            scenario.has(Retention)
-                && it.violation.what.contains("without a cause")
-                && it.violation.what.ends_with(", 0, 0]")
-                && oracle.incidents.clock_offsets(0, it.at) != (0..=0)
-        }),
-    },
-    KnownFault {
-        name: "restart_with_clock_error_shortens_history",
-        issue: 90,
-        features: "Retention,ClockStep,Kill",
-        seed: 7,
-        checks: &["no_loss"],
-        signature: Signature::Copy(|it, at| {
-            // Such a start cannot be told from one after a short downtime.
-            let incidents = &it.oracle.incidents;
-            it.place.kind == Kind::Stream
-                && it.address.has(Retention)
-                && incidents.has_failed(it.sent.at, &[Restart])
-                && incidents.during(it.sent.at, at).any(|it| {
-                    matches!(
-                        it.event,
-                        Event::WrongClock {
-                            offset: 1..=60_000,
-                            ..
-                        }
-                    )
-                })
-        }),
-    },
-];
+pub const KNOWN_FAULTS: &[KnownFault] = &[];

@@ -286,18 +286,29 @@ impl Case<'_> {
                 .min()
                 .unwrap_or(end)
         };
-        let is_stamped_early = *self
-            .oracle
-            .incidents
+        let incidents = &self.oracle.incidents;
+        // A broker that starts cannot tell the error of a clock from downtime.
+        let has_restarted = || incidents.has_failed(self.sent.at, &[Failure::Restart]);
+        let is_stamped_early = *incidents
             .clock_offsets(self.sent.at, self.sent.confirmed_at)
             .start()
             < 0
-            && self
-                .oracle
-                .incidents
-                .has_failed(self.sent.at, &[Failure::Restart]);
+            && has_restarted();
+        // A larger error gets a grace period.
+        let leads = incidents
+            .during(self.sent.at, end)
+            .filter_map(|it| match it.event {
+                Event::WrongClock {
+                    offset: lead @ 1..=60_000,
+                    ..
+                } => Some(lead.unsigned_abs()),
+                _ => None,
+            });
+        let lead = leads.max().filter(|_| has_restarted()).unwrap_or(0);
         self.place.kind == Kind::Stream
             && self.address.has(Retention)
-            && (is_stamped_early || passed_at() >= self.sent.at + (HISTORY_AGE - 1) * MILLISECOND)
+            && (is_stamped_early
+                || passed_at() + lead * MILLISECOND
+                    >= self.sent.at + (HISTORY_AGE - 1) * MILLISECOND)
     }
 }

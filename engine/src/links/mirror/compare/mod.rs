@@ -155,7 +155,7 @@ impl Schedule {
 
     /// Handles the target's reply. A malformed one ends the comparison, and the next one is due after the period.
     pub fn replied(&mut self, store: &mut Store, index: usize, reply: &[u8], turn: &mut Turn<'_>) {
-        if self.histories.replied(store, index, reply, turn.now.wall) {
+        if self.histories.replied(store, index, reply, turn.wall()) {
             return self.follow_histories();
         }
         let (now, period) = (

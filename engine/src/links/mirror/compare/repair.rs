@@ -319,7 +319,7 @@ pub(super) fn send_again(
         To::Queues(&[queue]),
         extension,
         None,
-        turn.now.wall,
+        turn.wall(),
     );
     if let Some(event) = Placement::moved(store, event, source.queue, 0, turn) {
         store.commit_placement(event, false, turn);

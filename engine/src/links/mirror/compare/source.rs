@@ -50,7 +50,7 @@ impl Session {
         let event = MirrorEvent {
             queues: queue.into_iter().collect(),
             extension: source.extension(Traits::default()),
-            ..MirrorEvent::new(Action::Compare, turn.now.wall)
+            ..MirrorEvent::new(Action::Compare, turn.wall().stamp())
         };
         let mut command = event.command(&queue_name(&source.name), request.encode(self.serial));
         command.durable = false;

@@ -29,6 +29,7 @@ use crate::store::mirrors::status::{
     MeetingStage, MirrorsBack, SiteClaim, SiteReport, SiteStatus, SwitchRequest,
 };
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The events that a status examines for its figures.
 const SAMPLE: usize = 512;
@@ -350,7 +351,8 @@ impl Meeting {
                 .unwrap_or_default(),
             report: SiteReport {
                 your_last_id: last_known_id(store, peer),
-                mirror: mirror.map(|it| MirrorFigures::of(store.state(), it, SAMPLE, now.wall)),
+                mirror: mirror
+                    .map(|it| MirrorFigures::of(store.state(), it, SAMPLE, WallTime::of(now))),
                 linked_queues: linked_queues.to_vec(),
             },
             ..SiteStatus::default()

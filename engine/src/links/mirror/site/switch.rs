@@ -158,7 +158,7 @@ pub(in crate::links::mirror) fn resume_sync(store: &mut Store, index: usize, tur
     if source.connection.is_some()
         && source.suspended_at.is_some_and(|it| it < source.confirmed)
         && source.backlog.is_none()
-        && source.lag(store.state(), turn.now.wall).1 < LAG_MAX
+        && source.lag(store.state(), turn.wall()).1 < LAG_MAX
         && source
             .target
             .as_ref()

@@ -76,3 +76,31 @@ fn a_restarted_target_keeps_its_empty_queues_for_a_source_that_has_not_named_its
     target.pass_scans(3);
     assert_eq!(target.queue_len("orders"), Some(0));
 }
+
+#[test]
+fn a_restarted_target_keeps_the_queues_of_artemis_after_it_has_taken_over_from_a_hind() {
+    for (has_artemis, expected) in [(false, None), (true, Some(0))] {
+        let (mut source, mut target) = with_empty_queue();
+        source.send(1, message("orders", "x"), Some(RoutingType::Anycast));
+        let of_artemis = |it: &Message| {
+            MirrorEvent {
+                origin: "artemis",
+                via: "artemis",
+                extension: None,
+                ..MirrorEvent::of(it).expect("an event")
+            }
+            .wrap(&MirrorEvent::unwrap(it))
+        };
+        let events = source.mirror_events();
+        target.apply_events(&if has_artemis {
+            events.iter().map(of_artemis).collect()
+        } else {
+            events
+        });
+        assert_eq!(target.consume_all("orders"), ["x"]);
+        target.result("broker", "takeOverMirrors", "");
+        target.restart();
+        target.pass_scans(3);
+        assert_eq!(target.queue_len("orders"), expected);
+    }
+}

@@ -101,7 +101,7 @@ fn send(store: &mut Store, index: usize, serial: u64, request: &Request, turn: &
     let source = &store.mirrors().sources[index];
     let event = MirrorEvent {
         extension: source.extension(Traits::default()),
-        ..MirrorEvent::new(Action::Stream, turn.now.wall)
+        ..MirrorEvent::new(Action::Stream, turn.wall().stamp())
     };
     let mut command = event.command(&queue_name(&source.name), request.encode(serial));
     command.durable = serial == 0;

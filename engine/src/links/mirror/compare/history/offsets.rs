@@ -22,6 +22,7 @@ use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::mirrors::offsets::OffsetChange;
 use crate::turn::{Turn, Unit};
+use crate::wall_time::WallTime;
 
 /// A stored offset that the mirrors are to be told of.
 #[derive(Debug)]
@@ -53,7 +54,7 @@ pub(super) fn next_offset_change(store: &mut Store, turn: &mut Turn<'_>) -> Opti
         let before = revision_of(store, history, &name);
         if change == OffsetChange::Revised || before.is_removed {
             let revision = Revision {
-                time: turn.now.wall.max(before.time.saturating_add(1)),
+                time: turn.wall().stamp().max(before.time.saturating_add(1)),
                 is_removed: stored(store, history, &name).is_none(),
             };
             store.write_copy_row(
@@ -75,7 +76,7 @@ pub(super) fn state_of(
     store: &Store,
     history: HistoryId,
     name: Arc<str>,
-    wall: u64,
+    wall: WallTime,
 ) -> Option<OffsetState> {
     let revision = revision_of(store, history, &name);
     let Some(stored) = stored(store, history, &name) else {
@@ -96,7 +97,7 @@ pub(super) fn state_of(
         offset: stored.offset,
         idle: match owner.idle_since {
             0 => 0,
-            since => wall.saturating_sub(since).max(1),
+            since => wall.age_of(since).max(1),
         },
         is_of_session: owner.is_of_session,
         user: owner.user,
@@ -196,7 +197,7 @@ fn merged(
         (owner.user, owner.is_of_session) = (state.user, state.is_of_session);
     }
     if kept.is_none() {
-        (owner.not_before, owner.idle_since) = (0, turn.now.wall.saturating_sub(state.idle));
+        (owner.not_before, owner.idle_since) = (0, turn.wall().stamp().saturating_sub(state.idle));
     }
     if state.idle == 0 {
         owner.idle_since = 0;

@@ -93,7 +93,7 @@ impl Pass {
             cursor: Cursor::of_mirror(history),
             after: 0,
             skew: 0,
-            stage: Stage::Opened(turn.now.wall),
+            stage: Stage::Opened(turn.wall().stamp()),
         }
     }
 
@@ -314,7 +314,7 @@ impl Pass {
                 To::History,
                 source.extension(traits),
                 None,
-                turn.now.wall,
+                turn.wall(),
             );
             event.addendum = Addendum(&addendum);
             event.wrap(message)
@@ -349,9 +349,8 @@ impl Pass {
                 break;
             };
             store.spend(2);
-            states.extend(
-                state_of(store, id, name, turn.now.wall).inspect(|it| length += it.length()),
-            );
+            states
+                .extend(state_of(store, id, name, turn.wall()).inspect(|it| length += it.length()));
         }
         if !states.is_empty() {
             send(

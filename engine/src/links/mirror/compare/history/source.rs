@@ -18,6 +18,7 @@ use crate::store::Store;
 use crate::store::mirrors::offsets::OffsetChange;
 use crate::store::mirrors::{Findings, Source};
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The most passes of a mirror at one time.
 pub(super) const PASSES_MAX: usize = 16;
@@ -67,7 +68,7 @@ fn announce(
 ) {
     if store.mirrors().sources[index].settings.acknowledgements
         && let Some(address) = address_for(store, index, history, None)
-        && let Some(state) = state_of(store, history, name, turn.now.wall)
+        && let Some(state) = state_of(store, history, name, turn.wall())
     {
         send(
             store,
@@ -240,7 +241,7 @@ impl Passes {
     }
 
     /// Handles the target's reply. Returns false if it is not about a history.
-    pub fn replied(&mut self, store: &Store, index: usize, reply: &[u8], wall: u64) -> bool {
+    pub fn replied(&mut self, store: &Store, index: usize, reply: &[u8], wall: WallTime) -> bool {
         let Some((serial, reply)) = Reply::decode(reply) else {
             return false;
         };
@@ -267,7 +268,7 @@ impl Passes {
                     skips = attempts.1.saturating_sub(1) / ATTEMPTS_MAX;
                 }
             }
-            pass.replied(store, reply, skips, wall);
+            pass.replied(store, reply, skips, wall.stamp());
         }
         true
     }

@@ -234,7 +234,7 @@ impl Receiver {
         Reply::Opened {
             next,
             last_id,
-            wall: turn.now.wall,
+            wall: turn.wall().stamp(),
         }
     }
 
@@ -364,10 +364,12 @@ impl Receiver {
         let store = &mut *to.router.store;
         if let Intake::Missing(serial, listed) = intake
             && let Some(pass) = self.passes.get_mut(&serial)
-            && let Some(place) =
-                to.router
-                    .pages
-                    .place_in(store, pass.history, listed.time.min(turn.now.wall), turn)
+            && let Some(place) = to.router.pages.place_in(
+                store,
+                pass.history,
+                listed.time.min(turn.wall().stamp()),
+                turn,
+            )
         {
             let identity = MirrorId {
                 origin: event.origin,
