@@ -16,7 +16,7 @@ pub(crate) struct Payload<'a> {
 impl<'a> Payload<'a> {
     /// The length from which a part is kept as a slice of the input buffer. A shorter one is copied, so that a small
     /// queued message does not keep a buffer of 64 KiB in memory.
-    pub const SHARED: usize = 16 * 1024;
+    pub const SHARED: usize = 64 * 1024;
 
     /// Bytes whose buffer cannot be shared.
     pub const fn unshared(bytes: &'a [u8]) -> Self {

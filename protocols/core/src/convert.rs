@@ -25,7 +25,7 @@ use crate::options::prefixed;
 const USER_ID: &str = "ID:";
 /// From this length a body is a slice of the read buffer; below, it is copied to its exact size, so that a message that
 /// waits on a queue does not keep a buffer of 64 KiB in memory.
-const SHARED_BODY: usize = 16 * 1024;
+const SHARED_BODY: usize = 64 * 1024;
 
 /// An estimate of the properties that are added to a message from MQTT, in bytes.
 const PUBLISHED: usize = 256;

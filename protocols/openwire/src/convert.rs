@@ -68,7 +68,7 @@ const SCHEDULED_DELAY: &str = "AMQ_SCHEDULED_DELAY";
 const PROPERTIES_MAX: usize = 16 << 20;
 /// From this length a body stays a slice of the read buffer. A shorter one is copied, so that it does not keep that buffer
 /// in memory while it is queued.
-const SHARED_BODY: usize = 16 * 1024;
+const SHARED_BODY: usize = 64 * 1024;
 
 /// Why a message is refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

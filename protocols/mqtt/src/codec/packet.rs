@@ -25,7 +25,7 @@ pub enum Packet<'a> {
 impl<'a> Packet<'a> {
     /// From this length a packet is held in memory of its own and its payload is a slice of it; below, the payload is
     /// copied to its exact size, so that a small message does not keep a whole read buffer alive.
-    pub const SHARED: usize = 16 * 1024;
+    pub const SHARED: usize = 64 * 1024;
 
     /// The most bytes of a packet apart from a PUBLISH's payload. They must all be in memory at once, and a Maximum Packet
     /// Size chosen for payloads would let every connection take too much.

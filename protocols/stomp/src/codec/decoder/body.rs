@@ -9,13 +9,12 @@ use crate::codec::{ClientCommand, Malformed};
 /// From this length a body is a slice of the read buffer; below, it is copied to its exact size.
 ///
 /// A slice keeps the whole read buffer (64 KiB in our host) alive for as long as the message waits on a queue, and
-/// makes the host allocate another one; a copy lets the buffer be used again. Copying 1 KiB costs about 30 ns, 16 KiB
-/// about half a microsecond, the same as the allocation it saves; above that a slice pins at most four times its size.
-const SHARED_BODY: usize = 16 * 1024;
+/// makes the host allocate another one; a copy lets the buffer be used again.
+const SHARED_BODY: usize = 64 * 1024;
 
 /// The size range of a streamed part. The minimum, which does not apply to the last part, keeps a client that writes small
 /// pieces from causing as many commands.
-const PART_MIN: usize = SHARED_BODY;
+const PART_MIN: usize = 16 * 1024;
 const PART_MAX: usize = 64 * 1024;
 
 /// The limit for the body of a frame other than SEND. As in Artemis, such a body is ignored.
@@ -117,7 +116,7 @@ impl Decoder {
         self.streamed += part;
         check("body", self.streamed, self.limits.streamed)?;
         self.check_frame(self.streamed)?;
-        Ok(Found::Part(if part < SHARED_BODY {
+        Ok(Found::Part(if part < PART_MIN {
             let copy = Bytes::copy_from_slice(&input[..part]);
             input.advance(part);
             copy
