@@ -81,7 +81,7 @@ fn a_restarted_target_keeps_its_empty_queues_for_a_source_that_has_not_named_its
 fn a_restarted_target_keeps_the_queues_of_artemis_after_it_has_taken_over_from_a_hind() {
     for (has_artemis, expected) in [(false, None), (true, Some(0))] {
         let (mut source, mut target) = with_empty_queue();
-        source.send(1, message("orders", "x"), Some(RoutingType::Anycast));
+        source.send(1, message("other", "x"), Some(RoutingType::Anycast));
         let of_artemis = |it: &Message| {
             MirrorEvent {
                 origin: "artemis",
@@ -97,7 +97,7 @@ fn a_restarted_target_keeps_the_queues_of_artemis_after_it_has_taken_over_from_a
         } else {
             events
         });
-        assert_eq!(target.consume_all("orders"), ["x"]);
+        assert_eq!(target.consume_all("other"), ["x"]);
         target.result("broker", "takeOverMirrors", "");
         target.restart();
         target.pass_scans(3);
