@@ -19,6 +19,7 @@ from conftest import REPOSITORY, needs
 from support.manual import BASH, Terminal, examples, filled
 
 EVERY_KNOB = {
+    "backup": {"schedule": "0 3 * * *", "existingClaim": "backups"},
     "tls": {"secretName": "tls"},
     "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
     "antiAffinity": "required",
@@ -113,13 +114,17 @@ def test_each_mode_passes_lint_strict_validation_and_pod_security(release: Relea
     release.server.kubectl("create", "--validate=strict", "--dry-run=server", "--filename=-", stdin=rendered)
     assert "rollout status" in release.deploy(values)
     admit_pod(release)
-    objects = release.get("statefulsets,roles,poddisruptionbudgets,servicemonitors")["items"]
+    objects = release.get("statefulsets,roles,poddisruptionbudgets,servicemonitors,cronjobs")["items"]
     found, sets = {it["kind"]: it for it in objects}, [it for it in objects if it["kind"] == "StatefulSet"]
     assert sum(it["spec"]["replicas"] for it in sets) == pods
     assert all(len(it["metadata"]["name"]) <= 52 for it in sets)
     assert ("Role" in found) == ("replicated" in values)
     assert ("PodDisruptionBudget" in found) == ("affinity" in found["StatefulSet"]["spec"]["template"]["spec"]) == (pods > 1)
     assert ("ServiceMonitor" in found) == ("serviceMonitor" in values)
+    assert ("CronJob" in found) == ("backup" in values)
+    if "backup" in values:
+        urls = found["CronJob"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0]["args"]
+        assert [(it.count("tcp://"), "sslEnabled=true" in it) for it in urls] == [(2, True)] * 2
 
 
 def test_the_namespace_refuses_a_pod_that_may_gain_privileges(release: Release) -> None:

@@ -107,4 +107,7 @@ pub enum HostCommand {
     Again,
     /// The node has nothing left to do: end the process with success (`true`) or failure.
     Exit(bool),
+    /// A step of `hind backup`.
+    #[doc(hidden)]
+    Archive(crate::snapshot::ArchiveCommand),
 }

@@ -38,6 +38,11 @@ impl BrokerId {
         u64::from_be_bytes(*self.0.first_chunk().expect("sixteen bytes"))
     }
 
+    /// Whether it is `other`, or was [restored](NodeState::restored) from an archive of that broker.
+    pub(crate) fn has_data_of(self, other: Self) -> bool {
+        self.0[8..] == other.0[8..]
+    }
+
     /// Whether this broker entered the epoch, in whichever [run](NodeState::run).
     pub fn has_entered(self, branch: Branch) -> bool {
         branch.holder >> 32 == self.holder() >> 32
@@ -236,6 +241,23 @@ impl NodeState {
         let promised = self.promise.map_or(0, |promise| promise.epoch);
         // A peer or an arbiter can name any epoch.
         self.epoch.max(promised).max(seen).saturating_add(1)
+    }
+
+    /// D10: the state for data that is restored from this broker's archive. `random` replaces the first half of the broker id, so
+    /// that no peer or arbiter takes the copy for a member of an in-sync set.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn restored(&self, random: u64, is_paired: bool) -> Self {
+        let mut broker_id = self.broker_id;
+        broker_id.0[..8].copy_from_slice(&random.to_be_bytes());
+        let mut state = Self::first(broker_id, self.node_id);
+        state.epoch = self.epoch;
+        state.history.clone_from(&self.history);
+        if is_paired {
+            state.mark = Mark::Out;
+            state.electorate.clone_from(&self.electorate);
+        }
+        state
     }
 
     /// Enters a new epoch as sole. Its first record will be at `first`, after ids up to `highest_id`; the state must be

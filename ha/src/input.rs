@@ -92,6 +92,9 @@ pub enum Input {
     /// Turns `failover-on-shutdown` of a shared store on until the node restarts.
     #[doc(hidden)]
     FailoverOnShutdown,
+    /// The next part of the archive of `hind backup`.
+    #[doc(hidden)]
+    ArchivePart(Box<crate::snapshot::ArchivePart>),
 }
 
 /// How full the disk under the data directory is, in bytes.

@@ -8,6 +8,7 @@
 
 pub mod activation;
 pub mod arbiter;
+mod archive;
 mod compat;
 mod discovery;
 pub mod effect;
@@ -27,6 +28,8 @@ mod rejoin;
 pub mod replication;
 mod settings;
 pub mod shared_store;
+#[doc(hidden)]
+pub mod snapshot;
 pub mod status;
 mod store_lock;
 

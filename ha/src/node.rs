@@ -29,6 +29,7 @@ use hind_model::trace::{Sampler, Span};
 use crate::activation::late_tail::LateTails;
 use crate::activation::scale_down;
 use crate::activation::stage::Stage;
+use crate::archive::Archiver;
 use crate::effect::Effects;
 use crate::identity::NodeState;
 use crate::input::{Input, Operation};
@@ -71,6 +72,7 @@ pub struct Node {
     startup: Startup,
     checkpoint: Checkpoint,
     scrub: Scrub,
+    archiver: Archiver,
     queries: Queries,
     /// When the node started, in ms since 1970.
     started_at: u64,
@@ -121,6 +123,7 @@ impl Node {
             startup: Startup::default(),
             checkpoint: Checkpoint::default(),
             scrub: Scrub::default(),
+            archiver: Archiver::default(),
             queries: Queries::default(),
             started_at: 0,
             work_budget: work::BUDGET,
@@ -199,6 +202,9 @@ impl Node {
                 .begin(&availability, self.work_budget, &mut self.engine, turn);
         }
         self.finish(now, effects);
+        if self.archiver.is_busy() {
+            self.advance_archive(now, effects);
+        }
         let requests = self.engine.take_node_requests();
         if !requests.is_empty() {
             for request in requests {
@@ -289,6 +295,7 @@ impl Node {
                 self.engine.configure_sites(sites);
                 self.step(now, Input::ClusteredConfiguration(anew), effects);
             }
+            Input::ArchivePart(part) => self.archiver.part_read(*part),
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Throttling(report) => self.engine.set_throttling(*report),
@@ -406,6 +413,9 @@ impl Node {
             self.membership.deadline(),
             self.checkpoint.deadline(),
             self.scrub.deadline(),
+            self.archiver
+                .deadline(now.monotonic, &self.engine, &self.storage)
+                .filter(|_| self.is_running_jobs()),
         ];
         all.into_iter().flatten().min()
     }
@@ -506,6 +516,7 @@ impl Node {
             | Input::HostState(_)
             | Input::Throttling(_)
             | Input::Query(_)
+            | Input::ArchivePart(_)
             | Input::Reached(..)
             | Input::OutgoingEnded(OutgoingId::Node(_), _)
             | Input::Discovered(..)

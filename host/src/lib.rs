@@ -19,6 +19,8 @@ pub mod supervisor;
 
 pub use hind_arbiters as arbiter;
 pub use hind_connections::{acceptor, connection, connector, peer, runtime, socket};
+#[doc(hidden)]
+pub use hind_data::archive;
 pub use hind_data::{import, recovery, stored};
 pub use hind_disk as disk;
 pub use hind_startup::options;

@@ -2,6 +2,7 @@
 //! The supervisor of a running broker: acceptors, log lines, signals, marker files, disk usage and slow turns.
 
 pub mod analyzer;
+mod archive;
 pub(crate) mod management;
 pub(crate) mod monitor;
 mod ports;
@@ -108,6 +109,8 @@ pub struct Supervisor {
     /// The state that the node has last been given.
     reported: Option<HostState>,
     reported_throttling: Throttling,
+    /// The archive that `hind backup` is reading.
+    archive: Option<Arc<archive::Running>>,
 }
 
 impl Supervisor {
@@ -162,6 +165,7 @@ impl Supervisor {
             drained: Arc::default(),
             deferred: Arc::default(),
             reported: None,
+            archive: None,
             reported_throttling: Throttling::default(),
         }
     }
@@ -311,6 +315,7 @@ impl Supervisor {
                 self.searches.replace(searches, &self.context)
             }
             DeferredEffect::Door(HostCommand::Manage(ticket, it)) => self.manage(ticket, it),
+            DeferredEffect::Door(HostCommand::Archive(command)) => self.archive(command),
             DeferredEffect::Managed(ticket, answer) => self.answer(ticket, answer),
             DeferredEffect::Rebuild(removed, added) => {
                 self.reload_own_settings();

@@ -84,6 +84,18 @@ persistence:
   # The name of a deleted resource of the ArkMQ operator. The pods get the names of its pods, and use its claims. It cannot change later.
   arkmqResource: ""
 
+backup:
+  # A cron schedule, such as "0 3 * * *". With it, a CronJob writes and verifies an archive of each node.
+  schedule: ""
+  # The PersistentVolumeClaim for the archives. The chart neither creates nor deletes it.
+  existingClaim: ""
+  # The number of archives that are kept of each node.
+  keep: 7
+  # An administrator among auth.users.
+  user: admin
+  # The default is that of the brokers, because the verification loads the journal.
+  resources: {}
+
 service:
   type: ClusterIP
   annotations: {}

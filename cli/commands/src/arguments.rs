@@ -5,6 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal, schema,
 };
+use crate::commands::{backup, restore};
 use crate::commands::{cluster, manage, properties, replay, route, seek, site, upgrade, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -82,6 +83,10 @@ pub enum Command {
     Replay(Box<replay::Arguments>),
     /// Set where a named stream consumer resumes.
     Seek(Box<seek::Arguments>),
+    /// Write a consistent archive of a running broker's data.
+    Backup(Box<backup::Arguments>),
+    /// Verify an archive of `backup`, or restore it into a stopped broker.
+    Restore(Box<restore::Arguments>),
     /// Read commands line by line, from a terminal or a script.
     Shell(shell::Arguments),
     /// Connect to a broker, which the shell's later commands then use by default.

@@ -11,6 +11,7 @@ mod failure;
 mod instance;
 mod interruption;
 mod json;
+mod metered;
 mod position;
 #[cfg(test)]
 mod reference_page;
@@ -62,6 +63,8 @@ fn perform(command: Command) -> Outcome {
         Command::User(command) => commands::user::user(&command),
         Command::Check(command) => commands::check::check(&command),
         Command::Route(arguments) => commands::route::route(&arguments),
+        Command::Backup(arguments) => commands::backup::backup(&arguments),
+        Command::Restore(arguments) => commands::restore::restore(&arguments),
         Command::Seek(arguments) => commands::seek::seek(&arguments),
         Command::Replay(arguments) => commands::replay::replay(&arguments),
         Command::Why(arguments) => commands::why::why(&arguments),

@@ -148,6 +148,23 @@ impl Engine {
         );
     }
 
+    /// The node has taken a snapshot. Other sites get a later checkpoint than it has, by which they detect its restore.
+    #[doc(hidden)]
+    pub fn snapshot_taken(&mut self) {
+        self.mirrors.make_checkpoint();
+    }
+
+    /// Replies to a [`NodeRequest::Archive`].
+    #[doc(hidden)]
+    pub fn answer_archive(
+        &mut self,
+        queue: QueueId,
+        part: Result<bytes::Bytes, String>,
+        turn: &mut Turn<'_>,
+    ) {
+        crate::management::archive::answer(&mut self.store, queue, part, turn);
+    }
+
     /// Sets the highest format level that the other broker of the pair supports.
     pub fn set_pair_level(&mut self, level: Level) {
         self.transactions.large_commits.set_level(level);

@@ -57,6 +57,15 @@ pub(super) fn conceal_findings(
 }
 
 impl Call<'_, '_> {
+    /// Checks that the caller may browse every queue.
+    pub(super) fn check_browsing_all(&mut self) -> Result<(), Refusal> {
+        let checked = Rules::apply(&mut self.router, self.from, self.session, |rules| {
+            let mut queues = rules.store.queues().by_name_from(Unbounded);
+            queues.try_for_each(|it| rules.on_browse(it.name()).1)
+        });
+        checked.unwrap_or(Ok(()))
+    }
+
     /// Checks a call whose own method the caller may use. `resource` is a part of the permission's address, such as
     /// `queue.orders`.
     pub(super) fn check_related(

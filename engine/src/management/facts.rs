@@ -106,4 +106,7 @@ pub enum NodeRequest {
     FailOverOnShutdown(bool),
     /// Pass the request to the host, which answers with this ticket.
     Host(Ticket, HostRequest),
+    /// Begin or continue the archive of `hind backup`.
+    #[doc(hidden)]
+    Archive(super::archive::ArchiveRequest),
 }

@@ -13,6 +13,8 @@ mod address;
 #[cfg(test)]
 mod agreement;
 mod amqp_body;
+#[doc(hidden)]
+pub mod archive;
 mod audit;
 mod bridge;
 mod broadcast_group;
@@ -260,7 +262,7 @@ impl Management {
         self.awaiting_read.len() + self.history_jobs.reads()
     }
 
-    /// Authorises a request and runs it. `None`: an MQTT client has sent this packet before.
+    /// Authorises a request and runs it. `None`: an MQTT client has sent this packet before, or the node replies.
     ///
     /// # Errors
     /// The user lacks the `manage` permission.
@@ -317,6 +319,11 @@ impl Management {
                 }));
             }
         };
+        if request.resource == archive::RESOURCE {
+            let mut call = self.call(managed, from, session, turn);
+            let failure = call.request_archive(&request, reply.as_ref()).err();
+            return Ok(failure.map(|it| call.executed(request, reply, Err(it))));
+        }
         if managed.router.store.settings().audit.base
             || managed.router.store.settings().audit.resource
         {

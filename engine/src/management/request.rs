@@ -171,6 +171,11 @@ impl Reply {
         })
     }
 
+    /// Where the reply goes.
+    pub fn address(&self) -> &str {
+        &self.message.address
+    }
+
     /// Sets whether a limit has cut the result short.
     pub fn truncated(self, is_truncated: bool) -> Self {
         Self {

@@ -111,7 +111,12 @@ impl Call<'_, '_> {
     }
 
     /// Checks that the user may call a method of a resource, if `management-message-rbac` is on.
-    fn may_call(&mut self, resource: &str, method: &str, with: &[Json]) -> Result<(), Failure> {
+    pub(super) fn may_call(
+        &mut self,
+        resource: &str,
+        method: &str,
+        with: &[Json],
+    ) -> Result<(), Failure> {
         let Some(rbac) = &self.router.store.settings().management.message_rbac else {
             return Ok(());
         };

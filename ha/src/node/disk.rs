@@ -169,7 +169,8 @@ impl Node {
     }
 
     /// Submits the engine's disk requests.
-    pub(super) fn ask_disk(&mut self, requests: Vec<Request>, effects: &mut Effects) {
+    pub(super) fn ask_disk(&mut self, mut requests: Vec<Request>, effects: &mut Effects) {
+        self.archiver.defer_deletes(&mut requests);
         match &mut self.replication {
             Some(it) => it.ask_disk(
                 requests,

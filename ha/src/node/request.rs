@@ -7,10 +7,32 @@ use hind_model::time::Now;
 use super::Node;
 use crate::activation::scale_down;
 use crate::activation::stage::Stage;
+use crate::archive::Serving;
 use crate::effect::{Effects, HostCommand};
+use crate::identity::IDENTIFIED;
 use crate::members::Own;
 
 impl Node {
+    /// Continues `hind backup`. It follows [`Node::finish`], when the journal and the state name the same files.
+    pub(super) fn advance_archive(&mut self, now: Now, effects: &mut Effects) {
+        if !self.activation.serves() {
+            return self.archiver.abandon(effects);
+        }
+        if !self.is_running_jobs() {
+            return;
+        }
+        let has_acted = self.archiver.advance(&mut Serving {
+            now,
+            identity: self.identity.as_ref().expect(IDENTIFIED),
+            engine: &mut self.engine,
+            storage: &mut self.storage,
+            effects,
+        });
+        if has_acted {
+            self.finish(now, effects);
+        }
+    }
+
     pub(super) fn run_request(&mut self, request: NodeRequest, now: Now, effects: &mut Effects) {
         let commands = &mut effects.doors;
         let own = Own::new(self.identity.as_ref(), &self.engine);
@@ -23,6 +45,10 @@ impl Node {
                 commands.push(HostCommand::Manage(ticket, request))
             }
             NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
+            NodeRequest::Archive(request) => {
+                self.archiver.request(request);
+                self.advance_archive(now, effects);
+            }
             NodeRequest::Discover => self.update_searches(effects),
             NodeRequest::ScaleDown(first) => self.scale_down(first.as_deref(), now, effects),
             NodeRequest::ScaledDown(_) if !matches!(self.activation, Stage::Serving) => {}

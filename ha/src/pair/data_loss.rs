@@ -30,7 +30,9 @@ fn copy_rank(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Optio
 }
 
 fn was_in_sync(broker: BrokerId, history: &[HistoryEntry]) -> bool {
-    history.iter().any(|entry| entry.in_sync.contains(&broker))
+    let mut members = history.iter().flat_map(|entry| &entry.in_sync);
+    // D10: an archive is a consistent state too.
+    members.any(|it| broker.has_data_of(*it))
 }
 
 /// R6: whether both brokers may be `OUT` because a third one serves, and not because data was lost.

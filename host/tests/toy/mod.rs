@@ -195,6 +195,7 @@ impl ToyNode {
             | Input::Join(..)
             | Input::Lock(..)
             | Input::Managed(..)
+            | Input::ArchivePart(_)
             | Input::ConnectionRouter(_)
             | Input::OutgoingEnded(..)
             | Input::Discovered(..)

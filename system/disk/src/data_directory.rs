@@ -54,8 +54,9 @@ fn sync_ancestors_with(paths: &[&Path], sync: &mut SyncDirectory<'_>) -> io::Res
     ancestors.iter().rev().try_for_each(|path| sync(path))
 }
 
-/// Skips a directory that this user may not read, or whose file system does not sync directories.
-fn sync(directory: &Path) -> io::Result<()> {
+/// Syncs a directory, unless this user may not read it, or its file system does not sync directories.
+#[doc(hidden)]
+pub fn sync(directory: &Path) -> io::Result<()> {
     use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
     match File::open(directory).and_then(|file| file.sync_all()) {
         Err(error)

@@ -2,7 +2,8 @@
 //! Management operations, sent as messages.
 
 use super::destination::create_reply_queue;
-use super::{Consumer, ConsumerOptions, Error, Ids, OutgoingMessage, Producer, Session};
+use super::{Consumer, ConsumerOptions, Delivery, Error, Ids, OutgoingMessage, Producer, Session};
+use bytes::Bytes;
 use hind_core::codec::packet::connection::code;
 use hind_core::codec::{Body, HeadBuilder, PropertiesBuilder, Value as Property, text_body};
 use serde::de::DeserializeOwned;
@@ -79,6 +80,40 @@ impl<'a> Management<'a> {
         name: &str,
         body: Option<&str>,
     ) -> Result<T, Error> {
+        self.send(resource, kind, name, body)?;
+        decode(&self.receive()?)
+    }
+
+    /// Calls an operation without parameters, whose answer [`Management::bytes`] takes.
+    ///
+    /// # Errors
+    /// The connection is lost, or the user may not manage the broker.
+    pub fn request(&mut self, resource: &str, operation: &str) -> Result<(), Error> {
+        // The broker bounds the answers that are not acknowledged.
+        self.session.flush()?;
+        self.send(resource, "_AMQ_OperationName", operation, None)
+    }
+
+    /// The next answer, which consists of bytes.
+    ///
+    /// # Errors
+    /// As [`Management::call`].
+    pub fn bytes(&mut self) -> Result<Bytes, Error> {
+        let answer = self.receive()?;
+        if let Body::Bytes(_) = Body::of(answer.head.kind(), &answer.body) {
+            return Ok(answer.body);
+        }
+        let other = decode::<Value>(&answer)?;
+        Err(Error::UnexpectedResponse(other.to_string()))
+    }
+
+    fn send(
+        &mut self,
+        resource: &str,
+        kind: &str,
+        name: &str,
+        body: Option<&str>,
+    ) -> Result<(), Error> {
         let mut properties = PropertiesBuilder::default();
         properties.push("_AMQ_ResourceName", &Property::Text(resource));
         properties.push(kind, &Property::Text(name));
@@ -95,35 +130,39 @@ impl<'a> Management<'a> {
             body: body.map(|body| text_body(Some(body))).unwrap_or_default(),
         };
         self.producer.send(self.session, message, Some(0))?;
-        self.answer()
+        Ok(())
     }
 
-    fn answer<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
+    fn receive(&mut self) -> Result<Delivery, Error> {
         let timeout = self.session.url().call_timeout;
         let answer = self.consumer.receive(self.session, Some(timeout))?;
         let mut answer = answer.ok_or(Error::TimedOut(timeout))?;
         self.consumer
             .complete(self.session, &mut answer, ANSWER_MAX)?;
         self.consumer.acknowledge(self.session, &answer);
-        let text = match Body::of(answer.head.kind(), &answer.body) {
-            Body::Text(text) => text.map(|text| text.to_text_lossy()),
-            _ => {
-                return Err(Error::UnexpectedResponse(
-                    "the management reply has no text body".to_owned(),
-                ));
-            }
-        };
-        let succeeded = answer.head.properties().get("_AMQ_OperationSucceeded");
-        let result = only_element(text.as_deref())?;
-        if succeeded == Some(Property::Boolean(true)) {
-            return serde_json::from_value(result)
-                .map_err(|error| Error::UnexpectedResponse(error.to_string()));
-        }
-        Err(Error::Refused {
-            code: code::GENERIC_EXCEPTION,
-            message: result.as_str().unwrap_or("no reason given").to_owned(),
-        })
+        Ok(answer)
     }
+}
+
+fn decode<T: DeserializeOwned>(answer: &Delivery) -> Result<T, Error> {
+    let text = match Body::of(answer.head.kind(), &answer.body) {
+        Body::Text(text) => text.map(|text| text.to_text_lossy()),
+        _ => {
+            return Err(Error::UnexpectedResponse(
+                "the management reply has no text body".to_owned(),
+            ));
+        }
+    };
+    let succeeded = answer.head.properties().get("_AMQ_OperationSucceeded");
+    let result = only_element(text.as_deref())?;
+    if succeeded == Some(Property::Boolean(true)) {
+        return serde_json::from_value(result)
+            .map_err(|error| Error::UnexpectedResponse(error.to_string()));
+    }
+    Err(Error::Refused {
+        code: code::GENERIC_EXCEPTION,
+        message: result.as_str().unwrap_or("no reason given").to_owned(),
+    })
 }
 
 /// An answer is a list of one; nothing at all is null.

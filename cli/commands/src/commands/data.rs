@@ -3,7 +3,7 @@
 
 mod compact;
 mod export;
-mod location;
+pub(super) mod location;
 mod print;
 mod recover;
 mod runtime_settings;

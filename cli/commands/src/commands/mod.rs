@@ -3,6 +3,7 @@
 
 pub(crate) mod activation;
 pub(crate) mod address;
+pub(crate) mod backup;
 pub(crate) mod browser;
 pub(crate) mod check;
 pub(crate) mod cluster;
@@ -22,6 +23,7 @@ pub(crate) mod properties;
 pub(crate) mod pwd;
 pub(crate) mod queue;
 pub(crate) mod replay;
+pub(crate) mod restore;
 pub(crate) mod route;
 pub(crate) mod run;
 pub(crate) mod schema;

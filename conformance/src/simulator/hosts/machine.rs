@@ -427,6 +427,7 @@ impl<D: Deployment> Hosts<D> {
             | HostCommand::Stop(_)
             | HostCommand::Lock(..)
             | HostCommand::Discover(_)
+            | HostCommand::Archive(_)
             | HostCommand::Manage(..) => unreachable!("no run uses management or discovery"),
         }
     }

@@ -77,6 +77,10 @@ impl Compaction {
         is_due.then_some(usual)
     }
 
+    pub fn scarcity(&self) -> Scarcity {
+        self.scarcity
+    }
+
     /// Sets how scarce disk space is. A round ends early when it is ample.
     pub fn set_scarcity(&mut self, scarcity: Scarcity) {
         self.scarcity = scarcity;

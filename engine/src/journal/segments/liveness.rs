@@ -132,6 +132,11 @@ impl Liveness {
         segments.map(|usage| (usage.segment, usage.first))
     }
 
+    /// The segments of the log with the sizes of their files, ascending.
+    pub(super) fn sizes(&self) -> impl Iterator<Item = (Segment, u64)> {
+        self.segments.iter().map(|it| (it.segment, it.file_size))
+    }
+
     /// The newest segment that begins at or before the position, with the size of its file.
     pub(super) fn newest(&self, position: Position) -> Option<(Segment, u64)> {
         let usage = self.segments.iter().rfind(|it| it.first <= position)?;
@@ -294,6 +299,12 @@ impl Liveness {
             needed = Some(*usage.needs.get_or_insert(appended));
         }
         needed
+    }
+
+    /// The oldest segment, if it is marked for release.
+    pub(super) fn oldest_retired(&self) -> Option<Segment> {
+        let oldest = self.segments.front()?;
+        oldest.needs.map(|_| oldest.segment)
     }
 
     /// Releases the oldest segment if it waits for no position after `synced` and holds no position from `keep` on.

@@ -6,6 +6,7 @@ mod follow;
 mod integrity;
 mod level;
 mod replica_size;
+mod snapshot;
 
 use std::collections::VecDeque;
 use std::mem;
@@ -68,6 +69,8 @@ pub struct Storage {
     follower: Option<Follower>,
     /// A replica is reading the segments that hold this position or a later one.
     keep: Option<Position>,
+    /// A snapshot needs this segment and the later ones.
+    snapshot_from: Option<Segment>,
     peer_synced: PeerSynced,
     /// Requests about pages and large bodies that the host has not taken yet.
     asked: Vec<Request>,
@@ -128,6 +131,7 @@ impl Storage {
             stale: Stale::default(),
             follower: None,
             keep: None,
+            snapshot_from: None,
             peer_synced: PeerSynced::default(),
             asked: Vec::new(),
             asked_when_synced: VecDeque::new(),
@@ -347,7 +351,9 @@ impl Storage {
             requests.extend(gone.map(|(segment, _)| Request::Release(segment)));
         }
         if self.stale.segments.is_empty() {
-            while let Some(segment) = self.live.release(self.synced, self.keep) {
+            while !self.is_held_by_snapshot()
+                && let Some(segment) = self.live.release(self.synced, self.keep)
+            {
                 requests.push(Request::Release(segment));
             }
         }

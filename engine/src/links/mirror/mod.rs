@@ -125,6 +125,11 @@ fn log(name: &Arc<str>, notice: MirrorNotice, turn: &mut Turn<'_>) {
 }
 
 impl Mirrors {
+    /// See [`Meetings::make_checkpoint`].
+    pub(crate) fn make_checkpoint(&mut self) {
+        self.meetings.make_checkpoint();
+    }
+
     /// After recovery.
     pub(crate) fn restore(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         restore_spans(store, turn);

@@ -29,4 +29,9 @@ subject! {
         meaning: "The active broker cannot check the lock of the shared store. Its journal waits while it retries, up to \
             `journal-lock-monitor-max-retries` times; then it stops.",
         action: "Check the file server and the mount.";
+    #[doc(hidden)]
+    BACKUP_FAILED = HIND4120, Warn,
+        meaning: "The broker has given up a [backup](../guides/backup.md#when-a-backup-fails), and keeps no files for it any more. \
+            Its archive is incomplete.",
+        action: "Remove the cause that the line names, and run `hind backup` again.";
 }

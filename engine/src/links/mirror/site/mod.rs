@@ -179,6 +179,11 @@ impl Meetings {
         }
     }
 
+    /// Makes a checkpoint with each connected site in this turn.
+    pub fn make_checkpoint(&mut self) {
+        (self.has_traffic, self.last_tick) = (true, None);
+    }
+
     /// When [`Meetings::advance`] has work.
     pub fn deadline(&self, store: &Store, now: Instant) -> Option<Instant> {
         match store.mirrors().has_news
