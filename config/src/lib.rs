@@ -35,6 +35,8 @@ pub use error::{ConfigError, Effective, Level, Note, Origin, Position};
 pub use hind_model::ha::policy;
 pub use settings::Settings;
 pub use uri::Parameter;
+#[doc(hidden)]
+pub use value::bytes as parse_bytes;
 pub use xml::encoding;
 
 use error::Findings;

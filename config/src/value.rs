@@ -231,7 +231,7 @@ pub(crate) fn integer(text: &str) -> Option<i64> {
 
 /// A number of bytes: digits and, in any letter case, nothing, `B`, `K`, `KB`, `Ki`, `KiB`, the same with `M` and
 /// `G`; all are powers of 1024. A sign only without a unit (`-1`).
-pub(crate) fn bytes(text: &str) -> Option<i64> {
+pub fn bytes(text: &str) -> Option<i64> {
     if let Some(number) = integer(text) {
         return Some(number);
     }

@@ -90,6 +90,7 @@ use crate::links::mirror::Mirrors;
 use crate::links::mirror::site::completeness::{note_empty_start, review_completeness};
 use crate::links::scale_down::ScaleDowns;
 use crate::management::Management;
+use crate::management::drift::Drift;
 use crate::management::facts::NodeRequest;
 use crate::mqtt::MqttSessions;
 use crate::mqtt::attach::restart_client_sessions;
@@ -269,6 +270,7 @@ impl Engine {
         review_completeness(&mut self.store, &mut self.cluster, turn);
         self.roaming.restore(&mut router!(self), turn);
         self.cluster.start_grouping(&mut self.store, turn);
+        Drift::warn_of_overrides(self.store.state(), turn);
         self.deployment.deploy_all(&mut router!(self), turn);
         self.publish_facts(turn);
         self.transactions

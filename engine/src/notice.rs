@@ -3,6 +3,8 @@
 
 pub mod bridge;
 #[doc(hidden)]
+pub mod configuration;
+#[doc(hidden)]
 pub mod history;
 pub mod scale_down;
 #[doc(hidden)]
@@ -341,6 +343,9 @@ pub enum Notice {
     /// A browser or a management operation has skipped paged messages that it could not read.
     #[doc(hidden)]
     UnreadableSkipped { queue: Arc<str>, count: u64 },
+    /// What is in force has moved away from the configuration files, or back.
+    #[doc(hidden)]
+    Configuration(Box<configuration::ConfigurationEvent>),
 }
 
 /// A condition that may start and end many times a second. Both are logged, at a limited rate.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 pub use hind_engine::flow_control::DiskSpace;
 use hind_engine::journal::request::Completion;
 use hind_engine::management::connection_router::RouterReport;
+use hind_engine::management::drift::FileReport;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
 use hind_engine::management::host::{HostAnswer, HostState};
 use hind_engine::settings::reload::Reloadable;
@@ -95,6 +96,9 @@ pub enum Input {
     /// The next part of the archive of `hind backup`.
     #[doc(hidden)]
     ArchivePart(Box<crate::snapshot::ArchivePart>),
+    /// The state of the configuration files, whenever it changes.
+    #[doc(hidden)]
+    Files(Arc<FileReport>),
 }
 
 /// How full the disk under the data directory is, in bytes.

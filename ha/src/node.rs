@@ -5,6 +5,7 @@
 //! machine never calls back: it returns what is to follow.
 
 mod disk;
+mod files;
 mod pairing;
 mod request;
 mod shutdown;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 use hind_engine::engine::{Engine, Turn};
 use hind_engine::journal::checksum::BodyChecksum;
 use hind_engine::journal::{Position, Storage};
+use hind_engine::management::drift::FileReport;
 use hind_engine::management::facts::NodeRequest;
 use hind_engine::work;
 use hind_model::event::Event;
@@ -74,6 +76,8 @@ pub struct Node {
     scrub: Scrub,
     archiver: Archiver,
     queries: Queries,
+    /// The host's last report on the configuration files.
+    files: Option<Arc<FileReport>>,
     /// When the node started, in ms since 1970.
     started_at: u64,
     /// The engine's budget in each turn, in units of [`work`].
@@ -125,6 +129,7 @@ impl Node {
             scrub: Scrub::default(),
             archiver: Archiver::default(),
             queries: Queries::default(),
+            files: None,
             started_at: 0,
             work_budget: work::BUDGET,
             settings,
@@ -296,6 +301,7 @@ impl Node {
                 self.step(now, Input::ClusteredConfiguration(anew), effects);
             }
             Input::ArchivePart(part) => self.archiver.part_read(*part),
+            Input::Files(report) => self.take_file_report(report, effects),
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Throttling(report) => self.engine.set_throttling(*report),
@@ -334,10 +340,7 @@ impl Node {
             | Input::ConnectionRouter(_)
             | Input::Time => {
                 if matches!(input, Input::Time) {
-                    self.decide(now, effects, Pair::tick);
-                    if self.has_merge_items() {
-                        self.apply_merge_items(now, effects);
-                    }
+                    self.tick_pair(now, effects);
                 }
                 let input = match &mut self.replication {
                     Some(replication) => replication.defer_if_frozen(input),
@@ -347,6 +350,14 @@ impl Node {
                     self.client_input(now, input, effects);
                 }
             }
+        }
+    }
+
+    fn tick_pair(&mut self, now: Now, effects: &mut Effects) {
+        self.decide(now, effects, Pair::tick);
+        self.exchange_files(effects);
+        if self.has_merge_items() {
+            self.apply_merge_items(now, effects);
         }
     }
 
@@ -515,6 +526,7 @@ impl Node {
             | Input::Lock(..)
             | Input::HostState(_)
             | Input::Throttling(_)
+            | Input::Files(_)
             | Input::Query(_)
             | Input::ArchivePart(_)
             | Input::Reached(..)

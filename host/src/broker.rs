@@ -135,7 +135,8 @@ impl Broker {
         }
         for watch in &options.watches {
             let (watch, context) = (Arc::clone(watch), Arc::clone(&context));
-            tokio::spawn(poll_for_changes(watch, context, Arc::clone(&deferred)));
+            let (instance, deferred) = (options.instance.clone(), Arc::clone(&deferred));
+            tokio::spawn(poll_for_changes(watch, instance, context, deferred));
         }
         let (stall, stalls) = mpsc::unbounded_channel();
         if let Some(analyzer) = &options.critical_analyzer {

@@ -22,6 +22,7 @@ use hind_connections::deferred::{DeferredEffect, DeferredEffects};
 use hind_connections::outgoing::Outgoing;
 use hind_connections::outgoing::searches::Searches;
 use hind_disk::store_lock::StoreLock;
+use hind_engine::management::drift::FileReport;
 use hind_engine::management::facts::LockState;
 use hind_engine::management::host::HostState;
 use hind_engine::notice::Notice;
@@ -108,6 +109,7 @@ pub struct Supervisor {
     deferred: Arc<DeferredEffects>,
     /// The state that the node has last been given.
     reported: Option<HostState>,
+    reported_files: Option<Arc<FileReport>>,
     reported_throttling: Throttling,
     /// The archive that `hind backup` is reading.
     archive: Option<Arc<archive::Running>>,
@@ -166,6 +168,7 @@ impl Supervisor {
             deferred: Arc::default(),
             reported: None,
             archive: None,
+            reported_files: None,
             reported_throttling: Throttling::default(),
         }
     }

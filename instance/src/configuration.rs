@@ -72,6 +72,16 @@ impl Files {
         Ok(names)
     }
 
+    /// A copy that only tells whether the files have changed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stamps(&self) -> Self {
+        Self {
+            stamps: self.stamps.clone(),
+            properties: Vec::new(),
+        }
+    }
+
     /// One of them may say something else now. One that is gone is about to be replaced.
     pub fn have_changed(&self) -> bool {
         let differs = |(path, stamp): &(PathBuf, Option<FileStamp>)| {

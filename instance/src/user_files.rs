@@ -9,6 +9,7 @@ use hind_config::properties_file::PropertiesFile;
 use hind_config::security::bootstrap::{BootstrapUsers, Security};
 use hind_config::security::login_config::{LoginConfig, Realm};
 use hind_config::security::users::UserFiles;
+use hind_tls::FileStamp;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -71,6 +72,12 @@ impl UserFilesOnDisk {
             roles: real(roles),
             lock: instance.directory.join("lock").join("users.lock"),
         }
+    }
+
+    /// What changes when one of the files changes.
+    #[doc(hidden)]
+    pub fn stamps(&self) -> [Option<FileStamp>; 2] {
+        [FileStamp::of(&self.users), FileStamp::of(&self.roles)]
     }
 
     pub fn read(&self) -> Result<UserFiles, Failure> {

@@ -5,8 +5,9 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal, schema,
 };
-use crate::commands::{backup, restore};
-use crate::commands::{cluster, manage, properties, replay, route, seek, site, upgrade, why};
+use crate::commands::{
+    backup, cluster, config, manage, properties, replay, restore, route, seek, site, upgrade, why,
+};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -53,6 +54,9 @@ pub enum Command {
     /// The cluster of a running broker: nodes, forget.
     #[command(subcommand)]
     Cluster(cluster::Command),
+    /// What a running broker has in force, compared with its files and its backup: diff, export, drop.
+    #[command(subcommand)]
+    Config(config::Command),
     /// Mirrored sites: status, switch.
     #[command(subcommand)]
     Site(site::Command),

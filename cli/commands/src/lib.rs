@@ -74,6 +74,7 @@ fn perform(command: Command) -> Outcome {
         Command::Browser(arguments) => commands::browser::browser(&arguments),
         Command::Lock(command) => commands::lock::lock(&command),
         Command::Cluster(command) => commands::cluster::cluster(&command),
+        Command::Config(command) => commands::config::config(&command),
         Command::Site(command) => commands::site::site(&command),
         Command::Queue(command) => commands::queue::queue(&command),
         Command::Address(command) => commands::address::address(&command),

@@ -327,7 +327,7 @@ PAGES = [
     "", "attention", "queues", "queue?name=blocked", "messages?name=Forgotten", "queue/send?name=audit", "addresses", "address?name=orders.eu",
     "address/settings?name=orders.eu", "dead-letters", "route?address=orders.eu", "connections", "consumers", "producers", "mqtt", "bridges",
     "settings/change?match=orders.eu", "permissions/change?match=orders.eu", "messages?name=Forgotten&q=x",
-    "diverts", "settings", "users", "user/new", "permissions", "log", "operations?kind=bridge", "operation?operation=addUser", "nowhere",
+    "configuration", "diverts", "settings", "users", "user/new", "permissions", "log", "operations?kind=bridge", "operation?operation=addUser", "nowhere",
 ]
 
 
@@ -348,7 +348,8 @@ def test_every_page_is_accessible_small_and_as_wide_as_the_screen(chromium, brok
         if assets + len(page.content().encode()) > 300_000:
             problems.append(f"{name}: over 300 KB")
 
-    with watched(chromium, broker, **options) as page, Client(broker.port("stomp")) as client:
+    # On a busy machine the pages take longer than the connection TTL of a client without heartbeats.
+    with watched(chromium, broker, **options) as page, Client(broker.port("stomp"), heart_beats=(20_000, 0)) as client:
         client.subscribe("watched")
         client.send("watched", "x")
         page.add_init_script(path=axe)

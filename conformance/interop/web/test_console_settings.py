@@ -200,3 +200,18 @@ def test_the_overview_shows_the_other_site_at_both_ends_and_counts_a_mirrored_me
             expect(page.locator(".tiles")).to_contain_text(re.compile(r"in 3 queues, plus \d+ internal"))
             expect(page.locator(".attention p").first).to_be_visible()
             assert page.locator(".attention p").evaluate_all("(all) => all.every((it) => it.scrollWidth <= it.clientWidth)")
+
+
+def test_every_field_has_help_and_a_size_may_have_a_unit(page: Page, broker: Audited) -> None:
+    for path in ["permissions/change", "settings/change"]:
+        go(page, path, match="sized")
+        helps = page.locator(".fields [name]").evaluate_all(
+            "(all) => all.map((it) => [it.name, document.getElementById(it.getAttribute('aria-describedby')).textContent])")
+        assert len(helps) >= 12 and [name for name, text in helps if not text] == []
+    for wrong in ["10X", "1.5M", "-1M", "99999999999G"]:
+        preview(page, max_size_bytes=wrong)
+        expect(page.locator(".notice.bad")).to_contain_text(f"cannot be {wrong}. Enter a whole number of bytes, or a size")
+    preview(page, max_size_bytes="10M")
+    press(page, "Save")
+    expect(outcome(page)).to_contain_text("Saved")
+    assert values(broker, "sized") == {"max-size-bytes": 10 << 20}

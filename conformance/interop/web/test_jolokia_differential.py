@@ -69,7 +69,7 @@ ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates", "li
          "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode",
          "listBrokerConnectionLinks", "startReplay", "listReplays", "cancelReplay", "listHistories", "getHistoryInfo", "browseHistory",
          "purgeHistory", "removeStoredOffset", "setStoredOffset", "compareMirror", "takeOverMirrors", "standByForMirrors",
-         "setMqttSessionOwner", "getSiteStatus", "switchSite"}
+         "setMqttSessionOwner", "getSiteStatus", "switchSite", "explainConfiguration", "removeSavedChange"}
 
 
 @pytest.fixture(scope="module")

@@ -36,7 +36,7 @@ pub(crate) fn audit(
 }
 
 /// The current identity of a connection, as `user(role,role)@host:port`.
-fn caller_of(clients: &Clients, client: ConnectionId) -> String {
+pub(crate) fn caller_of(clients: &Clients, client: ConnectionId) -> String {
     if let Some(query) = clients.caller(client) {
         return caller(Some(&query.identity), Some(&query.remote.to_string()));
     }

@@ -17,8 +17,10 @@ use super::connection_router::RouterRequest;
 use super::facts::NodeRequest;
 use super::operation::{Call, Outcome};
 use super::pending_reply::Content;
+use crate::audit_log::caller_of;
 use crate::clients::Clients;
 use crate::failure::Failure;
+use crate::notice::configuration::ConfigurationEvent;
 use crate::routing::deploy::Deployment;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -46,6 +48,9 @@ pub enum HostRequest {
     /// Ask the connection router of this name.
     #[doc(hidden)]
     ConnectionRouter(Arc<str>, RouterRequest),
+    /// Read the configuration files without applying them, and answer after the node has their report.
+    #[doc(hidden)]
+    ExamineFiles,
 }
 
 /// An operation on the web server.
@@ -106,7 +111,8 @@ pub struct HostState {
 /// The requests that the host has not answered, and its last state.
 #[derive(Debug, Default)]
 pub(super) struct Host {
-    callers: OrderedMap<Ticket, ConnectionId>,
+    /// With the event to log if the request succeeds.
+    callers: OrderedMap<Ticket, (ConnectionId, Option<ConfigurationEvent>)>,
     /// Requests so far.
     count: u64,
     pub state: HostState,
@@ -115,17 +121,33 @@ pub(super) struct Host {
 impl Call<'_, '_> {
     /// Leaves the operation to the host, whose answer replaces the outcome.
     pub(super) fn ask_host(&mut self, request: HostRequest) -> Outcome {
+        let event = self.user_event(&request);
         let host = &mut self.management.host;
         if host.callers.len() >= REQUESTS_MAX {
             return Err(Refusal::LimitReached("management operations that wait for files").into());
         }
         host.count += 1;
         let ticket = Ticket(host.count);
-        host.callers.insert(ticket, self.from);
+        host.callers.insert(ticket, (self.from, event));
         self.management
             .request_of_node(NodeRequest::Host(ticket, request));
         self.router.clients.begin_job(Some(self.from));
         Ok(Json::Null)
+    }
+
+    fn user_event(&self, request: &HostRequest) -> Option<ConfigurationEvent> {
+        let (verb, name) = match request {
+            HostRequest::Users(UserRequest::Add(name, ..)) => ("added", name),
+            HostRequest::Users(UserRequest::Reset(name, ..)) => ("changed", name),
+            HostRequest::Users(UserRequest::Remove(name)) => ("removed", name),
+            _ => return None,
+        };
+        Some(ConfigurationEvent::User {
+            caller: caller_of(self.router.clients, self.from),
+            verb,
+            name: Arc::clone(name),
+            is_paired: self.management.drift.is_paired(),
+        })
     }
 }
 
@@ -140,10 +162,15 @@ impl Management {
         answer: HostAnswer,
         turn: &mut Turn<'_>,
     ) {
-        let Some(from) = self.host.callers.remove(&ticket) else {
+        let Some((from, event)) = self.host.callers.remove(&ticket) else {
             return;
         };
-        if let Some(pending) = self.pending_replies.iter_mut().rfind(|it| it.from == from) {
+        turn.notices
+            .extend(event.filter(|_| answer.is_ok()).map(Into::into));
+        // A list has only waited for the host's state, and makes its own result.
+        if let Some(pending) = self.pending_replies.iter_mut().rfind(|it| it.from == from)
+            && (answer.is_err() || !matches!(pending.content, Content::List(_)))
+        {
             pending.content = Content::Known(answer.map_err(Failure::new));
         }
         deployment.await_deployment(clients, from);

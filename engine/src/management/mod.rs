@@ -26,6 +26,8 @@ mod cluster_connection;
 pub mod connection_router;
 pub(crate) mod details;
 mod divert;
+#[doc(hidden)]
+pub mod drift;
 mod explain;
 pub mod facts;
 mod handler;
@@ -119,6 +121,7 @@ pub(crate) struct Management {
     failover_on_shutdown: Option<bool>,
     pub sampler: Sampler,
     host: host::Host,
+    pub(crate) drift: drift::Drift,
     /// Requests that the node has not taken yet.
     node_requests: Vec<NodeRequest>,
     /// The size of the disk and its free space, in bytes.

@@ -3,12 +3,17 @@
 
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SettingId};
+use hind_model::json::Json;
 
+use super::broker::values_of;
+use super::drift::{BRIDGE, CONNECTOR, element_of, summary};
 use crate::additions::Additions;
+use crate::audit_log::caller_of;
 use crate::journal::Level;
 use crate::journal::record::{
     ClusterEntry, Record, Row, RowKey, SettingKind, SettingRecord, Table,
 };
+use crate::notice::configuration::ConfigurationEvent;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
 use crate::store::Store;
@@ -104,7 +109,7 @@ pub(super) fn store_with_additions(
         }
         None => row_removal(router.store, setting, RowKey::PreservedCount),
     });
-    router.store.write(Some(from), &unit, true, turn);
+    write_setting(router, from, setting, &unit, turn);
     apply_setting_change(router, deployment, from, setting.kind, turn);
     Ok(())
 }
@@ -128,9 +133,55 @@ pub(super) fn remove_setting(
     let mut unit = vec![Record::SettingRemoved(record.id)];
     unit.extend(row_removal(router.store, setting, RowKey::Stamps));
     unit.extend(row_removal(router.store, setting, RowKey::PreservedCount));
-    router.store.write(Some(from), &unit, true, turn);
+    write_setting(router, from, setting, &unit, turn);
     apply_setting_change(router, deployment, from, setting.kind, turn);
     true
+}
+
+/// Writes the records that store or remove a setting, and logs what they change.
+fn write_setting(
+    router: &mut Router<'_>,
+    from: ConnectionId,
+    setting: SettingKey<'_>,
+    unit: &[Record],
+    turn: &mut Turn<'_>,
+) {
+    let values = |store: &Store| match setting.kind {
+        SettingKind::Divert => Json::Null,
+        kind => values_of(store.settings(), kind, setting.name),
+    };
+    let before = values(router.store);
+    router.store.write(Some(from), unit, true, turn);
+    let event = ConfigurationEvent::Saved {
+        caller: caller_of(router.clients, from),
+        kind: element_of(setting.kind),
+        name: setting.name.into(),
+        is_dropped: matches!(unit, [Record::SettingRemoved(_), ..]),
+        details: summary(&before, &values(router.store)),
+    };
+    turn.notices.push(event.into());
+}
+
+fn log_row(
+    router: &Router<'_>,
+    from: ConnectionId,
+    key: RowKey<'_>,
+    is_dropped: bool,
+    turn: &mut Turn<'_>,
+) {
+    let (kind, name) = match key {
+        RowKey::Bridge(name) => (BRIDGE, name),
+        RowKey::Connector(name) => (CONNECTOR, name),
+        _ => unreachable!("management stores no other rows by themselves"),
+    };
+    let event = ConfigurationEvent::Saved {
+        caller: caller_of(router.clients, from),
+        kind,
+        name: name.into(),
+        is_dropped,
+        details: String::new(),
+    };
+    turn.notices.push(event.into());
 }
 
 /// The record that removes one row of a setting's additions, if it has that.
@@ -148,26 +199,35 @@ fn row_removal<'a>(
 /// # Errors
 /// As for [`store_setting`].
 pub(super) fn store_row(
-    store: &mut Store,
+    router: &mut Router<'_>,
     from: ConnectionId,
     row: Row,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
+    let store = &mut *router.store;
     let known = store.cluster_entries().entry(row.key()).map(|it| it.id);
     let entry = ClusterEntry::new(known.map_or_else(|| new_id(store, turn), Ok)?, 0, row);
-    store.write(Some(from), &[Record::ClusterEntry(entry)], true, turn);
+    log_row(router, from, entry.row.key(), false, turn);
+    router
+        .store
+        .write(Some(from), &[Record::ClusterEntry(entry)], true, turn);
     Ok(())
 }
 
 /// Removes a connector or a bridge. Returns whether it existed.
 pub(super) fn remove_row(
-    store: &mut Store,
+    router: &mut Router<'_>,
     from: ConnectionId,
     key: RowKey<'_>,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let removal = store.cluster_entries().removal(key);
-    store.write(Some(from), removal.as_slice(), true, turn);
+    let removal = router.store.cluster_entries().removal(key);
+    if removal.is_some() {
+        log_row(router, from, key, true, turn);
+    }
+    router
+        .store
+        .write(Some(from), removal.as_slice(), true, turn);
     removal.is_some()
 }
 

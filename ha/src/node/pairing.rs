@@ -129,7 +129,10 @@ impl Node {
                     None => self.apply_merge_items(now, effects),
                 }
             }
-            event => self.decide(now, effects, |pair, view| pair.peer(link, event, view)),
+            event => {
+                self.decide(now, effects, |pair, view| pair.peer(link, event, view));
+                self.exchange_files(effects);
+            }
         }
     }
 

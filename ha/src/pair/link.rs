@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a broker knows about each of its links.
 
+use std::sync::Arc;
+
 use hind_engine::journal::Level;
+use hind_engine::management::drift::SharedFiles;
 use hind_model::time::Instant;
 
 use super::heartbeat::Heartbeats;
@@ -36,6 +39,9 @@ pub(super) struct Peer {
     pub has_tail: bool,
     /// It has become this broker's replica.
     pub has_joined: bool,
+    /// The last `Files` that it has sent, and the last that it was sent.
+    pub files: Option<Arc<SharedFiles>>,
+    pub sent_files: Option<Arc<SharedFiles>>,
 }
 
 impl Peer {
@@ -55,6 +61,8 @@ impl Peer {
             admission: Admission::Open,
             has_tail: false,
             has_joined: false,
+            files: None,
+            sent_files: None,
         }
     }
 }

@@ -22,6 +22,7 @@
 mod active;
 mod arbitration;
 mod data_loss;
+mod files;
 mod handshake;
 mod heartbeat;
 mod invariants;
@@ -279,6 +280,7 @@ impl Pair {
             PeerEvent::NetworkChecked { passed } => self.on_check_result(link, passed, view),
             PeerEvent::Said(Message::ChecksNetwork) => self.on_check_offer(link),
             PeerEvent::Said(Message::ClosesPort) => self.link_mut(link).closes_port = true,
+            PeerEvent::Said(Message::Files(files)) => self.link_mut(link).files = Some(files),
             PeerEvent::Said(Message::Beat { nonce, lease }) => {
                 self.on_beat(link, nonce, lease, view)
             }
@@ -459,6 +461,7 @@ impl Pair {
             Message::Level(_)
             | Message::ChecksNetwork
             | Message::ClosesPort
+            | Message::Files(_)
             | Message::Records(_)
             | Message::Durable(_)
             | Message::File(..)

@@ -17,7 +17,7 @@ use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::merge::{Progress, Tail};
 use hind_model::id::{MessageId, PageId};
 
-use super::{FileMessage, Hello, Message, PeerRole, Rank};
+use super::{FileMessage, Hello, Message, PeerRole, Rank, configuration};
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet, list};
 use crate::policy::IsolationPolicy;
 
@@ -174,6 +174,7 @@ mod kind {
     pub const VACANCY: u8 = 35;
     pub const BROKERS: u8 = 36;
     pub const COMPACT: u8 = 37;
+    pub const FILES: u8 = 40;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -222,6 +223,10 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
             frame.u8(kind::BROKERS);
             frame.count(addresses.len());
             addresses.iter().for_each(|it| frame.text(it));
+        }
+        Message::Files(files) => {
+            frame.u8(kind::FILES);
+            configuration::encode(files, &mut frame);
         }
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
@@ -331,6 +336,7 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
         kind::HAS_TAIL => Message::HasTail,
         kind::VACANCY => Message::Vacancy,
         kind::BROKERS => Message::Brokers(list(&mut from, 4, |from| from.shared_text())?),
+        kind::FILES => Message::Files(configuration::decode(&mut from)?.into()),
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {
@@ -425,7 +431,19 @@ fn decode_hello(from: &mut Reader<'_>) -> Option<Hello> {
 mod tests {
     use super::*;
     use hind_engine::journal::file::File;
+    use hind_engine::management::drift::{FileError, SharedFiles};
     use hind_model::id::LargeId;
+
+    fn shared_files() -> SharedFiles {
+        SharedFiles {
+            errors: vec![FileError {
+                position: "p".into(),
+                text: "t".into(),
+            }],
+            settings: Some([("n".into(), "v".into())].into()),
+            users: None,
+        }
+    }
 
     fn messages() -> Vec<Message> {
         let hello = Hello {
@@ -471,6 +489,7 @@ mod tests {
             Message::Durable(Position(3)),
             Message::Taken(4),
             Message::Compact(Position(5)),
+            Message::Files(shared_files().into()),
             Message::CountedIn { epoch: 4 },
             Message::Counted,
             Message::StepOut,

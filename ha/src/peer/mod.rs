@@ -5,6 +5,7 @@
 //! all, and a new link shares no state with an earlier one.
 
 pub mod codec;
+mod configuration;
 mod file;
 
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_engine::journal::file::File;
 use hind_engine::journal::{Level, Position};
+use hind_engine::management::drift::SharedFiles;
 use hind_engine::merge::{Progress, Tail};
 
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
@@ -225,6 +227,9 @@ pub enum Message {
         /// The epoch in which the receiver is to serve.
         epoch: u64,
     },
+    /// From [`Level::FIFTH`] on: the sender's configuration, for comparison.
+    #[doc(hidden)]
+    Files(Arc<SharedFiles>),
     /// From [`Level::FIFTH`] on: the replica's journal is too large until the live records up to this position are rewritten.
     #[doc(hidden)]
     Compact(Position),

@@ -55,6 +55,10 @@ impl Supervisor {
             HostRequest::Users(request) => {
                 self.in_background(ticket, move || Ok((files(instance)?.users(request)?, None)));
             }
+            HostRequest::ExamineFiles => self.in_background(ticket, move || {
+                files(instance)?.examine();
+                Ok((Json::Null, None))
+            }),
             HostRequest::ReloadConfiguration => {
                 self.in_background(ticket, move || {
                     Ok((Json::Null, Some(files(instance)?.reload()?)))
@@ -110,6 +114,15 @@ impl Supervisor {
                 state.user_files.push((file.name, status));
             }
         }
+        if let Some(report) = instance.and_then(|it| it.report())
+            && self
+                .reported_files
+                .as_ref()
+                .is_none_or(|it| !Arc::ptr_eq(it, &report))
+        {
+            self.reported_files = Some(Arc::clone(&report));
+            self.context.turn.submit(Input::Files(report));
+        }
         if self.reported.as_ref() != Some(&state) {
             self.reported = Some(state.clone());
             self.context.turn.submit(Input::HostState(Box::new(state)));
@@ -160,16 +173,24 @@ fn files(instance: Option<Arc<dyn InstanceFiles>>) -> Result<Arc<dyn InstanceFil
 /// Polls a resource for changes, and applies them. Never ends.
 pub(crate) async fn poll_for_changes(
     watch: Arc<dyn Watch>,
+    instance: Option<Arc<dyn InstanceFiles>>,
     context: Arc<SharedContext>,
     deferred: Arc<DeferredEffects>,
 ) {
+    let report = || instance.as_ref().and_then(|it| it.report());
     loop {
         tokio::time::sleep(watch.period()).await;
         let _files = context.files.lock().await;
-        let watch = Arc::clone(&watch);
+        let (watch, before) = (Arc::clone(&watch), report());
         // A panic is reported by the panic hook, and changes nothing.
         if let Ok(Some(news)) = spawn_blocking(move || watch.look()).await {
             apply(news, &context, &deferred);
+        }
+        // `hind why` must know of a failed reload as soon as the log does, and not only after the supervisor's next round.
+        if let Some((before, after)) = before.zip(report())
+            && !Arc::ptr_eq(&before, &after)
+        {
+            context.turn.submit(Input::Files(after));
         }
     }
 }

@@ -18,6 +18,7 @@ use hind_connections::login::Authenticator;
 use hind_connections::login_throttle::SharedThrottle;
 use hind_connections::peer::cluster::ClusterOptions;
 use hind_disk::usage::{FreeSpaceLimit, Fullest};
+use hind_engine::management::drift::FileReport;
 use hind_ha::peer::codec::Greeting;
 use hind_ha::shared_store::StoreSettings;
 use hind_logging::line::Line;
@@ -184,6 +185,16 @@ pub trait InstanceFiles: Send + Sync + fmt::Debug {
 
     /// The checksums and errors of the broker properties that were last read, by file name. It must not block.
     fn properties_status(&self) -> Vec<(String, Json)>;
+
+    /// Brings [`InstanceFiles::report`] up to date, and applies nothing.
+    #[doc(hidden)]
+    fn examine(&self) {}
+
+    /// How the files differ from what is in force. It is the same allocation until that changes. It must not block.
+    #[doc(hidden)]
+    fn report(&self) -> Option<Arc<FileReport>> {
+        None
+    }
 
     /// The connection routers that were last read; `None` if they are never read again.
     #[doc(hidden)]

@@ -199,6 +199,7 @@ impl ToyNode {
             | Input::ConnectionRouter(_)
             | Input::OutgoingEnded(..)
             | Input::Discovered(..)
+            | Input::Files(_)
             | Input::HostState(_)
             | Input::Throttling(_)
             | Input::Query(_)

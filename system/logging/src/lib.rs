@@ -6,6 +6,7 @@ mod bridge_lines;
 pub mod catalogue;
 pub(crate) mod cluster_lines;
 mod compat;
+mod configuration_lines;
 pub mod escape;
 mod history_lines;
 mod integrity_lines;

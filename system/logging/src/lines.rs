@@ -115,6 +115,7 @@ impl Announcer {
             ]
             .map(|what| server::RELOADING.line(format!("Reloading configuration: {what}")))
             .to_vec(),
+            Notice::Configuration(event) => vec![super::configuration_lines::line(*event)],
             Notice::History(event) => vec![super::history_lines::line(*event)],
             Notice::Site(event) => vec![super::site_lines::line(*event)],
             Notice::Bridge(name, event) => vec![super::bridge_lines::line(&name, event)],

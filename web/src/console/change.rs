@@ -10,8 +10,8 @@ use super::histories::{self, replays};
 use super::page::Page;
 use super::parameters::Parameters;
 use super::table::PAGE_SIZE;
-use super::text;
 use super::widget::{Button, Notice};
+use super::{configuration, text, users};
 
 /// The pages that a change may be told to return to.
 const RETURNS: [&str; 8] = [
@@ -78,6 +78,8 @@ impl Question {
 #[derive(Debug)]
 enum Report {
     Sentence(String),
+    /// A sentence about a change of users.
+    User(String),
     /// A verb for the number of messages, such as "Moved".
     Messages(&'static str),
 }
@@ -116,6 +118,7 @@ pub async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
             verb,
         ),
         ("/divert", "delete") => Some(delete_divert(cx)),
+        (configuration::PATH, "drop") => Some(drop_saved(cx)),
         ("/user", "remove") => Some(remove_user(cx)),
         _ => of_client(cx),
     };
@@ -414,10 +417,28 @@ fn delete_divert(cx: &Context<'_>) -> Change {
     change.asking("Delete", format!("Delete the divert {name}?"), consequence)
 }
 
+fn drop_saved(cx: &Context<'_>) -> Change {
+    let (kind, name) = (cx.parameters.get("kind"), cx.parameters.get("name"));
+    let subject = format!("the saved {} {}", text::name(kind), text::name(name));
+    let report = Report::Sentence(format!("Dropped {subject}."));
+    let change = Change::new(
+        Resource::broker(),
+        configuration::DROP,
+        vec![kind.into(), name.into()],
+        report,
+        cx.plain_url(configuration::PATH),
+    );
+    let consequence = match cx.parameters.get("state") {
+        "added" => "It is not in the files, so it is deleted. This cannot be undone.",
+        _ => "Its values are deleted, and those of the files apply at once. This cannot be undone.",
+    };
+    change.asking("Drop", format!("Drop {subject}?"), consequence)
+}
+
 fn remove_user(cx: &Context<'_>) -> Change {
     let user = cx.parameters.get("user");
     let (name, back) = (text::name(user), cx.plain_url("/users"));
-    let report = Report::Sentence(format!("Removed {name}."));
+    let report = Report::User(format!("Removed {name}."));
     let change = Change::new(
         Resource::broker(),
         "removeUser",
@@ -427,7 +448,8 @@ fn remove_user(cx: &Context<'_>) -> Change {
     );
     let consequence =
         "The user is removed from the users file and the roles file, and can no longer log in.";
-    change.asking("Remove", format!("Remove the user {name}?"), consequence)
+    let consequence = users::outcome(cx, consequence).text.replace('`', "");
+    change.asking("Remove", format!("Remove the user {name}?"), &consequence)
 }
 
 fn of_client(cx: &Context<'_>) -> Option<Change> {
@@ -513,6 +535,7 @@ impl Change {
                 Notice::new("warning", "Nothing was changed: it no longer exists.")
             }
             Report::Sentence(sentence) => Notice::new("good", sentence),
+            Report::User(sentence) => users::outcome(cx, &sentence),
             Report::Messages(verb) => {
                 let done = format!("{verb} {}.", text::counted(changed, "message"));
                 let origin = if verb == "Retried" {

@@ -13,7 +13,7 @@ use super::field::{Field, Fields, Input, field};
 use super::page::Page;
 use super::record::Record;
 use super::widget::{Link, Notice};
-use super::{addresses, queues, text};
+use super::{addresses, queues, text, users};
 
 /// A form.
 #[derive(Clone, Copy, Debug)]
@@ -184,6 +184,9 @@ impl Form {
             Self::Send(kind) => send(cx, kind).await,
         };
         match result {
+            Ok((url, done)) if matches!(self, Self::NewUser | Self::ChangedUser) => {
+                Ok(Outcome::Redirect(url, users::outcome(cx, &done)))
+            }
             Ok((url, done)) => Ok(Outcome::Redirect(url, Notice::new("good", done))),
             Err(fault) if fault.cause == Cause::Failed => {
                 Ok(Outcome::Page(Box::new(self.page(cx, Some(&fault)).await?)))

@@ -17,6 +17,7 @@ mod broker_connections;
 mod change;
 mod chart;
 mod clients;
+mod configuration;
 mod connection;
 mod content;
 mod context;
@@ -249,6 +250,7 @@ async fn content(cx: &Context<'_>) -> Result<Page, Fault> {
         "/diverts" => diverts::page(cx).await,
         "/settings" => settings::page(cx).await,
         match_form::SETTINGS_PATH | match_form::PERMISSIONS_PATH => match_form::page(cx).await,
+        configuration::PATH => configuration::page(cx).await,
         "/users" => users::page(cx).await,
         "/permissions" => users::permissions(cx).await,
         "/log" => log::page(cx).await,

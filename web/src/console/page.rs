@@ -6,6 +6,7 @@ use hind_model::management::Resource;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, StatusCode};
 
+use super::configuration;
 use super::context::Context;
 use super::widget::{Button, Html, Link, Notice, Tag};
 use super::{log, text};
@@ -34,6 +35,7 @@ const SECTIONS: [&[(&str, &str, char)]; 4] = [
         ("/diverts", "Diverts", 'v'),
         ("/settings", "Address settings", 'e'),
         ("/users", "Users and roles", 'u'),
+        ("/configuration", "Configuration", 'f'),
     ],
     &[("/log", "Log", 'l'), ("/operations", "Operations", 'x')],
 ];
@@ -91,11 +93,13 @@ impl Page {
     /// The whole document. `outcome` is that of the change that has led here.
     pub fn respond(&self, cx: &Context<'_>, outcome: Option<Notice>) -> Response {
         let status = cx.visit.status;
+        let may_compare = cx.may(&Resource::broker(), configuration::OPERATION);
         let may_read_log = cx.may(&Resource::broker(), log::OPERATION);
         let sections = SECTIONS.map(|group| {
             let offered = group
                 .iter()
-                .filter(|(path, ..)| *path != "/log" || may_read_log);
+                .filter(|(path, ..)| *path != "/log" || may_read_log)
+                .filter(|(path, ..)| *path != configuration::PATH || may_compare);
             Vec::from_iter(offered.map(|(path, label, key)| {
                 let link = Link::new(*label, cx.plain_url(path));
                 (link.current(*path == self.section), *key)

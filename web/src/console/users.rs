@@ -26,6 +26,23 @@ fn frame(cx: &Context<'_>) -> Page {
     page
 }
 
+/// The notice of a change of users. In a pair it is a warning.
+pub fn outcome(cx: &Context<'_>, done: &str) -> Notice {
+    let Some(pair) = &cx.visit.status.pair else {
+        return Notice::new("good", done);
+    };
+    let peer = pair
+        .peer_address
+        .as_deref()
+        .map(|it| format!(" at {}", text::name(it)))
+        .unwrap_or_default();
+    let text = format!(
+        "{done} This applies to this broker only. After a failover, the files of the other broker{peer} apply; make the same \
+         change there with `hind user`."
+    );
+    Notice::new("warning", text)
+}
+
 /// The users with their roles.
 pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     let mut page = frame(cx);

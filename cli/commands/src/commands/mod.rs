@@ -8,6 +8,7 @@ pub(crate) mod browser;
 pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod completion;
+pub(crate) mod config;
 pub(crate) mod consumer;
 pub(crate) mod create;
 pub(crate) mod data;

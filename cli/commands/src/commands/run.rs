@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `run`: loads an instance's configuration and runs the broker until it stops.
 
+mod drift;
 pub(super) mod import;
 mod log;
 mod management;
@@ -213,6 +214,10 @@ fn watch_files(
         .settings
         .periods
         .configuration_file_refresh;
+    let survey = Arc::new(drift::FileSurvey::new(instance, &configuration));
+    options
+        .watches
+        .push(Arc::<drift::FileSurvey>::clone(&survey));
     let broker = Arc::new(BrokerFiles {
         instance: instance.clone(),
         broker_xml: configuration.broker_xml,
@@ -222,6 +227,7 @@ fn watch_files(
             &[],
         )),
         files: Mutex::new(configuration.broker_files),
+        survey: Arc::clone(&survey),
         live: Arc::clone(live),
         period: period.unwrap_or_default(),
     });
@@ -234,6 +240,7 @@ fn watch_files(
         options.watches.push(Arc::new(LogFiles {
             instance: instance.clone(),
             json,
+            survey,
             files: Mutex::new(configuration.log_files),
             live: Arc::clone(live),
             period,

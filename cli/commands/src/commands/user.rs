@@ -8,11 +8,17 @@ mod management;
 
 pub use management::manage;
 
+/// The warning after a change of users in a pair.
+const NOT_COPIED: &str = "Only the files of this broker were changed. After a failover, those of the other broker of the pair \
+                              apply; make the same change there with `hind user`.";
+
 use crate::commands::mask;
 use crate::failure::{Failure, Outcome};
 use crate::instance::{Instance, InstanceArgument};
 use crate::print_line;
 use crate::terminal;
+use hind_acceptors::startup::assembly;
+use hind_instance::configuration;
 use hind_instance::user_files::{UserFilesOnDisk, WriteFirst, failed};
 
 #[derive(Debug, clap::Subcommand)]
@@ -151,6 +157,7 @@ fn add(arguments: &PasswordArguments) -> Outcome {
         },
     )?;
     print_line!("{name} added successfully.");
+    warn_of_pair(&arguments.connection);
     Ok(())
 }
 
@@ -171,6 +178,7 @@ fn reset(arguments: &PasswordArguments) -> Outcome {
         },
     )?;
     print_line!("{name} reset successfully.");
+    warn_of_pair(&arguments.connection);
     Ok(())
 }
 
@@ -185,6 +193,7 @@ fn remove(arguments: &NameArguments) -> Outcome {
         },
     )?;
     print_line!("{name} removed successfully.");
+    warn_of_pair(&arguments.connection);
     Ok(())
 }
 
@@ -225,6 +234,18 @@ impl PasswordArguments {
         } else {
             mask::stored_hash(password)
         }
+    }
+}
+
+/// An invalid broker.xml does not concern these commands.
+fn warn_of_pair(connection: &ConnectionArguments) {
+    if let Ok(instance) = connection.instance.find()
+        && let Ok(bootstrap) = instance.bootstrap(None)
+        && let Ok(loaded) =
+            configuration::broker(Some(&instance), &instance.resolve(&bootstrap.configuration))
+        && !assembly::is_alone(&loaded.settings)
+    {
+        terminal::warn(format_args!("Warning: {NOT_COPIED}"));
     }
 }
 

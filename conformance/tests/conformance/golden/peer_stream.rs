@@ -8,6 +8,7 @@ use hind_engine::journal::file::File;
 use hind_engine::journal::index_set::IndexSet;
 use hind_engine::journal::record::{PagePlace, Record};
 use hind_engine::journal::{Branch, Level, Position};
+use hind_engine::management::drift::{FileError, SharedFiles};
 use hind_engine::merge::{Item, Progress, Tail};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::peer::codec::{self, Greeting};
@@ -198,8 +199,24 @@ fn the_announcements_of_the_later_levels_have_their_golden_bytes() {
 
 #[test]
 fn every_frame_that_level_5_adds_has_its_golden_bytes() {
-    let messages = vec![("compact", Message::Compact(Position(7)))];
-    assert_eq!(check_frames(5, messages), [37].into());
+    let messages = vec![
+        ("compact", Message::Compact(Position(7))),
+        (
+            "files",
+            Message::Files(
+                SharedFiles {
+                    errors: vec![FileError {
+                        position: "p".into(),
+                        text: "t".into(),
+                    }],
+                    settings: Some([("n".into(), "v".into())].into()),
+                    users: None,
+                }
+                .into(),
+            ),
+        ),
+    ];
+    assert_eq!(check_frames(5, messages), [37, 40].into());
 }
 
 #[test]

@@ -59,7 +59,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let name = with.name(0)?;
         call.bridges.undeploy(&mut call.router, &name, call.turn);
         remove_row(
-            call.router.store,
+            &mut call.router,
             call.from,
             RowKey::Bridge(&name),
             call.turn,
@@ -90,7 +90,7 @@ pub(crate) fn deployments(store: &Store, turn: &mut Turn<'_>) -> Vec<BridgeDeplo
     all
 }
 
-fn parse(store: &Store, json: &Json) -> Result<BridgeDeployment, String> {
+pub(in crate::management) fn parse(store: &Store, json: &Json) -> Result<BridgeDeployment, String> {
     let cluster = &store.settings().cluster;
     let references = References {
         connector: &|name| connectors::named(store, name),
@@ -161,7 +161,7 @@ impl Call<'_, '_> {
             None => {
                 let (name, json) = (Arc::clone(name), text.into());
                 store_row(
-                    self.router.store,
+                    &mut self.router,
                     self.from,
                     Row::Bridge { name, json },
                     self.turn,

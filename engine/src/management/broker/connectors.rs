@@ -24,13 +24,13 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
                 "Cannot add the connector: expected tcp://HOST:PORT?NAME=VALUE;…, and at most {BYTES_MAX} bytes in name and URL"
             )));
         };
-        store_row(call.router.store, call.from, row, call.turn)?;
+        store_row(&mut call.router, call.from, row, call.turn)?;
         Ok(Json::Null)
     }),
     operation("removeConnector", |call, (), with| {
         let name = with.name(0)?;
         let was_added = remove_row(
-            call.router.store,
+            &mut call.router,
             call.from,
             RowKey::Connector(&name),
             call.turn,

@@ -359,7 +359,11 @@ impl Effect {
 }
 
 /// What this very match sets, by the names in broker.xml; `null` if it does not exist.
-pub(super) fn values_of(settings: &ClusteredSettings, kind: SettingKind, pattern: &str) -> Json {
+pub(in crate::management) fn values_of(
+    settings: &ClusteredSettings,
+    kind: SettingKind,
+    pattern: &str,
+) -> Json {
     let all = &settings.address_settings;
     let written =
         |it| Additions::of_match(all, pattern).added_to(address_json::written(it), Naming::Element);
@@ -376,7 +380,7 @@ pub(super) fn address_values(settings: &ClusteredSettings, address: &str) -> Jso
         .added_to(merged, Naming::Element)
 }
 
-pub(super) fn members(object: &Json) -> &[(String, Json)] {
+pub(in crate::management) fn members(object: &Json) -> &[(String, Json)] {
     match object {
         Json::Object(members) => members,
         _ => &[],

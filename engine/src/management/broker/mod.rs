@@ -25,6 +25,7 @@ use super::handler::Handler;
 
 pub(super) use attributes::ATTRIBUTES;
 pub(crate) use bridges::deployments as bridge_deployments;
+pub(super) use effect::{members, values_of};
 pub(super) use instance::READ_LOG;
 
 pub(super) use transactions::name as xid_name;
@@ -48,6 +49,7 @@ pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     super::broker_connection::OF_BROKER,
     locks::OPERATIONS,
     instance::OPERATIONS,
+    super::drift::OPERATIONS,
     message_counters::OPERATIONS,
     super::history::OF_BROKER,
     super::explain::OPERATIONS,

@@ -5,6 +5,7 @@
 //! [`survey`] of all queues takes several, and an [`inquiry`] adds the answers of the other nodes.
 
 mod cause;
+mod configuration;
 mod consumers;
 mod forwarding;
 pub(super) mod history;

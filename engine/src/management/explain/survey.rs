@@ -75,6 +75,7 @@ impl Survey {
                 history::check_auto_deletions(of, &mut report);
                 mirrors::check_differences(of, None, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);
+                super::configuration::check_broker(of, &mut report);
                 return (units, Some(report));
             }
         }

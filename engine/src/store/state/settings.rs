@@ -189,12 +189,15 @@ impl State {
         cluster.discovery_groups = reloaded.discovery_groups;
     }
 
-    /// Applies a reloaded configuration. Run-time settings still override those of the same match.
-    pub(crate) fn configure(&mut self, reloaded: Reloadable) {
+    /// Applies a reloaded configuration. Run-time settings still override those of the same match. Returns the previous
+    /// configuration.
+    pub(crate) fn configure(&mut self, reloaded: Reloadable) -> Arc<ClusteredSettings> {
+        let before = Arc::clone(&self.configured);
         reloaded.apply_to(&mut Arc::make_mut(&mut self.configured).base);
         self.settings = Arc::clone(&self.configured);
         self.apply_overrides();
         self.invalidate_address_settings();
+        before
     }
 }
 

@@ -35,4 +35,22 @@ subject! {
         meaning: "These acceptors are not on loopback, and admit clients without a login. Logged at every start.",
         action: "Remove `GuestLoginModule` from `login.config` and keep `security-enabled` on. If you want guests, \
             `check config --production` checks their permissions.";
+    #[doc(hidden)]
+    CHANGE_SAVED = HIND1113, Info,
+        meaning: "Management has saved or dropped an address setting, a security setting, a divert, a bridge or a connector.",
+        action: "To keep a saved change in `broker.xml`, print it with `hind config export`.";
+    #[doc(hidden)]
+    EDIT_HIDDEN = HIND1114, Warn,
+        meaning: "A match that was saved at run time wins over the files. Logged at a reload whose edit it hides, and when \
+            the broker becomes active.",
+        action: "Compare them with `hind config diff`. Drop the saved match with `hind config drop`, or change it too.";
+    #[doc(hidden)]
+    USER_CHANGED = HIND1115, Info,
+        meaning: "Management has changed the users file or the roles file.",
+        action: "If a tool deploys these files, make the change there too.";
+    #[doc(hidden)]
+    USER_NOT_COPIED = HIND1116, Warn,
+        meaning: "Management has changed the users file or the roles file of one broker of a pair. The other broker reads \
+            its own files.",
+        action: "Make the same change with `hind user` in the other instance, unless both use the same files.";
 }

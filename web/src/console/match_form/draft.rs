@@ -26,6 +26,8 @@ const COMMON: [&str; 9] = [
 ];
 /// The bytes of an edited field.
 const TEXT_MAX: usize = 4_096;
+/// A line for each field: its name, a colon, and what it means.
+const HELP: &str = include_str!("help.txt");
 const EMPTY_TEXT: &str = "\"\"";
 
 #[derive(Debug)]
@@ -165,6 +167,21 @@ impl Setting {
         matches!(self.effective, Json::List(_))
     }
 
+    fn is_size(&self) -> bool {
+        self.name.contains("-bytes")
+            || matches!(
+                &*self.name,
+                "default-consumer-window-size" | "management-message-attribute-size-limit"
+            )
+    }
+
+    pub fn help(&self) -> &'static str {
+        let found = HELP
+            .lines()
+            .find_map(|it| it.strip_prefix(&*self.name)?.strip_prefix(": "));
+        found.unwrap_or_default()
+    }
+
     pub fn is_prominent(&self) -> bool {
         self.is_permission()
             || !self.text.is_empty()
@@ -194,6 +211,10 @@ impl Setting {
         let expected = match (&self.effective, Json::parse(text)) {
             _ if text == self.current_text() => return Ok(self.current.clone()),
             _ if text.len() > TEXT_MAX => &format!("at most {TEXT_MAX} bytes"),
+            _ if self.is_size() => match hind_config::parse_bytes(text) {
+                Some(bytes) => return Ok(bytes.into()),
+                None => "a whole number of bytes, or a size such as 512K, 10M or 2G",
+            },
             (Json::Flag(_), Ok(value @ Json::Flag(_)))
             | (Json::Number(_) | Json::Fraction(_), Ok(value @ Json::Number(_)))
             | (Json::Fraction(_), Ok(value @ Json::Fraction(_)))

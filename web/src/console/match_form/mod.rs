@@ -45,8 +45,8 @@ pub const SETTINGS: MatchForm = MatchForm {
     section: "/settings",
     list: "/settings",
     title: "Address settings",
-    hint: "An empty field takes its value from a wider match, or the default. Sizes are in bytes and times in milliseconds \
-           (slow-consumer-check-period in seconds). -1 is no limit, and \"\" is an empty text.",
+    hint: "An empty field takes its value from a wider match, or the default. A size is in bytes, or has a unit \
+           as in 512K, 10M or 2G. -1 is no limit, and \"\" is an empty text.",
     explain: "explainAddressSettings",
     add: "addAddressSettings",
     remove: "removeAddressSettings",

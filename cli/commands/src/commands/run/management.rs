@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use hind_acceptors::options::{HostAnswer, InstanceFiles, News, UserRequest};
 use hind_config::broker::connection_routers::ConnectionRouter;
 use hind_config::security::login_chain::Chain;
+use hind_engine::management::drift::FileReport;
 use hind_instance::configuration::{self, Remark};
 use hind_instance::user_files::UserFilesOnDisk;
 use hind_instance::variables;
@@ -36,7 +37,16 @@ impl InstanceFiles for ManagedFiles {
             None => UserFilesOnDisk::find(instance),
         };
         let result = files.and_then(|files| user::manage(&files, request));
+        self.examine();
         result.map_err(|failure| failure.to_string())
+    }
+
+    fn examine(&self) {
+        self.broker.survey.examine();
+    }
+
+    fn report(&self) -> Option<Arc<FileReport>> {
+        Some(self.broker.survey.report())
     }
 
     fn reload(&self) -> Result<News, String> {

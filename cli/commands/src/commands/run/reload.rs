@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The files of an instance whose broker runs, read again when they change (manual, chapters Configuration Reload and Logging).
 
+use super::drift::FileSurvey;
 use super::log;
 use crate::instance::Instance;
 use hind_acceptors::acceptor::tls;
@@ -70,6 +71,7 @@ pub struct BrokerFiles {
     pub files: Mutex<Files>,
     /// The checksums and errors of the broker properties among them.
     pub status: Mutex<Vec<(String, Json)>>,
+    pub survey: Arc<FileSurvey>,
     pub live: Arc<LiveConfiguration>,
     pub period: Duration,
 }
@@ -96,8 +98,13 @@ impl BrokerFiles {
             &mut notes,
         );
         log_warnings(&notes);
-        let news = loaded.and_then(|loaded| self.take(&loaded));
+        let news = loaded
+            .as_ref()
+            .map_err(Clone::clone)
+            .and_then(|loaded| self.take(loaded));
         let errors = news.as_ref().err().map_or(&[][..], Vec::as_slice);
+        self.survey
+            .note_reload(&files, loaded.as_ref().ok(), errors, &self.live.settings());
         if news.is_err() {
             RELOAD_FAILED.log("Change detected in broker configuration file, but reload failed");
             log_errors(errors);
@@ -188,6 +195,7 @@ fn missing(these: &[Acceptor], others: &[Acceptor]) -> Vec<String> {
 pub struct LogFiles {
     pub instance: Instance,
     pub json: bool,
+    pub survey: Arc<FileSurvey>,
     pub files: Mutex<Files>,
     pub live: Arc<LiveConfiguration>,
     pub period: Duration,
@@ -208,13 +216,18 @@ impl Watch for LogFiles {
             Ok(settings) => settings,
             Err(problems) => {
                 log_errors(&problems);
+                self.survey.note_log_errors(&problems);
                 return None;
             }
         };
         if let Err(failure) = log::change(&self.instance, &settings, self.json) {
+            let path = self.instance.etc.join("log4j2.properties");
+            self.survey
+                .note_log_errors(&[Remark::about(&path, &failure.to_string())]);
             LOG_RELOAD_FAILED.log(failure);
             return None;
         }
+        self.survey.note_log_errors(&[]);
         Line::server_info("log4j2.properties has changed and was reloaded".to_owned()).log();
         let audit = settings.audit();
         let mut live = locked(&self.live.settings);

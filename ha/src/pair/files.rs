@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The brokers of a pair report their configuration to each other. Only management reads it. `ha/PROTOCOL.md`, §3.
+
+use std::sync::Arc;
+
+use hind_engine::journal::Level;
+use hind_engine::management::drift::{PeerFiles, SharedFiles};
+
+use super::Pair;
+use crate::peer::{Message, PeerRequest};
+
+impl Pair {
+    /// Sends `own` to each accepted broker that lacks it, and returns what those brokers have sent.
+    pub(crate) fn exchange_files(
+        &mut self,
+        own: &Arc<SharedFiles>,
+        requests: &mut Vec<PeerRequest>,
+    ) -> Vec<PeerFiles> {
+        let mut peers = Vec::new();
+        for (link, peer) in &mut self.links {
+            let Some(hello) = &peer.hello else {
+                continue;
+            };
+            let has_own = peer
+                .sent_files
+                .as_ref()
+                .is_some_and(|it| Arc::ptr_eq(it, own));
+            if peer.level >= Level::FIFTH && !has_own {
+                peer.sent_files = Some(Arc::clone(own));
+                requests.push(PeerRequest::Say(*link, Message::Files(Arc::clone(own))));
+            }
+            peers.push(PeerFiles {
+                address: Arc::clone(&hello.address),
+                files: peer.files.clone(),
+            });
+        }
+        peers
+    }
+}
