@@ -116,6 +116,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The bridge {{ $labels.bridge }} on {{ $labels.instance }} does not forward, and messages wait on {{ $labels.queue }}. `hind why` names the cause."
+      - alert: HindCertificateExpiring
+        expr: 0 < artemis_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
+      - alert: HindCertificateExpired
+        expr: artemis_certificate_expiry_timestamp_seconds <= time()
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} has expired. Clients that verify it cannot connect."
       - alert: HindBrokerConnectionDown
         expr: artemis_broker_connection_up == 0 and artemis_broker_connection_wanted == 1
         for: 5m

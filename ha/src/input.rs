@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 pub use hind_engine::flow_control::DiskSpace;
 use hind_engine::journal::request::Completion;
+use hind_engine::management::client_events::ClientEvent;
 use hind_engine::management::connection_router::RouterReport;
 use hind_engine::management::drift::FileReport;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
@@ -14,6 +15,7 @@ use hind_model::command::Command;
 use hind_model::ha::cluster::{ClusterConnection, ClusterUser};
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::outgoing::OutgoingId;
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 use hind_model::settings::Clustered;
 use hind_model::site::SiteSettings;
@@ -81,6 +83,12 @@ pub enum Input {
     /// Whom the host's rate limits have affected, for `hind why`.
     #[doc(hidden)]
     Throttling(Box<Throttling>),
+    /// Refusals and disconnections of clients, for `hind why`.
+    #[doc(hidden)]
+    ClientEvents(Vec<ClientEvent>),
+    /// The certificates that the host presents, for `hind why`.
+    #[doc(hidden)]
+    Certificates(Vec<ServerCertificate>),
     /// A report of the host's connection routers. A node that does not serve ignores it.
     #[doc(hidden)]
     ConnectionRouter(Box<RouterReport>),

@@ -259,17 +259,7 @@ impl Node {
             Input::Start => self.start(now, effects),
             Input::Disk(completion) => self.disk(now, completion, effects),
             Input::Operator(Operation::Stop) => self.stop(now, effects),
-            Input::Operator(Operation::Force) => match &mut self.store {
-                Some(store) => store.force(effects),
-                None if self
-                    .replication
-                    .as_mut()
-                    .is_some_and(Replication::abandon_repairs) =>
-                {
-                    Integrity::RepairsAbandoned.log(effects);
-                }
-                None => self.decide(now, effects, Pair::force),
-            },
+            Input::Operator(Operation::Force) => self.force_activation(now, effects),
             Input::FailoverOnShutdown => {
                 self.run_request(NodeRequest::FailOverOnShutdown(true), now, effects)
             }
@@ -305,6 +295,8 @@ impl Node {
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Throttling(report) => self.engine.set_throttling(*report),
+            Input::ClientEvents(events) => self.engine.add_client_events(events),
+            Input::Certificates(all) => self.engine.set_certificates(all),
             Input::Lock(name, state) => {
                 self.engine.set_lock_state(name, state);
                 if self.activation.serves() {
@@ -358,6 +350,20 @@ impl Node {
         self.exchange_files(effects);
         if self.has_merge_items() {
             self.apply_merge_items(now, effects);
+        }
+    }
+
+    fn force_activation(&mut self, now: Now, effects: &mut Effects) {
+        match &mut self.store {
+            Some(store) => store.force(effects),
+            None if self
+                .replication
+                .as_mut()
+                .is_some_and(Replication::abandon_repairs) =>
+            {
+                Integrity::RepairsAbandoned.log(effects);
+            }
+            None => self.decide(now, effects, Pair::force),
         }
     }
 
@@ -527,6 +533,8 @@ impl Node {
             | Input::HostState(_)
             | Input::Throttling(_)
             | Input::Files(_)
+            | Input::ClientEvents(_)
+            | Input::Certificates(_)
             | Input::Query(_)
             | Input::ArchivePart(_)
             | Input::Reached(..)

@@ -259,6 +259,7 @@ fn context(
         rechecks: rechecked.map(|it| Rechecks::new(it.security.invalidation_interval, &turn)),
         rates: RateLimits::new(management.into()),
         throttle,
+        client_events: Arc::default(),
         refused_connections: parking_lot::Mutex::default(),
         peers,
         vote_server: OnceLock::new(),

@@ -3,6 +3,7 @@
 
 pub mod analyzer;
 mod archive;
+mod certificates;
 pub(crate) mod management;
 pub(crate) mod monitor;
 mod ports;
@@ -113,6 +114,7 @@ pub struct Supervisor {
     reported_throttling: Throttling,
     /// The archive that `hind backup` is reading.
     archive: Option<Arc<archive::Running>>,
+    reported_certificates: certificates::Reported,
 }
 
 impl Supervisor {
@@ -170,6 +172,7 @@ impl Supervisor {
             archive: None,
             reported_files: None,
             reported_throttling: Throttling::default(),
+            reported_certificates: Vec::new(),
         }
     }
 

@@ -134,6 +134,18 @@ pub trait Connection: Send + fmt::Debug {
         Proof::Ordinary
     }
 
+    /// The client id that came with the [`Login`] that the machine has just requested, unless that is in `takes_over`.
+    #[doc(hidden)]
+    fn login_client_id(&self) -> Option<&str> {
+        None
+    }
+
+    /// The error that the machine has sent, if it now waits for the peer to close.
+    #[doc(hidden)]
+    fn close_reason(&self) -> Option<&str> {
+        None
+    }
+
     /// Handles the end of the login whose [`Event::LoggedIn`] comes next; `None`: it has none.
     #[doc(hidden)]
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {

@@ -15,11 +15,11 @@ use rustls::sign::CertifiedKey;
 
 use crate::error::Error;
 use crate::identity;
-use crate::options::Options;
+use crate::options::{ClientAuth, Options, Secret};
 use crate::pem::Pem;
 use crate::revocation::Revocation;
 use crate::store::KeyEntry;
-use crate::{suites, trust};
+use crate::{store, suites, trust};
 
 /// The TLS configuration of a connector.
 #[derive(Clone, Debug)]
@@ -43,6 +43,56 @@ impl Client {
             revocation,
             ..client
         })
+    }
+
+    /// The URI parameters with which a program that can read an acceptor's key store connects to that acceptor. It trusts the
+    /// store's certificates, which rarely name the local address.
+    ///
+    /// # Errors
+    /// The key store cannot be read.
+    #[doc(hidden)]
+    pub fn parameters_for(
+        acceptor: &Options,
+        folder: &Path,
+    ) -> Result<Vec<(&'static str, String)>, Error> {
+        let keys = &acceptor.keys;
+        let path = store::find(keys.path.as_deref().unwrap_or_default(), folder)?;
+        let clear = |it: Option<&Secret>| it.map(|it| it.text().to_owned());
+        let file = [
+            Some(path.display().to_string()),
+            clear(keys.password.as_ref()),
+            keys.kind.clone(),
+        ];
+        let mut all = vec![
+            ("sslEnabled", Some("true".to_owned())),
+            ("verifyHost", Some("false".to_owned())),
+            // For an IP address no name is sent, which every `sniHost` allows.
+            (
+                "sniHost",
+                acceptor
+                    .sni_pattern
+                    .as_ref()
+                    .map(|_| "127.0.0.1".to_owned()),
+            ),
+        ];
+        all.extend(
+            ["trustStorePath", "trustStorePassword", "trustStoreType"]
+                .into_iter()
+                .zip(file.clone()),
+        );
+        if acceptor.client_auth == ClientAuth::Needed {
+            all.extend(
+                ["keyStorePath", "keyStorePassword", "keyStoreType"]
+                    .into_iter()
+                    .zip(file),
+            );
+            all.push(("keyPassword", clear(acceptor.key_password.as_ref())));
+            all.push(("keyStoreAlias", acceptor.key_alias.clone()));
+        }
+        Ok(Vec::from_iter(
+            all.into_iter()
+                .filter_map(|(name, value)| Some((name, value?))),
+        ))
     }
 
     /// A client with a connector's defaults and these certificates as its stores.

@@ -4,12 +4,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use hind_model::security::certificate::ServerCertificate;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 
+use crate::certificate::distinguished_name;
 use crate::error::Error;
 use crate::options::Options;
 use crate::store::{KeyEntry, Store};
@@ -117,6 +119,25 @@ pub(crate) fn certified(
         return Err(format!("the key{named} has no certificate"));
     }
     Ok(CertifiedKey::new(chain, key))
+}
+
+/// The certificate that expires first in the chains of these keys. It names no listener yet.
+pub(crate) fn first_to_expire(
+    keys: &[Arc<CertifiedKey>],
+    options: &Options,
+) -> Option<ServerCertificate> {
+    let millis = |seconds: i64| u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000);
+    let all = keys.iter().flat_map(|key| &key.cert).filter_map(|der| {
+        let (_, certificate) = X509Certificate::from_der(der).ok()?;
+        Some(ServerCertificate {
+            listener: String::new(),
+            subject: distinguished_name(certificate.subject()),
+            not_before: millis(certificate.validity().not_before.timestamp()),
+            not_after: millis(certificate.validity().not_after.timestamp()),
+            is_reloaded: options.auto_reload,
+        })
+    });
+    all.min_by_key(|it| it.not_after)
 }
 
 /// A warning if the certificate is not valid now.

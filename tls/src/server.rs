@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::security::certificate::ServerCertificate;
 use parking_lot::RwLock;
 use regex::Regex;
 use rustls::ServerConfig;
@@ -36,6 +37,7 @@ pub struct Server {
 struct Configured {
     handshake: Arc<ServerConfig>,
     revocation: Option<Arc<Revocation>>,
+    certificate: Option<ServerCertificate>,
 }
 
 /// The configuration built from the files, and their stamps at that time.
@@ -88,6 +90,16 @@ impl Server {
             });
         }
         config
+    }
+
+    /// The certificate in force that expires first.
+    #[doc(hidden)]
+    pub fn certificate(&self, listener: &str) -> Option<ServerCertificate> {
+        let certificate = self.loaded.read().config.certificate.clone()?;
+        Some(ServerCertificate {
+            listener: listener.to_owned(),
+            ..certificate
+        })
     }
 
     /// Whether clients may ask for this name.
@@ -154,6 +166,7 @@ fn config(options: &Options, folder: &Path) -> Result<(Configured, Vec<String>),
     };
     let (clients, revocation) = trust::client_verifier(options, &provider, folder)?;
     let Identity { keys, warnings } = identity;
+    let certificate = identity::first_to_expire(&keys, options);
     let mut config = ServerConfig::builder_with_provider(Arc::<CryptoProvider>::clone(&provider))
         .with_protocol_versions(&versions)
         .map_err(|error| Error::new(format!("enabledProtocols and enabledCipherSuites: {error}")))?
@@ -177,6 +190,7 @@ fn config(options: &Options, folder: &Path) -> Result<(Configured, Vec<String>),
         Configured {
             handshake: Arc::new(config),
             revocation,
+            certificate,
         },
         warnings,
     ))

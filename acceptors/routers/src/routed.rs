@@ -258,6 +258,14 @@ impl Connection for Routed {
         self.machine.login_proof()
     }
 
+    fn login_client_id(&self) -> Option<&str> {
+        self.machine.login_client_id()
+    }
+
+    fn close_reason(&self) -> Option<&str> {
+        self.machine.close_reason()
+    }
+
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
         self.machine.limit_login(expiry);
     }

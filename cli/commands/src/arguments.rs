@@ -69,7 +69,7 @@ pub enum Command {
     /// Check a configuration, a running broker, a queue.
     #[command(subcommand)]
     Check(check::Command),
-    /// Explain why messages do not reach a queue's consumers, or list all that needs attention. Exit status 0 if nothing is found, 1 otherwise.
+    /// Explain why messages do not reach a queue's consumers or why a client cannot connect, or list all that needs attention. Exit status 0 if nothing is found, 1 otherwise.
     Why(Box<why::Arguments>),
     /// Show what would happen to a message, without sending it. Exit status 0 if it would reach a queue, 1 otherwise.
     Route(Box<route::Arguments>),

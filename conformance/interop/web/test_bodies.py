@@ -159,7 +159,7 @@ def test_a_search_continues_where_its_budget_ended_while_messages_are_depaged(we
         (last,) = steps
     assert "Searched 10,000 of 10,401 messages" in first and "Searched 10,401 messages, to the end" in last
     assert len(set(results(first, last))) == len(results(first, last)) == 12
-    assert "1020 <b>Needle" in words(first) and "<b>Needle" not in first and 'value="all"' not in first
+    assert "1020 <b><mark>Needle</mark>" in html.unescape(first) and "<b><mark>" not in first and 'value="all"' not in first
     link = html.unescape(re.findall(r'href="(/console/message\?[^"]*)"', last)[0])
     assert shown(browser.request(link).text) == browser.request(link.replace("message?", "message/body?")).text == "10200 <b>Needle"
 

@@ -55,6 +55,8 @@ def broker(share_broker, target):
         address_setting("orders.#", max_delivery_attempts=3, redelivery_delay=5000),
         address_setting("orders.eu", max_delivery_attempts=7),
         address_setting("kept.#", history_enabled="true"),
+        address_setting("leaky", max_size_messages=3, address_full_policy="DROP"),
+        address_setting("haystack", max_size_messages=1, page_size_bytes=12_000, max_read_page_messages=1),
         address_setting("tight", max_size_messages=3, address_full_policy="BLOCK"),
     )
     broker = share_broker(WithViewer, create_flags=["--no-autotune", "--name", "console"], configure=configure)
@@ -322,7 +324,44 @@ def test_a_history_is_searched_replayed_and_purged(page, broker):
     expect(outcome(page)).to_have_text("Removed the offset of late.")
 
 
+def test_a_dropped_client_is_listed_and_explained(page, broker):
+    Client(broker.port("stomp"), **{"client-id": "<b>pump"}).drop()
+    follow(page, "Client failures")
+    follow(page, "<b>pump")
+    expect(page.locator(".notice", has_text="Connection lost")).to_contain_text("The client <b>pump (STOMP, user a, from 127.0.0.1:")
+    expect(rows(page).locator(".state")).to_have_text(["connection-lost"])
+
+
+def test_a_full_address_that_drops_is_not_called_blocked(page, broker):
+    with Client(broker.port("stomp")) as client:
+        for _ in range(5):
+            client.send("leaky", "x")
+    go(page, "queues", q="leaky")
+    expect(rows(page).locator(".state")).to_have_text(["dropping"])
+
+
+def test_a_search_marks_its_match_and_tells_of_a_skipped_page_in_every_later_step(page, broker):
+    with Client(broker.port("stomp")) as client:
+        for _ in range(90):
+            client.send("haystack", "Größe <b>Needle</b> " + "hay " * 500, persistent="true")
+
+    def files():
+        found = [it for it in (broker.instance / "data" / "paging").glob("*.hpg") if b"Needle" in it.read_bytes()]
+        return len(found) > 8 and sorted(found, key=lambda it: int(it.stem.rsplit("-", 1)[1]))
+
+    damaged = wait_until(files, 30, "the page files", 0.1)[3]
+    damaged.write_bytes(bytes(damaged.stat().st_size))
+    go(page, "messages", name="haystack", q="needle")
+    expect(rows(page).first.locator("mark")).to_have_text("Needle")
+    expect(rows(page).first).to_contain_text("Größe <b>Needle</b> hay")
+    expect(page.get_by_text("The search has skipped")).to_be_visible()
+    follow(page, "Continue")
+    expect(page.get_by_text("to the end of the queue")).to_be_visible()
+    expect(page.get_by_text("The search has skipped")).to_be_visible()
+
+
 PAGES = [
+    "refusals", "refusals?by=user&q=a",
     "histories", "history?name=kept.orders", "history/message?name=kept.orders&offset=0",
     "", "attention", "queues", "queue?name=blocked", "messages?name=Forgotten", "queue/send?name=audit", "addresses", "address?name=orders.eu",
     "address/settings?name=orders.eu", "dead-letters", "route?address=orders.eu", "connections", "consumers", "producers", "mqtt", "bridges",
@@ -341,6 +380,7 @@ def test_every_page_is_accessible_small_and_as_wide_as_the_screen(chromium, brok
     problems = []
 
     def check(name):
+        page.wait_for_load_state()
         found = page.evaluate("axe.run({resultTypes: ['violations']}).then((it) => it.violations)")
         problems.extend(f"{name}: {it['id']}: {it['nodes'][0]['html']}" for it in found if it["impact"] in ("serious", "critical"))
         if page.evaluate("[document.documentElement, ...document.querySelectorAll('.scroll')].some((it) => it.scrollWidth > it.clientWidth)"):

@@ -64,7 +64,8 @@ UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "freezeRepli
 # Later versions of Artemis have these, by name and number of parameters.
 LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}
 LATER_ATTRIBUTES = {"BlockedViaManagement"}
-ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates", "listAddressSettings", "listSecuritySettings",
+ADDED = {"explainClient",
+         "explainQueue", "explainBroker", "explainRoute", "listQueueStates", "listAddressSettings", "listSecuritySettings",
          "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
          "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode",
          "listBrokerConnectionLinks", "startReplay", "listReplays", "cancelReplay", "listHistories", "getHistoryInfo", "browseHistory",

@@ -189,6 +189,10 @@ OUTAGES = {
         {100: ["HindDown"], 115: []},
     ),
     "a broker never answers": (HEALTHY | {'up{job="prod/hind-eu",instance="a"}': "0x200"}, {5: ["HindDown"]}),
+    "a certificate ends after an hour": (
+        HEALTHY | {'artemis_certificate_expiry_timestamp_seconds{listener="a"}': "9999999x20 3600x100"},
+        {15: [], 30: ["HindCertificateExpiring"], 65: ["HindCertificateExpired"]},
+    ),
     "no broker is a target": ({}, {5: ["HindNoBroker"]}),
     "another program is down": (HEALTHY | {'up{job="brokers",instance="a"}': "0x200", 'up{job="behind",instance="b"}': "0x200"}, {20: []}),
 }
@@ -255,7 +259,7 @@ def test_prometheus_has_data_for_the_whole_dashboard_and_raises_the_alerts(hind,
             wait_until(lambda query=query: has_data(query), SECONDS, f"data for {query}", pause=0.1)
         assert AWKWARD in [series["queue"] for series in prometheus.query("artemis_message_count")]
         names = set(prometheus.get("label/__name__/values"))
-        absent = {"artemis_mirror_differences", "artemis_stream_consumer_retention_percent",
+        absent = {"artemis_mirror_differences", "artemis_stream_consumer_retention_percent", "artemis_certificate_expiry_timestamp_seconds",
                   "artemis_address_dropped_messages_total", "artemis_bridge_up", "artemis_bridge_waiting_messages",
                   "artemis_broker_connection_up", "artemis_broker_connection_wanted", "artemis_mirror_lag_seconds"}
         assert set(re.findall(r"\b(?:artemis|process)_\w+", RULES.read_text())) - absent <= names

@@ -9,6 +9,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 use hind_model::security::rights::OwnershipPolicy;
+use hind_model::time::Instant;
 
 use super::Clients;
 use super::denials::Denials;
@@ -329,7 +330,7 @@ impl Clients {
 
     /// See [`Denials::set_time`].
     #[inline]
-    pub(crate) fn date_denials(&mut self, wall: u64) {
-        self.denials.set_time(wall);
+    pub(crate) fn date_denials(&mut self, now: Instant) {
+        self.denials.set_time(now);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use hind_model::security::permissions::Permission;
 use hind_model::security::user::Identity;
+use hind_model::time::Instant;
 
 use crate::clients::session::Session;
 
@@ -20,10 +21,12 @@ pub(crate) struct Denial {
     pub identity: Identity,
     pub client_id: Option<Arc<str>>,
     pub permission: Permission,
+    /// The login was no longer valid, so no role would have helped.
+    pub has_login_ended: bool,
     /// An address or FQQN.
     pub name: Arc<str>,
-    /// When, in ms since 1970; `None` until the end of its turn.
-    pub at: Option<u64>,
+    /// `None` until the end of its turn.
+    pub at: Option<Instant>,
 }
 
 /// The latest denials, oldest first, one for each user, permission and name.
@@ -51,15 +54,16 @@ impl Denials {
             identity,
             client_id: session.client_id.clone(),
             permission,
+            has_login_ended: session.is_withdrawn,
             name: Arc::clone(name),
             at: None,
         });
     }
 
     /// Dates the denials of this turn. Permission checks do not know the time.
-    pub fn set_time(&mut self, wall: u64) {
+    pub fn set_time(&mut self, now: Instant) {
         let undated = self.0.iter_mut().rev().take_while(|it| it.at.is_none());
-        undated.for_each(|it| it.at = Some(wall));
+        undated.for_each(|it| it.at = Some(now));
     }
 
     /// The latest first.

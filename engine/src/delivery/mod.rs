@@ -9,7 +9,7 @@ pub(crate) mod mqtt_subscription;
 pub(crate) mod redelivery;
 mod retained_copies;
 pub(crate) mod settle;
-mod slow_consumer;
+pub(crate) mod slow_consumer;
 mod source;
 pub mod terminus;
 

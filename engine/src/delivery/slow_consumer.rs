@@ -17,6 +17,9 @@ use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
 
+/// Why the policy `KILL` closes a connection.
+pub const TOO_SLOW: &str = "the broker has closed this connection, because a consumer is too slow";
+
 /// The schedule of slow consumer checks, one entry per queue.
 #[derive(Debug, Default)]
 pub(crate) struct SlowChecks {
@@ -82,9 +85,7 @@ impl Consumers {
                 match settings.slow_consumer_policy {
                     // Every protocol closes the connection on this event, and the client may reconnect.
                     SlowConsumerPolicy::Kill => {
-                        let why = Event::Dismissed(
-                            "the broker has closed this connection, because a consumer is too slow",
-                        );
+                        let why = Event::Dismissed(TOO_SLOW);
                         turn.events
                             .extend([(consumer.0, why), (consumer.0, Event::Stopping)]);
                     }

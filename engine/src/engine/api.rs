@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, LargeId, PageId, QueueId, Ticket, Xid};
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::settings::DivertDeployment;
 use hind_model::topology::Topology;
 use hind_model::xa::XaError;
@@ -15,6 +16,7 @@ use crate::journal::Level;
 use crate::journal::file::File;
 use crate::journal::record::merged::Progress;
 use crate::journal::record::{Heuristic, Record};
+use crate::management::client_events::ClientEvent;
 use crate::management::connection_router::RouterReport;
 use crate::management::facts::{Backup, LockState, NodeRequest};
 use crate::management::host::{HostAnswer, HostState};
@@ -127,6 +129,20 @@ impl Engine {
     #[doc(hidden)]
     pub fn set_throttling(&mut self, report: hind_model::security::rates::Throttling) {
         self.management.throttling = report;
+    }
+
+    /// Records refusals and disconnections that the host has seen.
+    #[doc(hidden)]
+    pub fn add_client_events(&mut self, events: Vec<ClientEvent>) {
+        for event in events {
+            self.management.client_events.add(event);
+        }
+    }
+
+    /// Records the certificates that the host presents.
+    #[doc(hidden)]
+    pub fn set_certificates(&mut self, certificates: Vec<ServerCertificate>) {
+        self.management.certificates = certificates;
     }
 
     /// Takes a report of the host's connection routers.

@@ -128,6 +128,7 @@ impl Engine {
         let Some(state) = self.clients.get(client) else {
             return;
         };
+        self.management.client_events.note_consumers(client, state);
         for id in Vec::from_iter(state.transactions.keys().copied()) {
             self.transactions
                 .rollback_transaction(&mut router!(self), client, id, None, turn);

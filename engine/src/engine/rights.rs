@@ -14,6 +14,7 @@ use crate::clients::session::reviews::Review;
 use crate::delivery::consumer::close_consumer;
 use crate::history::access::DeniedQueues;
 use crate::keys::ConsumerKey;
+use crate::management::client_events::{ClientEvent, ClientFacts, Reason, kept_name};
 use crate::mqtt::will::sign_again;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -32,6 +33,14 @@ impl Engine {
         let Some(client) = self.clients.get_mut(from) else {
             return;
         };
+        if rights.roles.is_none() {
+            let facts = ClientFacts {
+                user: kept_name(&rights.login.0),
+                ..ClientFacts::of(from, client)
+            };
+            let event = ClientEvent::new(facts, Reason::LoginEnded, "", turn.now);
+            self.management.client_events.add(event);
+        }
         let sessions = client.sessions.iter_mut();
         let demoted =
             Vec::from_iter(sessions.filter_map(|(id, it)| it.apply(&rights).then_some(*id)));

@@ -170,7 +170,7 @@ impl Engine {
         if self.failed {
             return;
         }
-        self.clients.date_denials(turn.wall().stamp());
+        self.clients.date_denials(turn.now.monotonic);
         self.publish_facts(turn);
         for_each!(PLACE, TASK: Task, TASKS => if (TASK.has_work)(self) { self.run_task(PLACE, turn) });
     }

@@ -21,6 +21,8 @@ mod broadcast_group;
 mod broker;
 mod broker_connection;
 mod bulk_operation;
+#[doc(hidden)]
+pub mod client_events;
 mod cluster_connection;
 #[doc(hidden)]
 pub mod connection_router;
@@ -111,6 +113,9 @@ pub(crate) struct Management {
     stopped_broadcasts: OrderedSet<Arc<str>>,
     /// Whom the host's rate limits have affected.
     pub(crate) throttling: hind_model::security::rates::Throttling,
+    pub(crate) client_events: client_events::ClientEvents,
+    /// Those of the acceptors and the web server.
+    pub(crate) certificates: Vec<hind_model::security::certificate::ServerCertificate>,
     /// The connection routers, as the host has reported them.
     connection_routers: Vec<connection_router::RouterFacts>,
     /// The state of each lock coordinator.

@@ -127,6 +127,7 @@ impl Supervisor {
             self.reported = Some(state.clone());
             self.context.turn.submit(Input::HostState(Box::new(state)));
         }
+        self.report_certificates();
         let throttling = self.context.throttling();
         if self.reported_throttling != throttling {
             self.reported_throttling.clone_from(&throttling);

@@ -12,6 +12,7 @@ use hind_disk::usage::FreeSpaceLimit;
 use hind_engine::management::facts::Backup;
 use hind_ha::input::DiskUsage;
 use hind_ha::status::{NodeStatus, PairStatus, Phase};
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 use hind_model::topology::Topology;
 use hind_startup::disks::Disks;
@@ -36,6 +37,7 @@ pub(crate) struct BrokerMonitor {
     context: Weak<SharedContext>,
     disks: Weak<Disks>,
     host: Mutex<Host>,
+    pub(super) certificates: Mutex<Vec<ServerCertificate>>,
     /// Why the acceptors could not be opened.
     pub failure: OnceLock<String>,
 }
@@ -65,6 +67,7 @@ impl BrokerMonitor {
             context: Arc::downgrade(context),
             disks: Arc::downgrade(disks),
             host: Mutex::default(),
+            certificates: Mutex::default(),
             failure: OnceLock::new(),
         }
     }
@@ -183,6 +186,10 @@ impl Monitor for BrokerMonitor {
     fn lacks_cluster_credentials(&self) -> bool {
         let context = self.context.upgrade();
         context.is_some_and(|it| it.turn.lacks_cluster_credentials)
+    }
+
+    fn certificates(&self) -> Vec<ServerCertificate> {
+        self.certificates.lock().clone()
     }
 
     fn throttling(&self) -> Throttling {

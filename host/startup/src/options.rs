@@ -23,6 +23,7 @@ use hind_ha::peer::codec::Greeting;
 use hind_ha::shared_store::StoreSettings;
 use hind_logging::line::Line;
 use hind_model::json::Json;
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::RateSettings;
 
 pub use hind_engine::management::host::{HostAnswer, Password, UserRequest, WebRequest};
@@ -228,6 +229,12 @@ pub trait WebControl: Send + Sync + fmt::Debug {
 
     /// Forgets its cached logins.
     fn clear_login_cache(&self);
+
+    /// The certificate of each open binding that uses TLS.
+    #[doc(hidden)]
+    fn certificates(&self) -> Vec<ServerCertificate> {
+        Vec::new()
+    }
 
     /// Its throttle of wrong passwords, which the broker's acceptors share.
     #[doc(hidden)]

@@ -9,6 +9,7 @@ use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;
 use hind_logging::log::recent::{self, RecentLine};
 use hind_model::management::{Answer, Caller, Cause, Fault, Query};
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 use hind_web::broker::{Broker, LogLine, Pending};
 use hind_web::status::{Measurements, Monitor, Status};
@@ -43,6 +44,11 @@ impl Monitor for Attached {
     fn status(&self) -> Status {
         let monitor = self.monitor.read().clone();
         monitor.map(|it| it.status()).unwrap_or_default()
+    }
+
+    fn certificates(&self) -> Vec<ServerCertificate> {
+        let monitor = self.monitor.read().clone();
+        monitor.map(|it| it.certificates()).unwrap_or_default()
     }
 
     fn throttling(&self) -> Throttling {

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How other threads command the web server.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use hind_connections::login::LoginChecker;
 use hind_connections::login_throttle::SharedThrottle;
+use hind_model::security::certificate::ServerCertificate;
 use hind_startup::options::{WebControl, WebRequest};
 use hind_web::broker::Pending;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 /// A request to the web server's thread.
@@ -27,6 +29,8 @@ pub(super) struct Control {
     pub logins: Arc<LoginChecker>,
     pub throttle: Arc<SharedThrottle>,
     pub is_started: AtomicBool,
+    /// The URL and the keys of each binding that uses TLS.
+    pub keys: Mutex<Vec<(String, Weak<hind_tls::Server>)>>,
 }
 
 impl Control {
@@ -51,6 +55,14 @@ impl WebControl for Control {
 
     fn clear_login_cache(&self) {
         self.logins.clear_cache();
+    }
+
+    fn certificates(&self) -> Vec<ServerCertificate> {
+        let keys = self.keys.lock();
+        Vec::from_iter(
+            keys.iter()
+                .filter_map(|(url, it)| it.upgrade()?.certificate(url)),
+        )
     }
 
     fn login_throttle(&self) -> Option<Arc<SharedThrottle>> {

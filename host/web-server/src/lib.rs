@@ -106,6 +106,7 @@ impl ServerThread {
             throttle: Arc::default(),
             // The broker may read this before the thread has opened the bindings.
             is_started: true.into(),
+            keys: parking_lot::Mutex::default(),
         });
         let (broker, shared) = (Arc::clone(&attached), Arc::clone(&control));
         let thread = thread::Builder::new()

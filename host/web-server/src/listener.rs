@@ -2,7 +2,7 @@
 //! One binding of the web server: its listening sockets and its keys.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use hind_config::security::bootstrap::web::Binding;
@@ -24,6 +24,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(super) struct Listener {
     /// Scheme, host and the actual port.
     pub url: String,
+    pub keys: Option<Weak<hind_tls::Server>>,
     closed: CancellationToken,
     accepting: JoinSet<()>,
 }
@@ -64,6 +65,7 @@ impl Listener {
         let closed = endpoint.closed.clone();
         Ok(Self {
             url,
+            keys: endpoint.tls.as_ref().map(Arc::downgrade),
             closed,
             accepting,
         })

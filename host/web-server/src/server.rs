@@ -182,6 +182,9 @@ impl Server {
                 )),
             }
         }
+        let open = self.listeners.iter().flatten();
+        *self.control.keys.lock() =
+            Vec::from_iter(open.filter_map(|it| Some((it.url.clone(), it.keys.clone()?))));
         let is_started = self.listeners.iter().any(Option::is_some);
         self.control.is_started.store(is_started, Ordering::Relaxed);
         if has_opened {

@@ -4,6 +4,8 @@
 #[doc(hidden)]
 pub mod bearer;
 #[doc(hidden)]
+pub mod certificate;
+#[doc(hidden)]
 pub mod client_ids;
 pub mod exchange;
 #[doc(hidden)]

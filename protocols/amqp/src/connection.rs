@@ -576,6 +576,13 @@ impl protocol::Connection for Connection {
         }
     }
 
+    fn close_reason(&self) -> Option<&str> {
+        match &self.state {
+            State::CloseSent { why, .. } => Some(why),
+            _ => None,
+        }
+    }
+
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
         self.login_expiry = expiry;
         self.proof = self.login_proof();

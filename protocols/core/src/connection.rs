@@ -583,6 +583,13 @@ impl protocol::Connection for Connection {
         }
     }
 
+    fn login_client_id(&self) -> Option<&str> {
+        match &self.login {
+            Some(Pending::Session(create)) => create.client_id.0.as_ref()?.as_deref(),
+            _ => None,
+        }
+    }
+
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
         self.expiries.pending = expiry;
     }

@@ -608,6 +608,20 @@ impl protocol::Connection for Connection {
         LoginStage::Deferred(self.inactivity.as_ref().map(|it| it.first_silence))
     }
 
+    fn login_client_id(&self) -> Option<&str> {
+        match &self.state {
+            State::AwaitingLogin(info) => info.client_id.as_deref(),
+            _ => None,
+        }
+    }
+
+    fn close_reason(&self) -> Option<&str> {
+        match &self.state {
+            State::Refused(_, why) => Some(why),
+            _ => None,
+        }
+    }
+
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
         self.login_expiry = expiry;
     }

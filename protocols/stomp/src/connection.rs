@@ -478,6 +478,13 @@ impl protocol::Connection for Connection {
         }
     }
 
+    fn login_client_id(&self) -> Option<&str> {
+        match &self.state {
+            State::AwaitingLogin(request) => request.client_id.as_deref(),
+            _ => None,
+        }
+    }
+
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
         self.login_expiry = expiry;
     }

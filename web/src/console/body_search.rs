@@ -2,6 +2,7 @@
 //! The search for a text in the bodies of a queue. The engine only hands out stored bytes, a portion per call; inflating,
 //! decoding and comparing happen here.
 
+use std::ops::Range;
 use std::task::Poll;
 
 use hind_model::json::Json;
@@ -27,12 +28,15 @@ const OVERLAP: usize = 5 * WANTED_MAX;
 /// The characters before a match that its excerpt shows.
 const LEAD: usize = 16;
 
+/// A line of a body, and the bytes of the match in it.
+type Excerpt = (String, Range<usize>);
+
 /// The result of one step.
 #[derive(Debug, Default)]
 pub struct BodySearch {
     /// The messages that match, and an excerpt of each.
     pub found: Vec<Record>,
-    pub excerpts: Vec<String>,
+    pub excerpts: Vec<Excerpt>,
     /// The messages that were not read to their end, and do not match so far.
     pub incomplete: Vec<Record>,
     /// The messages that the broker could not read from their page files.
@@ -44,7 +48,7 @@ pub struct BodySearch {
 }
 
 enum Verdict {
-    Found(String),
+    Found(Excerpt),
     Absent,
     Incomplete,
 }
@@ -205,19 +209,27 @@ fn folded(text: &str) -> String {
 }
 
 /// One line around the first occurrence of a [`folded`] text.
-fn find(text: &str, wanted: &str) -> Option<String> {
-    let (place, mut length) = (folded(text).find(wanted)?, 0);
-    let before = text.chars().take_while(|it| {
-        length += it.to_lowercase().map(char::len_utf8).sum::<usize>();
-        length <= place
+fn find(text: &str, wanted: &str) -> Option<Excerpt> {
+    let place = folded(text).find(wanted)?;
+    // Lower case can have another length, so the places are counted in characters of the original.
+    let [start, end] = [place, place + wanted.len()].map(|place| {
+        let mut length = 0;
+        let before = text.chars().take_while(|it| {
+            length += it.to_lowercase().map(char::len_utf8).sum::<usize>();
+            length <= place
+        });
+        before.count()
     });
-    let skipped = before.count().saturating_sub(LEAD);
-    let around = text.chars().skip(skipped).take(WANTED_MAX);
-    let around = around.map(|it| if it.is_control() { ' ' } else { it });
-    let ellipsis = (skipped > 0).then_some('…');
-    Some(text::line(
-        &String::from_iter(ellipsis.into_iter().chain(around)),
-        100,
+    let skipped = start.saturating_sub(LEAD);
+    let shown = |end: usize| {
+        let around = text.chars().take(end).skip(skipped);
+        let around = around.map(|it| if it.is_control() { ' ' } else { it });
+        let ellipsis = (skipped > 0).then_some('…');
+        text::line(&String::from_iter(ellipsis.into_iter().chain(around)), 100)
+    };
+    Some((
+        shown(skipped + WANTED_MAX),
+        shown(start).len()..shown(end).len(),
     ))
 }
 
@@ -254,7 +266,7 @@ mod tests {
         let text = format!("{}ΟΔΟΣ\nend", "İ".repeat(40));
         assert_eq!(
             find(&text, &folded("οδοσ")),
-            Some(format!("…{}ΟΔΟΣ end", "İ".repeat(LEAD)))
+            Some((format!("…{}ΟΔΟΣ end", "İ".repeat(LEAD)), 35..43))
         );
         assert_eq!(find(&text, "other"), None);
     }

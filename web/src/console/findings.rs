@@ -123,7 +123,8 @@ impl Attention {
     }
 }
 
-fn notice(finding: &Record) -> Notice {
+/// A finding with its remedy.
+pub fn notice(finding: &Record) -> Notice {
     Notice {
         remedy: text::line(&finding.text("remedy"), TEXT_MAX),
         ..Notice::new("warning", text::line(&finding.text("text"), TEXT_MAX))

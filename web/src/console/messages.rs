@@ -115,6 +115,9 @@ async fn add_found(
     let searched = search
         .messages
         .saturating_add(cx.parameters.get("searched").parse().unwrap_or(0));
+    let skipped = search
+        .unreadable
+        .saturating_add(cx.parameters.get("skipped").parse().unwrap_or(0));
     let step = format!(
         "This step read {} and found {}.",
         text::bytes(search.bytes),
@@ -126,7 +129,8 @@ async fn add_found(
                 .parameters
                 .clone()
                 .with("after", position)
-                .with("searched", &searched.to_string());
+                .with("searched", &searched.to_string())
+                .with("skipped", &skipped.to_string());
             let text = format!(
                 "Searched {} of {}. {step} {}",
                 text::count(searched),
@@ -139,17 +143,17 @@ async fn add_found(
             }
         }
         None => Notice::new(
-            "good",
+            if skipped > 0 { "info" } else { "good" },
             format!(
                 "Searched {}, to the end of the queue. {step}",
                 text::counted(searched, "message")
             ),
         ),
     });
-    if search.unreadable > 0 {
+    if skipped > 0 {
         let text = format!(
-            "This step skipped {} in a damaged or unreadable page file. Check the disk, and search again.",
-            text::counted(search.unreadable, "message")
+            "The search has skipped {} in a damaged or unreadable page file. Check the disk, and search again.",
+            text::counted(skipped, "message")
         );
         page.add(&Notice::new("warning", text));
     }
@@ -162,7 +166,7 @@ async fn add_found(
         .filter_map(|it| it.last_mut())
         .zip(search.excerpts)
     {
-        cell.text = excerpt;
+        (cell.text, cell.marked) = excerpt;
     }
     found.empty = format!("No body in this step contains {}.", text::name(wanted));
     page.parts.extend(actions.as_ref().map(Html::of));

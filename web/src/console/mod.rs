@@ -41,6 +41,7 @@ mod parameters;
 mod prose;
 mod queues;
 mod record;
+mod refusals;
 mod route;
 mod sampler;
 mod settings;
@@ -241,6 +242,7 @@ async fn content(cx: &Context<'_>) -> Result<Page, Fault> {
         "/dead-letters" => dead_letters::page(cx).await,
         "/connections" => clients::CONNECTIONS.page(cx).await,
         "/connection" => connection::page(cx).await,
+        "/refusals" => refusals::page(cx).await,
         "/sessions" => connection::sessions(cx).await,
         "/consumers" => clients::CONSUMERS.page(cx).await,
         "/producers" => clients::PRODUCERS.page(cx).await,

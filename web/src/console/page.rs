@@ -25,6 +25,7 @@ const SECTIONS: [&[(&str, &str, char)]; 4] = [
     ],
     &[
         ("/connections", "Connections", 'c'),
+        ("/refusals", "Client failures", 'f'),
         ("/consumers", "Consumers", 's'),
         ("/producers", "Producers", 'p'),
         ("/mqtt", "MQTT sessions", 'm'),

@@ -23,6 +23,7 @@ pub const QUEUES: List = List {
     views: &[
         ("Stuck", ("state", "EQUALS", "stuck")),
         ("Blocked", ("state", "EQUALS", "blocked")),
+        ("Dropping", ("state", "EQUALS", "dropping")),
         ("With messages", ("messageCount", "GREATER_THAN", "0")),
         ("Without consumers", ("consumerCount", "EQUALS", "0")),
         ("Paused", ("paused", "EQUALS", "true")),
@@ -117,7 +118,7 @@ fn state_cell(_: &Context<'_>, row: &Record) -> Cell {
         "flowing" => "good",
         "paging" => "info",
         "stuck" => "warning",
-        "blocked" => "bad",
+        "blocked" | "dropping" => "bad",
         _ => "",
     };
     Cell::state(&state, tone)

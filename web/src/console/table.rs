@@ -49,6 +49,8 @@ pub struct Cell {
     pub url: Option<String>,
     /// Shows the text as a tag of this style.
     pub tone: Option<&'static str>,
+    /// The bytes of the text that a search has matched.
+    pub marked: std::ops::Range<usize>,
     /// A sentence below the text.
     pub note: String,
     pub tags: Vec<Tag>,
@@ -185,6 +187,19 @@ impl Cell {
             tone: Some(tone),
             ..Self::plain(word).styled("state")
         }
+    }
+
+    /// The text before, in and after the match, if there is one.
+    fn marked_parts(&self) -> Option<(&str, &str, &str)> {
+        let matched = self
+            .text
+            .get(self.marked.clone())
+            .filter(|it| !it.is_empty())?;
+        Some((
+            &self.text[..self.marked.start],
+            matched,
+            &self.text[self.marked.end..],
+        ))
     }
 
     fn is_empty(&self) -> bool {

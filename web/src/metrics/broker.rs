@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The metrics that do not need the node: those of the [`Status`] and the host's [`Measurements`].
 
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 
 use super::text::Text;
@@ -13,6 +14,7 @@ pub(super) fn write(text: &mut Text, status: &Status, monitor: &dyn Monitor) {
     health(text, status, monitor);
     resources(text, status);
     throttling(text, &monitor.throttling());
+    certificates(text, &monitor.certificates());
     if let Some(pair) = &status.pair {
         replication(text, pair);
     }
@@ -148,6 +150,16 @@ fn resources(text: &mut Text, status: &Status) {
         "Used share of that disk, from 0 to 1",
         Some(used),
     );
+}
+
+fn certificates(text: &mut Text, all: &[ServerCertificate]) {
+    if !all.is_empty() {
+        text.by_label(
+            ("artemis_certificate_expiry_timestamp_seconds", "listener"),
+            "When the first certificate of an acceptor or web binding expires, since 1970",
+            all.iter().map(|it| (&*it.listener, it.not_after / 1_000)),
+        );
+    }
 }
 
 fn throttling(text: &mut Text, throttling: &Throttling) {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use expect_test::expect_file;
 use hind_model::measurement::Process;
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::{Rate, SlowedUser, Throttling};
 
 use super::tests::Scripted;
@@ -69,6 +70,16 @@ impl Monitor for Complete {
             process,
             ..Measurements::default()
         }
+    }
+
+    fn certificates(&self) -> Vec<ServerCertificate> {
+        vec![ServerCertificate {
+            listener: "a".to_owned(),
+            subject: "CN=a".to_owned(),
+            not_before: 0,
+            not_after: 0,
+            is_reloaded: false,
+        }]
     }
 
     fn throttling(&self) -> Throttling {

@@ -7,6 +7,7 @@ mod measurements;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 use hind_model::topology::Member;
 
@@ -28,6 +29,12 @@ pub trait Monitor: Send + Sync {
     #[doc(hidden)]
     fn lacks_cluster_credentials(&self) -> bool {
         false
+    }
+
+    /// The certificates of the acceptors and of the web server.
+    #[doc(hidden)]
+    fn certificates(&self) -> Vec<ServerCertificate> {
+        Vec::new()
     }
 
     /// Whom the rate limits have affected.

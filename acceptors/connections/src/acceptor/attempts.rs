@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
+use hind_engine::management::client_events::Reason;
 use hind_logging::catalogue::acceptors;
 use hind_model::security::rates::Throttled;
 use parking_lot::Mutex;
@@ -70,6 +71,11 @@ impl Acceptor {
             client: format!("{source} at the acceptor {name}"),
         };
         drop(refused);
+        self.report(
+            origin.peer,
+            Reason::AttemptLimit,
+            &format!("connectionAttemptsPerMinute is {limit}"),
+        );
         self.log_limited("attempts", LINES_PER_MINUTE, || {
             acceptors::ATTEMPTS_EXCEEDED.line(format!(
                 "Refused a connection from {source} on acceptor {name}: that address has exceeded \

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use hind_engine::management::client_events::Reason;
 use hind_logging::catalogue::acceptors;
 
 use super::descriptors::ClientPermit;
@@ -51,7 +52,7 @@ impl Acceptor {
             .is_some_and(|limit| connected >= limit)
         {
             match displacement::displace(Some(self.key())).await {
-                Some(peer) => self.log_displaced(peer, "connectionsAllowed"),
+                Some(peer) => self.log_displaced(peer, Reason::AcceptorLimit, "connectionsAllowed"),
                 // The new connection will be refused, so no other acceptor loses one for it.
                 None => return ClientPermit::take(),
             }
@@ -62,12 +63,18 @@ impl Acceptor {
             }
             self.log_displaced(
                 displacement::displace(None).await?,
+                Reason::ProcessLimit,
                 "the limit of open files",
             );
         }
     }
 
-    fn log_displaced(&self, peer: SocketAddr, limit: &str) {
+    fn log_displaced(&self, peer: SocketAddr, reason: Reason, limit: &str) {
+        self.report(
+            peer,
+            reason,
+            "it had not logged in, and was closed for a new connection",
+        );
         self.log_limited("displaced", LINES_PER_MINUTE, || {
             acceptors::DISPLACED.line(format!(
                 "Closed the connection from {peer}, which has not logged in, to make room for a new one: acceptor {} has \

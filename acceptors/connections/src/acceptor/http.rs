@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use hind_engine::management::client_events::Reason;
 use hind_logging::catalogue::acceptors;
 use tokio::io::AsyncReadExt;
 
@@ -79,6 +80,7 @@ impl Acceptor {
     async fn refuse(&self, socket: Socket, bad: BadRequest, peer: SocketAddr) -> Option<Opened> {
         /// How long the client may take to read the response and to close.
         const LINGER: Duration = Duration::from_secs(1);
+        self.report(peer, Reason::WrongProtocol, &bad.to_string());
         self.log_end(peer, &End::Refused(bad.to_string()));
         let mut outbox = Outbox::default();
         outbox.push(bad.response());
@@ -93,6 +95,11 @@ impl Acceptor {
                 Some((Wire::WebSocket(Box::new(socket)), protocol, BytesMut::new()))
             }
             Err(error) => {
+                self.report(
+                    peer,
+                    Reason::WrongProtocol,
+                    &format!("the WebSocket handshake failed: {error}"),
+                );
                 self.log_limited("websocket", LINES_PER_MINUTE, || {
                     acceptors::WEB_SOCKET_FAILED.line(format!(
                         "WebSocket handshake with {peer} on acceptor {} failed: {error}. The connection is closed.",

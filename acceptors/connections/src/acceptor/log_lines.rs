@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The rate-limited log lines about connections that an acceptor refuses or closes.
+//! The rate-limited log lines, and the reports to the node, about connections that an acceptor refuses or closes.
 
 use std::net::SocketAddr;
 
+use hind_engine::management::client_events::{ClientEvent, ClientFacts, Reason};
 use hind_logging::catalogue::{acceptors, security};
 use hind_logging::line::Line;
 
@@ -12,6 +13,21 @@ use crate::socket::http::BadRequest;
 use crate::socket::login_budget;
 
 impl Acceptor {
+    /// Records for `hind why` that a client was refused before it had a protocol machine.
+    pub(super) fn report(&self, peer: SocketAddr, reason: Reason, detail: &str) {
+        let client = ClientFacts {
+            remote: Some(peer),
+            port: self.options.port,
+            ..ClientFacts::default()
+        };
+        self.context.report(ClientEvent::new(
+            client,
+            reason,
+            detail,
+            self.context.clock.now(),
+        ));
+    }
+
     /// Logs why a connection ended, unless the end is a normal one.
     pub(super) fn log_end(&self, peer: SocketAddr, end: &End) {
         let name = &self.options.name;
@@ -79,6 +95,11 @@ impl Acceptor {
     }
 
     pub(super) fn log_over_login_budget(&self, peer: SocketAddr) {
+        self.report(
+            peer,
+            Reason::Failed,
+            "the connections that have not logged in have used up their memory",
+        );
         self.log_limited("login budget", LINES_PER_MINUTE, || {
             acceptors::LOGIN_BUDGET_EXHAUSTED.line(format!(
                 "Closed the connection from {peer} on acceptor {}: connections that have not logged in have used up their \
@@ -92,6 +113,7 @@ impl Acceptor {
     }
 
     pub(super) fn log_not_implemented(&self, protocol: Protocol, peer: SocketAddr) {
+        self.report(peer, Reason::WrongProtocol, protocol.word());
         self.log_limited(protocol.word(), 1, || {
             acceptors::PROTOCOL_NOT_IMPLEMENTED.line(format!(
                 "Closed the connection from {peer} on acceptor {}: the client uses {}, for which the acceptor has no \
@@ -107,6 +129,16 @@ impl Acceptor {
             Some(protocol) => (protocol.word(), protocol.word()),
             None => ("unknown", "an unknown protocol"),
         };
+        let name = &self.options.name;
+        let detail = match read {
+            // A handshake record of TLS.
+            [0x16, 0x03, ..] => format!("it uses TLS, and the acceptor {name} does not"),
+            _ => format!(
+                "it uses {protocol}, and the acceptor {name} has {}",
+                self.protocol_names()
+            ),
+        };
+        self.report(peer, Reason::WrongProtocol, &detail);
         self.log_limited(kind, 1, || {
             acceptors::PROTOCOL_NOT_ENABLED.line(format!(
                 "Closed the connection from {peer} on acceptor {}: the client uses {protocol}, but the acceptor has the \

@@ -32,6 +32,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use hind_engine::management::client_events::Reason;
 use hind_engine::management::facts::ConnectionFacts;
 use hind_logging::catalogue::acceptors;
 use hind_model::id::ConnectionId;
@@ -167,6 +168,11 @@ impl Acceptor {
         if let Some(limit) = self.options.connections_allowed
             && self.connected.load(Ordering::Relaxed) > limit
         {
+            self.report(
+                peer,
+                Reason::AcceptorLimit,
+                &format!("the acceptor {} allows {limit}", self.options.name),
+            );
             self.log_limited("limit", LINES_PER_MINUTE, || {
                 acceptors::CONNECTION_LIMIT.line(format!(
                     "Connection limit of {limit} reached. Refusing connection from {peer}."
@@ -267,15 +273,16 @@ impl Acceptor {
     ) -> Option<T> {
         let until = handshake.map(|handshake| self.context.clock.at(handshake.until));
         tokio::select! {
-            biased;
-            done = step => Some(done),
-            () = closed_with_grace(handshakes) => None,
-            () = sleep_until(until) => {
-                let timeout = handshake.map_or(Duration::ZERO, |handshake| handshake.timeout);
-                self.log_end(peer, &End::HandshakeTimeout(timeout));
-                None
-            }
-        }
+                    biased;
+                    done = step => Some(done),
+                    () = closed_with_grace(handshakes) => None,
+                    () = sleep_until(until) => {
+                        let timeout = handshake.map_or(Duration::ZERO, |handshake| handshake.timeout);
+                        self.report(peer, Reason::HandshakeTimeout, "");
+        self.log_end(peer, &End::HandshakeTimeout(timeout));
+                        None
+                    }
+                }
     }
 
     /// Performs the TLS handshake and detects the protocol. Then starts the connection, or on a passive broker relays or
@@ -308,6 +315,14 @@ impl Acceptor {
                 .await??
         };
         if admission == Admission::PeersOnly || self.stopped.load(Ordering::Relaxed) {
+            match admission {
+                Admission::PeersOnly => self.report(
+                    peer,
+                    Reason::ProcessLimit,
+                    "no file descriptor is left for clients",
+                ),
+                Admission::All => self.report(peer, Reason::Dismissed, "its acceptor is stopped"),
+            }
             return None;
         }
         let Some(mut new) = self.machine(protocol, peer) else {

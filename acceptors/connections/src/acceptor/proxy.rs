@@ -8,6 +8,7 @@
 use std::io;
 use std::net::SocketAddr;
 
+use hind_engine::management::client_events::Reason;
 use hind_engine::management::facts::ProxyFacts;
 use hind_logging::catalogue::acceptors;
 use proxy_header::{Error, ParseConfig, ProxyHeader};
@@ -103,6 +104,11 @@ impl Acceptor {
     pub(super) fn log_proxy_violation(&self, peer: SocketAddr) {
         let (name, enabled) = (&self.options.name, self.options.proxy_protocol);
         let usage = if enabled { "did not use" } else { "used" };
+        self.report(
+            peer,
+            Reason::WrongProtocol,
+            &format!("it {usage} the PROXY protocol, and proxyProtocolEnabled is {enabled}"),
+        );
         self.log_limited("proxy", LINES_PER_MINUTE, || {
             acceptors::PROXY_VIOLATION.line(format!(
                 "Closing connection from {peer} for PROXY Protocol violation. Acceptor {name} uses \

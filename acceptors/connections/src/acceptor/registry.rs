@@ -12,6 +12,7 @@ use std::time::Duration;
 use hind_logging::catalogue::acceptors;
 use hind_logging::line::Line;
 use hind_logging::lines;
+use hind_model::security::certificate::ServerCertificate;
 use hind_web::status::{self, AcceptorState};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
@@ -239,6 +240,13 @@ impl Acceptors {
     #[doc(hidden)]
     pub fn keys_of(&self, name: &str) -> Option<Arc<hind_tls::Server>> {
         self.named(name)?.options.tls.clone()
+    }
+
+    /// The certificate of each acceptor that uses TLS.
+    #[doc(hidden)]
+    pub fn certificates(&self) -> Vec<ServerCertificate> {
+        let all = self.all.iter().map(|it| &it.options);
+        Vec::from_iter(all.filter_map(|it| it.tls.as_ref()?.certificate(&it.name)))
     }
 
     /// The login checker of each acceptor.

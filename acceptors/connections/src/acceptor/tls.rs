@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use hind_engine::management::client_events::Reason;
 use hind_logging::catalogue::security;
 use hind_logging::line::Line;
 use hind_tls::Server;
@@ -27,6 +28,7 @@ impl Acceptor {
             Ok(socket) => return Some(socket),
             Err(why) => why?,
         };
+        self.report(peer, Reason::Tls, &why);
         self.log_limited("tls", LINES_PER_MINUTE, || {
             security::CLIENT_HANDSHAKE_FAILED.line(format!(
                 "SSL handshake failed for client from {peer}: {why}."

@@ -76,7 +76,7 @@ impl Connection {
         let source = LoginSource {
             throttle: &self.registration.context.throttle,
             checker: &self.entrance.desk,
-            peer: self.source,
+            peer: self.registration.observer.client.remote.map(|it| it.ip()),
             certificate: self.entrance.certificate.clone(),
         };
         let mailbox = Arc::clone(&self.registration.mailbox);

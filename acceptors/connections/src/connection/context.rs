@@ -3,7 +3,10 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
+use hind_engine::management::client_events::{ClientEvent, ENTRIES_MAX};
+use hind_ha::input::Input;
 use hind_logging::quota::Quota;
 use hind_model::id::ConnectionId;
 use hind_model::security::rates::{RateSettings, Throttled, Throttling};
@@ -65,6 +68,9 @@ pub struct SharedContext {
     /// The connections that were refused for `connectionAttemptsPerMinute`.
     #[doc(hidden)]
     pub refused_connections: Mutex<Throttled>,
+    /// The refusals and disconnections that the node has not got yet.
+    #[doc(hidden)]
+    pub client_events: Arc<Mutex<Vec<ClientEvent>>>,
     /// The rate limit for log lines that clients can cause.
     pub quota: Quota,
     /// The node id. It is set before any acceptor opens.
@@ -92,6 +98,28 @@ impl SharedContext {
             delayed_messages,
             logins: self.throttle.report(),
             connections: self.refused_connections.lock().clone(),
+        }
+    }
+
+    /// Passes an event to the node with the next batch, so that a flood of refused clients causes few turns. A full batch drops it.
+    pub(crate) fn report(&self, event: ClientEvent) {
+        const DELAY: Duration = Duration::from_millis(10);
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else {
+            return;
+        };
+        let mut batch = self.client_events.lock();
+        if batch.is_empty() {
+            let (batch, turn) = (Arc::clone(&self.client_events), Arc::downgrade(&self.turn));
+            runtime.spawn(async move {
+                tokio::time::sleep(DELAY).await;
+                let events = std::mem::take(&mut *batch.lock());
+                if let Some(turn) = turn.upgrade() {
+                    turn.submit(Input::ClientEvents(events));
+                }
+            });
+        }
+        if batch.len() < ENTRIES_MAX {
+            batch.push(event);
         }
     }
 

@@ -119,8 +119,14 @@ impl Connection {
     }
 
     fn receive(&mut self, now: Now, input: &mut BytesMut) -> Result<(), End> {
-        self.drive(|machine, out| machine.receive(now, input, out))?
-            .map_err(End::Violation)?;
+        let mut has_violated = false;
+        let received = self.drive(|machine, out| {
+            machine
+                .receive(now, input, out)
+                .inspect_err(|_| has_violated = true)
+        });
+        self.registration.observer.has_violated |= has_violated;
+        received?.map_err(End::Violation)?;
         self.follow_reauthentication();
         Ok(())
     }

@@ -17,6 +17,7 @@ mod drain;
 pub(crate) mod exchanges;
 mod expiry;
 mod intake;
+mod observer;
 mod pacer;
 mod pacing;
 pub mod permits;
@@ -35,7 +36,6 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io;
-use std::net::IpAddr;
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -63,6 +63,7 @@ pub use context::SharedContext;
 use drain::Drain;
 use expiry::Logins;
 pub(crate) use intake::close_gracefully;
+use observer::Observer;
 use pacer::Pacer;
 use permits::Permits;
 pub use protocols::Protocol;
@@ -112,8 +113,6 @@ pub struct Connection {
     machine: Box<dyn protocol::Connection>,
     registration: Registration,
     entrance: Entrance,
-    /// The client's address; behind a proxy, that of the PROXY header.
-    source: Option<IpAddr>,
     /// `None` once the client has logged in.
     admission: Option<Box<Admission>>,
     logins: Logins,
@@ -169,6 +168,7 @@ struct Registration {
     mailbox: Arc<Mailbox>,
     context: Arc<SharedContext>,
     pacer: Pacer,
+    observer: Observer,
 }
 
 impl Drop for Registration {
@@ -176,6 +176,7 @@ impl Drop for Registration {
         let held = self.pacer.flush();
         self.submit(held);
         self.context.turn.leave(self.id);
+        self.observer.dropped(&self.context);
     }
 }
 
@@ -194,7 +195,7 @@ impl Connection {
         let protocol = Protocol::ALL
             .into_iter()
             .find(|it| it.word() == facts.protocol);
-        let source = facts.remote.map(|remote| remote.ip());
+        let observer = Observer::new(id, &facts);
         let admission = Admission::new(protocol, context.clock.monotonic());
         context.turn.join(id, Arc::clone(&mailbox), facts);
         Box::new(Self {
@@ -205,9 +206,9 @@ impl Connection {
                 mailbox,
                 context,
                 pacer: Pacer::default(),
+                observer,
             },
             entrance,
-            source,
             admission: Some(Box::new(admission)),
             logins: Logins::default(),
             is_dialled: false,
@@ -235,6 +236,13 @@ impl Connection {
     pub async fn serve(mut self: Box<Self>) -> End {
         let mut is_first = true;
         let end = poll_fn(|cx| self.poll_to_end(cx, std::mem::take(&mut is_first))).await;
+        let sent = match end {
+            End::Gone(_) => self.machine.close_reason(),
+            _ => None,
+        };
+        self.registration
+            .observer
+            .end(&end, sent, &self.registration.context);
         self.submit();
         if let Some(reattachable) = &mut self.reattachable {
             reattachable.end(&self.registration.context.names);
@@ -377,17 +385,28 @@ impl Connection {
     fn dispatch_events(&mut self, now: Now, events: &mut VecDeque<Event>) -> Result<(), End> {
         let room = self.outbox.room();
         let (mut answered, mut is_blocked) = (0, self.drain.is_blocked);
-        self.drive(|machine, out| {
+        let mut observed = None;
+        let driven = self.drive(|machine, out| {
             out.bytes.reserve(events.iter().map(encoded_size), room);
             while let Some(event) = events.pop_front() {
                 answered += usize::from(permits::answers(&event));
                 is_blocked = drain::blocks(&event).unwrap_or(is_blocked);
+                if Observer::wants(&event) {
+                    observed = Some(event.clone());
+                }
                 machine.event(now, event, out);
-                if !out.is_plain() || out.bytes.len() >= room {
+                if observed.is_some() || !out.is_plain() || out.bytes.len() >= room {
                     break;
                 }
             }
-        })?;
+        });
+        if let Some(event) = observed {
+            let has_closed = matches!(driven, Err(End::Refused(_)));
+            self.registration
+                .observer
+                .event(&event, has_closed, &self.registration.context);
+        }
+        driven?;
         self.permits.refund(answered);
         self.drain.is_blocked = is_blocked;
         Ok(())
@@ -411,6 +430,9 @@ impl Connection {
         }
         if let Some(login) = out.login.take() {
             self.registration.pacer.expect_session();
+            self.registration
+                .observer
+                .login(&login, self.machine.login_client_id());
             self.check_login(login);
         }
         let close = out.close.take();
@@ -427,6 +449,7 @@ impl Connection {
             return;
         }
         self.permits.spend(commands);
+        self.registration.observer.commands(commands);
         if self.admission.is_some() {
             let opens =
                 |it: &Command| matches!(it, Command::Session(_, SessionCommand::Open { .. }));

@@ -5,12 +5,16 @@ use crate::client::{BrokerUrl, Error, Login, Mode, Session, amqp, without_passwo
 use crate::failure::Failure;
 use crate::instance;
 use crate::{print_line, terminal};
+use hind_config::broker::acceptors;
 use hind_instance::configuration;
 use hind_model::topology;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::io::IsTerminal;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+const DEFAULT_PORT: u16 = 61616;
 const DEFAULT_URL: &str = "tcp://localhost:61616";
 /// The acceptor that leads to an instance's own broker.
 const DEFAULT_ACCEPTOR: &str = "artemis";
@@ -98,6 +102,11 @@ pub struct Broker {
 }
 
 impl Arguments {
+    /// The value of `--user`, if it comes without `--password`.
+    pub(crate) fn bare_user(&self) -> Option<&str> {
+        self.user.as_deref().filter(|_| self.password.is_none())
+    }
+
     /// Replaces `--url`.
     pub(crate) fn set_host(&mut self, host: &str, port: u16) {
         let address = topology::address(host.trim_matches(['[', ']']), port);
@@ -275,22 +284,45 @@ pub fn default_url(acceptor: Option<&str>) -> Result<String, Failure> {
     let loaded = configuration::broker(Some(&instance), &broker_xml)
         .map_err(|problems| Failure::remarks(&problems))?;
     let name = acceptor.unwrap_or(DEFAULT_ACCEPTOR);
-    let found = loaded
-        .settings
-        .acceptors
-        .iter()
-        .find(|known| known.name == name);
+    let all = &loaded.settings.acceptors;
+    let found = all.iter().find(|known| known.name == name).or_else(|| {
+        let core = all
+            .iter()
+            .filter(|it| acceptor.is_none() && it.protocols.contains(&acceptors::Protocol::Core));
+        core.min_by_key(|it| (it.port != DEFAULT_PORT, it.tls.is_some()))
+    });
     match found {
-        Some(found) => {
-            let host = found.hosts.first().map_or("localhost", String::as_str);
-            let anywhere = matches!(host, "0.0.0.0" | "::" | "[::]" | "");
-            let host = if anywhere { "localhost" } else { host };
-            Ok(format!("tcp://{host}:{}", found.port))
-        }
+        Some(found) => url_of(found, &instance.etc),
         None if acceptor.is_some() => Err(Failure::new(format!(
             "There is no acceptor named {name} in {}",
             broker_xml.display()
         ))),
         None => Ok(DEFAULT_URL.to_owned()),
     }
+}
+
+/// The URL of an acceptor of this host, with what its TLS needs. `folder` has its key store.
+fn url_of(acceptor: &acceptors::Acceptor, folder: &Path) -> Result<String, Failure> {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'/')
+        .remove(b'.')
+        .remove(b'-')
+        .remove(b'_');
+    let host = acceptor.hosts.first().map_or("localhost", String::as_str);
+    let anywhere = matches!(host, "0.0.0.0" | "::" | "[::]" | "");
+    let host = if anywhere { "localhost" } else { host };
+    let url = format!("tcp://{host}:{}", acceptor.port);
+    let Some(tls) = &acceptor.tls else {
+        return Ok(url);
+    };
+    let parameters = hind_tls::Client::parameters_for(tls, folder).map_err(|error| {
+        Failure::new(format!(
+            "The acceptor {} uses TLS, and its key store cannot be read: {error}. Give --url '{url}?sslEnabled=true&trustStorePath=FILE'.",
+            acceptor.name
+        ))
+    })?;
+    let pairs = parameters
+        .iter()
+        .map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ESCAPED)));
+    Ok(format!("{url}?{}", Vec::from_iter(pairs).join("&")))
 }

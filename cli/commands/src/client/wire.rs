@@ -16,6 +16,8 @@ use std::time::{Duration, Instant};
 /// What is asked of the socket at a time, in bytes.
 const CHUNK: usize = 64 << 10;
 
+/// How an alert record of TLS begins.
+const TLS_ALERT: [u8; 2] = [0x15, 0x03];
 /// How long a broker may say nothing in the handshake of TLS.
 const HANDSHAKE: Duration = Duration::from_secs(10);
 
@@ -66,6 +68,8 @@ pub struct Incoming {
     tls: Option<Session>,
     input: BytesMut,
     chunk: Vec<u8>,
+    /// The broker has sent something other than a TLS alert.
+    has_answered: bool,
     /// The socket's current read timeout.
     timeout: Option<Duration>,
 }
@@ -119,6 +123,7 @@ pub fn split(
         tls: tls.clone(),
         input: BytesMut::new(),
         chunk: vec![0; CHUNK],
+        has_answered: false,
         timeout: None,
     };
     let socket = Arc::new(Mutex::new(writing));
@@ -141,6 +146,17 @@ impl Incoming {
         &mut self.input
     }
 
+    fn unanswered(&self) -> Error {
+        let tls = if self.tls.is_none() {
+            "need TLS (sslEnabled=true), "
+        } else {
+            ""
+        };
+        Error::Lost(format!(
+            "The broker closed the connection without an answer. Its acceptor may {tls}lack this protocol, or be full or stopping; see its log"
+        ))
+    }
+
     /// Waits for more input; `false`: `until` has passed.
     pub fn fill(&mut self, until: Option<Instant>) -> Result<bool, Error> {
         let left = until.map(|until| until.saturating_duration_since(Instant::now()));
@@ -155,10 +171,25 @@ impl Incoming {
             self.timeout = left;
         }
         match self.socket.read(&mut self.chunk) {
+            Ok(0) if !self.has_answered => Err(self.unanswered()),
+            Err(error) if !self.has_answered && error.kind() == ErrorKind::ConnectionReset => {
+                Err(self.unanswered())
+            }
+            Ok(2..)
+                if !self.has_answered
+                    && self.tls.is_none()
+                    && self.chunk.starts_with(&TLS_ALERT) =>
+            {
+                Err(Error::Lost(
+                    "The acceptor uses TLS. Add sslEnabled=true and trustStorePath to the URL"
+                        .to_owned(),
+                ))
+            }
             Ok(0) => Err(Error::Lost(
                 "AMQ219015: The connection was disconnected because of server shutdown".to_owned(),
             )),
             Ok(length) => {
+                self.has_answered = true;
                 let chunk = &self.chunk[..length];
                 match &self.tls {
                     None => self.input.extend_from_slice(chunk),

@@ -120,8 +120,9 @@ pub fn transfer(arguments: &Arguments) -> Outcome {
         None => connect::default_url(None)?,
     };
     if source_url == target_url && from == to {
+        let url = without_passwords(&source_url);
         return Err(Failure::new(format!(
-            "You cannot transfer between {source_url}/{from} and {target_url}/{to}: source and target are the same, \
+            "You cannot transfer between {url}/{from} and {url}/{to}: source and target are the same, \
              so the transfer would never end"
         )));
     }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `why`: explains why a queue's messages do not reach their consumers, or lists all that needs attention.
+//! `why`: explains why a queue's messages do not reach their consumers or why a client fails, or lists all that needs attention.
 
 use serde_json::{Value, json};
 
-use crate::client::{Error, Management, Mode, Session, managed};
+use crate::client::{Error, Management, Mode, Session, connect, managed};
 use crate::failure::{Failure, Outcome};
 use crate::{json, terminal};
 
@@ -11,16 +11,25 @@ use crate::{json, terminal};
 pub struct Arguments {
     /// The name of a queue or address, or ADDRESS::QUEUE. Without it, all that needs attention is listed.
     queue: Option<String>,
-    /// Also check whether this user may send to the queue and consume from it.
+    /// Explain why the client with this ID cannot connect, or why it was dropped.
     #[arg(
         long,
-        value_name = "USER",
-        requires = "queue",
+        value_name = "ID",
+        conflicts_with = "queue",
         allow_hyphen_values = true
     )]
+    client: Option<String>,
+    /// The same for the clients of this user. With a queue: also check whether the user may send to it and consume from it.
+    #[arg(long, value_name = "USER", allow_hyphen_values = true)]
     for_user: Option<String>,
     #[command(flatten)]
     managed: managed::Arguments,
+}
+
+impl Arguments {
+    const fn is_survey(&self) -> bool {
+        self.queue.is_none() && self.client.is_none() && self.for_user.is_none()
+    }
 }
 
 pub fn why(arguments: &Arguments) -> Outcome {
@@ -28,6 +37,15 @@ pub fn why(arguments: &Arguments) -> Outcome {
     if arguments.managed.json {
         json::print(&report);
     } else {
+        if let Some((answer, user)) = report
+            .get("user")
+            .zip(arguments.managed.connect.bare_user())
+        {
+            terminal::line(format_args!("The clients of the user {user}:"));
+            print(answer);
+            terminal::line(format_args!(""));
+            terminal::line(format_args!("The broker:"));
+        }
         print(&report);
     }
     match list(&report, "findings") {
@@ -40,6 +58,21 @@ pub fn why(arguments: &Arguments) -> Outcome {
 fn report(arguments: &Arguments) -> Result<Value, Failure> {
     let managed = &arguments.managed;
     let mut broker = managed.connect.broker(managed.json)?;
+    // `--user` is the login, as in every command. Without a password, and beside another login, it names the user in question.
+    let mut bare_user = managed
+        .connect
+        .bare_user()
+        .filter(|_| arguments.is_survey());
+    let mut arguments = arguments.clone();
+    let other_login = match broker.login.password {
+        Some(_) => connect::remembered().and_then(|it| it.login.user),
+        None => broker.url.user.clone(),
+    };
+    if let Some(user) =
+        bare_user.take_if(|it| other_login.as_deref().is_some_and(|login| login != *it))
+    {
+        (arguments.for_user, broker.login.user) = (Some(user.to_owned()), other_login);
+    }
     let mut session = match broker.open(Mode::AutoCommit) {
         Ok(session) => session,
         Err(failure) if failure.to_string().contains(Error::NOT_ACTIVE) => {
@@ -55,11 +88,25 @@ fn report(arguments: &Arguments) -> Result<Value, Failure> {
             (report["findings"], report["notes"]) = (json!([finding]), json!([]));
             return Ok(report);
         }
+        Err(failure) if bare_user.is_some() && failure.to_string().contains("AMQ229031") => {
+            return Err(Failure::new(format!(
+                "{failure}. --user names the login. To ask about a user's clients, give --for-user NAME with your own --user and --password."
+            )));
+        }
         Err(failure) => return Err(failure),
     };
-    let mut report = ask(&mut session, arguments).map_err(|error| {
+    let bare_user =
+        bare_user.filter(|_| broker.login.password.is_none() && broker.url.password.is_none());
+    let mut report = ask(&mut session, &arguments, bare_user).map_err(|error| {
         let subject = arguments.queue.as_ref().map(|it| format!("queue {it}"));
-        let subject = subject.unwrap_or_else(|| "the broker".to_owned());
+        let subject = subject.unwrap_or_else(|| {
+            if arguments.is_survey() {
+                "the broker"
+            } else {
+                "the client"
+            }
+            .to_owned()
+        });
         Failure::new(format!("Failed to explain {subject}. Reason: {error}"))
     })?;
     if let Some(finding) = redirection(&session)
@@ -74,15 +121,31 @@ fn report(arguments: &Arguments) -> Result<Value, Failure> {
     Ok(report)
 }
 
-fn ask(session: &mut Session, arguments: &Arguments) -> Result<Value, Error> {
-    let (operation, parameters) = match &arguments.queue {
-        Some(queue) => (
-            "explainQueue",
-            vec![json!(queue), json!(arguments.for_user)],
-        ),
-        None => ("explainBroker", Vec::new()),
-    };
-    let text: String = Management::open(session)?.call("broker", operation, &parameters)?;
+/// `bare_user` is a user that was named, but not for the login. The answer about it is added to the survey.
+fn ask(
+    session: &mut Session,
+    arguments: &Arguments,
+    bare_user: Option<&str>,
+) -> Result<Value, Error> {
+    let (client, user) = (json!(arguments.client), json!(arguments.for_user));
+    if let Some(queue) = &arguments.queue {
+        return call(session, "explainQueue", &[json!(queue), user]);
+    }
+    if !arguments.is_survey() {
+        return call(session, "explainClient", &[client, user]);
+    }
+    let mut report = call(session, "explainBroker", &[])?;
+    // An earlier release lacks the operation, and its survey must still work.
+    if let Some(Ok(answer)) =
+        bare_user.map(|it| call(session, "explainClient", &[client, json!(it)]))
+    {
+        report["user"] = answer;
+    }
+    Ok(report)
+}
+
+fn call(session: &mut Session, operation: &str, parameters: &[Value]) -> Result<Value, Error> {
+    let text: String = Management::open(session)?.call("broker", operation, parameters)?;
     let report = serde_json::from_str(&text).ok();
     let report = report.filter(|it: &Value| it["findings"].is_array());
     report.ok_or_else(|| Error::UnexpectedResponse("the result has no findings".to_owned()))

@@ -133,7 +133,7 @@ pub struct Session {
     /// The roles that its login gave. `identity` has the present ones.
     login_roles: Roles,
     /// Its login is no longer valid.
-    is_withdrawn: bool,
+    pub(crate) is_withdrawn: bool,
     granted: Option<(Permission, Arc<str>)>,
     /// Whether it is exempt from permission checks.
     trusted: bool,

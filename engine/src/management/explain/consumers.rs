@@ -6,7 +6,7 @@ use hind_model::id::ConnectionId;
 
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
-use super::{STUCK_AFTER, Subject, forwarding, holders, mirrors, sites};
+use super::{STUCK_AFTER, Subject, clients, forwarding, holders, listeners, mirrors, sites};
 use crate::age::millis_between;
 use crate::keys::ConsumerKey;
 use crate::queue::consumer::Consumer;
@@ -98,21 +98,32 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
         None => String::new(),
     };
     let text = format!("The queue holds {messages} and has no consumer.{last}");
-    let mut remedy = "Start the application that consumes from it.".to_owned();
-    if !may_have_consumer(of, report) {
-        let purge = of.shell.named("queue purge", queue.name());
-        remedy += &format!(" If there is none any more, delete the messages with `{purge}`.");
+    report.add(
+        "no-consumer",
+        text,
+        "Start the application that consumes from it.",
+    );
+}
+
+/// Offers to delete the messages of a queue without consumers, if all checks have found no other cause.
+pub(super) fn offer_purge(of: Subject<'_>, report: &mut Report) {
+    if let [only] = &mut report.findings[..]
+        && only.cause == "no-consumer"
+        && !may_have_consumer(of)
+    {
+        let purge = of.shell.named("queue purge", of.queue.name());
+        only.remedy += &format!(" If there is none any more, delete the messages with `{purge}`.");
     }
-    report.add("no-consumer", text, remedy);
 }
 
 /// Whether a queue without consumers may have one elsewhere, so that its messages must not be deleted. In a cluster, a node
 /// that cannot be reached may have one.
-fn may_have_consumer(of: Subject<'_>, report: &Report) -> bool {
-    let causes = ["similar-name", "wrong-routing-type", "session-offline"];
+fn may_have_consumer(of: Subject<'_>) -> bool {
     let is_consumed_anycast =
         |it: &Queue| it.routing() == RoutingType::Anycast && !it.consumers().is_empty();
-    causes.iter().any(|it| report.has(it))
+    clients::may_keep_consumer_away(of)
+        || listeners::has_outage(of.scene)
+        || of.management.backup.is_awaited()
         || !of.queue.has_no_consumers()
         || !of.router.cluster.members.is_empty()
         || mirrors::reaches_other_site(of)
@@ -246,7 +257,7 @@ fn missing_role(
     );
     let remedy = match of.store.settings().security_enabled {
         true => {
-            "Add a consumer whose user has that role, or give this user the role and reconnect its client."
+            "Add a consumer whose user has that role, or let the producer require a role that this user has."
         }
         false => {
             "No client has a role while security is disabled. Enable security, or remove the plugin."

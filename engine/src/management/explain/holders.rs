@@ -52,7 +52,7 @@ impl<'a> Subject<'a> {
     }
 
     /// The MQTT session whose own subscription this queue is. Its name is the client id, a dot and the address.
-    fn subscriber(&self) -> Option<&'a ClientSession> {
+    pub(super) fn subscriber(&self) -> Option<&'a ClientSession> {
         let (sessions, name) = (self.store.client_sessions(), self.queue.name());
         let client_id = name
             .strip_suffix(&**self.queue.address_name())?

@@ -15,6 +15,7 @@ use hind_model::ordered::OrderedMap;
 use hind_model::time::{Instant, Now};
 
 use super::Scene;
+use super::clients::{self, EVENTS_MAX, Wanted};
 use super::report::Report;
 use super::survey::{LISTED_MAX, Survey};
 use super::wording::{Shell, excerpt};
@@ -43,6 +44,7 @@ pub(super) enum Question {
     /// A queue, and the user whose permissions are checked.
     Queue(Arc<str>, Option<Arc<str>>),
     Broker,
+    Client(Wanted),
 }
 
 /// This node's work on a question.
@@ -93,6 +95,7 @@ impl Task {
                 let units = of.units(queues.named(name).or_else(|| queues.named(last)));
                 (units, Some(of.explain(name, user.as_deref())))
             }
+            Question::Client(wanted) => (of.units(None), Some(clients::explain(of, wanted))),
             Question::Broker => self.survey.step(of),
         };
         report.iter_mut().for_each(Report::sort);
@@ -100,11 +103,18 @@ impl Task {
     }
 
     fn to_json(&self) -> Json {
+        let number = ("number", self.number.into());
         let (queue, user) = match &self.question {
             Question::Queue(queue, user) => (Some(queue), user.as_ref()),
             Question::Broker => (None, None),
+            Question::Client(Wanted { client_id, user }) => {
+                return Json::object([
+                    number,
+                    ("clientID", client_id.as_ref().into()),
+                    ("user", user.as_ref().into()),
+                ]);
+            }
         };
-        let number = ("number", self.number.into());
         Json::object([number, ("queue", queue.into()), ("user", user.into())])
     }
 }
@@ -259,6 +269,9 @@ impl Inquiry {
                 .for_each(placed);
             merged.findings.append(&mut report.findings);
             merged.notes.append(&mut report.notes);
+            if let Some(events) = report.events {
+                merged.events.get_or_insert_default().extend(events);
+            }
             merged.omitted = merged.omitted.saturating_add(report.omitted);
         }
         merged
@@ -266,6 +279,10 @@ impl Inquiry {
             .retain(|it| it.cause != "missing" || nodes.is_empty());
         merged.sort();
         merged.merge_lost_nodes();
+        if let Some(events) = &mut merged.events {
+            events.sort_by_key(|it| std::cmp::Reverse(it.get("time").and_then(Json::as_number)));
+            events.truncate(EVENTS_MAX);
+        }
         merged.omitted += merged.findings.len().saturating_sub(LISTED_MAX) as u64;
         merged.findings.truncate(LISTED_MAX);
         let mut json = merged.to_json();
@@ -293,8 +310,14 @@ impl Management {
         };
         if let Some(node) = asker.filter(|_| self.questions.0.len() < QUESTIONS_MAX) {
             let text = |name| json.get(name).and_then(Json::as_text).map(Arc::from);
-            let question =
-                text("queue").map_or(Question::Broker, |it| Question::Queue(it, text("user")));
+            let question = match (text("queue"), text("user")) {
+                (Some(queue), user) => Question::Queue(queue, user),
+                (None, user) if json.get("clientID").is_some() => Question::Client(Wanted {
+                    client_id: text("clientID"),
+                    user,
+                }),
+                (None, _) => Question::Broker,
+            };
             self.questions
                 .0
                 .push_back((node.into(), Task::new(number, question)));
@@ -312,7 +335,13 @@ impl Management {
             && let Some(answer) = inquiry.answers.get_mut(node)
             && let Some(report) = json.get("report").and_then(Report::read)
         {
-            answer.report = Ok(report);
+            // An earlier release takes a question about a client for one about the broker.
+            answer.report = match (&inquiry.task.question, &report.events) {
+                (Question::Client(_), None) => Err(Some(
+                    "keeps no record of clients, because it runs an earlier release",
+                )),
+                _ => Ok(report),
+            };
         }
     }
 
@@ -338,6 +367,10 @@ impl Management {
             if text.len() <= ANSWER_MAX {
                 let answer = message(ANSWER, router.store.node_id(), text);
                 return router.cluster.outbox.push((node, answer));
+            }
+            if let Some(events) = report.events.as_mut().filter(|it| !it.is_empty()) {
+                events.truncate(events.len() / 2);
+                continue;
             }
             if report.findings.is_empty() && std::mem::take(&mut report.notes).is_empty() {
                 return;

@@ -5,12 +5,15 @@
 //! [`survey`] of all queues takes several, and an [`inquiry`] adds the answers of the other nodes.
 
 mod cause;
+mod client_wording;
+mod clients;
 mod configuration;
 mod consumers;
 mod forwarding;
 pub(super) mod history;
 mod holders;
 mod inquiry;
+mod listeners;
 mod mirrors;
 pub(super) mod missing;
 pub(super) mod permissions;
@@ -33,6 +36,7 @@ use hind_model::address::name::split_fqqn;
 use hind_model::json::Json;
 use hind_model::time::Instant;
 
+use super::client_events::kept_name;
 use super::facts::Backup;
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Look};
@@ -57,6 +61,10 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation(NAME, |call, (), with| {
         let user = with.text(1).filter(|it| !it.is_empty()).map(Arc::from);
         Ok(call.inquire(Question::Queue(with.name(0)?, user)))
+    }),
+    operation("explainClient", |call, (), with| {
+        let [client_id, user] = [0, 1].map(|it| kept_name(&with.text(it)?.into()));
+        Ok(call.inquire(Question::Client(clients::Wanted { client_id, user })))
     }),
     operation("explainBroker", |call, (), _| {
         Ok(call.inquire(Question::Broker))
@@ -176,6 +184,8 @@ impl<'a> Scene<'a> {
             forwarding::check_in_transit(self, &of.address.record.name, &mut report);
             policies::note(of, &mut report);
             sharing::note(of, &mut report);
+            clients::check_queue(of, &mut report);
+            consumers::offer_purge(of, &mut report);
         } else {
             let remote = Vec::from_iter(self.remote_queues(part.unwrap_or(asked)));
             let address = remote.first().map_or(address, |it| &it.announced.address);
@@ -213,6 +223,7 @@ impl<'a> Scene<'a> {
         let names = self.store.queues().count() + self.store.addresses().len();
         let names = names + remote.map(|it| it.bindings).sum::<usize>();
         let examined = self.clients.client_count() + names + queue.map_or(0, Queue::len);
+        let examined = examined + self.management.client_events.count();
         let consumers = queue.map_or(0, |it| it.consumers().len());
         (examined.min(EXAMINED_MAX) + consumers.min(EXAMINED_MAX)) as u64
     }
@@ -259,7 +270,7 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// A queue's state in one word: `blocked`, `stuck`, `paging`, `flowing` or `idle`.
+/// A queue's state in one word: `blocked`, `dropping`, `stuck`, `paging`, `flowing` or `idle`.
 pub(super) fn state_of(look: Look<'_, Queue>) -> &'static str {
     let Some(of) = Scene::new(look.on(&())).quick().subject(look.at) else {
         return "idle";
@@ -270,7 +281,11 @@ pub(super) fn state_of(look: Look<'_, Queue>) -> &'static str {
     producers::check_disk(of.scene, Some(of.address), &mut report);
     producers::check_replica(of.management.backup, &mut report);
     if report.has_class(Class::Broker) || report.has_class(Class::Blocked) {
-        return "blocked";
+        return if producers::only_drops(of, &report) {
+            "dropping"
+        } else {
+            "blocked"
+        };
     }
     if of.messages > 0 {
         consumers::check(of, &mut report);

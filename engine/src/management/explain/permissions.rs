@@ -9,14 +9,18 @@ use hind_model::address::name::split_fqqn;
 use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
 use hind_model::settings::matches::Principal;
+use hind_model::time::Instant;
 
+use super::client_wording::{RENEW_LOGIN, WHY_LOGINS_END};
 use super::report::Report;
 use super::wording::{duration, excerpt};
 use super::{EXAMINED_MAX, Scene, Subject};
+use crate::age::millis_between;
 use crate::clients::Clients;
 use crate::clients::denials::Denial;
 use crate::clients::session::{Session, rule_on};
 use crate::incident::RECENT;
+use crate::management::client_events::ClientEvent;
 use crate::settings::ClusteredSettings;
 use crate::store::Store;
 
@@ -29,8 +33,8 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
     if !of.store.settings().security_enabled {
         return;
     }
-    let concerns = |name: &str| {
-        let (address, part) = split_fqqn(name);
+    let concerns = |denial: &Denial| {
+        let (address, part) = split_fqqn(&denial.name);
         *address == **queue.address_name() && part.is_none_or(|it| *it == **queue.name())
     };
     let denied = recent(
@@ -38,7 +42,7 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
         of.clients,
         concerns,
         user,
-        of.wall.stamp(),
+        of.now.monotonic,
         report,
     );
     let fqqn = queue.fqqn().into();
@@ -56,16 +60,16 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
             _ if denied.contains(&permission) => {}
             (Some(user), Some(false)) => {
                 let text = format!("The user {} lacks the permission {verb} on {name}.", excerpt(user));
-                report.add(CAUSE, text + &asker.rule(name), asker.advice(permission, name));
+                report.add(CAUSE, text + &asker.rule(name), Asker::advice(permission, name));
             }
             // Without a user, a match with a placeholder may grant it.
             (None, _) if of.store.settings().security.has_personal() => {}
             (_, None) if roles.is_empty() && (is_unused || user.is_some()) => {
                 let text = format!("No role has the permission {verb} on {name}.");
-                report.add(CAUSE, text + &asker.rule(name), asker.advice(permission, name));
+                report.add(CAUSE, text + &asker.rule(name), Asker::advice(permission, name));
             }
             (Some(user), None) => report.notes.push(format!(
-                "The roles of {} are unknown, because that user is not connected. To {verb}, one of these is needed: {roles}.",
+                "The roles of {} are unknown, because that user is not connected. The permission {verb} is granted to: {roles}.",
                 excerpt(user)
             )),
             _ => {}
@@ -75,8 +79,8 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
 
 /// For a queue that does not exist: a client may have been denied its creation.
 pub(super) fn check_missing(of: Scene<'_>, queue: &str, user: Option<&str>, report: &mut Report) {
-    let concerns = |name: &str| {
-        let (address, part) = split_fqqn(name);
+    let concerns = |denial: &Denial| {
+        let (address, part) = split_fqqn(&denial.name);
         part.unwrap_or(address) == queue
     };
     recent(
@@ -84,36 +88,55 @@ pub(super) fn check_missing(of: Scene<'_>, queue: &str, user: Option<&str>, repo
         of.clients,
         concerns,
         user,
-        of.wall.stamp(),
+        of.now.monotonic,
         report,
     );
 }
 
-/// The latest denials, on any address.
+/// The latest denials, on any address. The record of clients has the ended logins.
 pub(super) fn check_recent(of: Scene<'_>, report: &mut Report) {
     recent(
         of.store,
         of.clients,
-        |_| true,
+        |it| !it.has_login_ended,
         None,
-        of.wall.stamp(),
+        of.now.monotonic,
         report,
     );
+}
+
+/// Reports the denial behind a client's event if it would happen again. Returns whether that denial is still known.
+pub(super) fn check_denied(of: Scene<'_>, event: &ClientEvent, report: &mut Report) -> bool {
+    let user = event.client.user.as_deref().unwrap_or_default();
+    let concerns =
+        |it: &Denial| *it.identity.user == *user && event.detail.ends_with(split_fqqn(&it.name).0);
+    let is_known = event.is_recent(of.now) && of.clients.denials().iter().any(concerns);
+    if is_known && !report.has(CAUSE) {
+        recent(
+            of.store,
+            of.clients,
+            concerns,
+            None,
+            of.now.monotonic,
+            report,
+        );
+    }
+    is_known
 }
 
 /// Reports the recent denials that would happen again, and returns their permissions.
 fn recent(
     store: &Store,
     clients: &Clients,
-    concerns: impl Fn(&str) -> bool,
+    concerns: impl Fn(&Denial) -> bool,
     user: Option<&str>,
-    wall: u64,
+    now: Instant,
     report: &mut Report,
 ) -> Vec<Permission> {
-    let age = |at: Option<u64>| wall.saturating_sub(at.unwrap_or(wall));
+    let age = |at: Option<Instant>| millis_between(at.unwrap_or(now), now);
     let denials = clients.denials().iter().filter(|it| {
         age(it.at) < RECENT
-            && concerns(&it.name)
+            && concerns(it)
             && user.is_none_or(|user| *user == *it.identity.user)
             && Asker::of_denial(store, it).may(it.permission, &it.name) == Some(false)
     });
@@ -128,12 +151,22 @@ fn recent(
             &denial.name,
             duration(age(denial.at)),
         );
+        if denial.has_login_ended {
+            let has_returned = Asker::named(store, clients, Some(&denial.identity.user))
+                .identity
+                .is_some();
+            let text = format!(
+                "{who} could not {verb} on {name} {ago} ago, because its login had ended. {WHY_LOGINS_END}"
+            );
+            report.add_if(!has_returned, "login-ended", text, RENEW_LOGIN);
+            continue;
+        }
         let text = format!("{who} was denied the permission {verb} on {name} {ago} ago.");
         let asker = Asker::of_denial(store, denial);
         report.add(
             CAUSE,
             text + &asker.rule(name),
-            asker.advice(denial.permission, name),
+            Asker::advice(denial.permission, name),
         );
         permissions.push(denial.permission);
     }
@@ -157,11 +190,14 @@ impl<'a> Asker<'a> {
             .flat_map(|(_, it)| it.sessions.values());
         let connected = sessions
             .take(EXAMINED_MAX)
+            .filter(|it| !it.is_withdrawn)
             .map(|it| (&it.identity, &it.client_id));
         let mut known = connected.chain(
             clients
                 .denials()
                 .iter()
+                // The roles from before the end of a login are outdated.
+                .take_while(|it| !it.has_login_ended || user != Some(&*it.identity.user))
                 .map(|it| (&it.identity, &it.client_id)),
         );
         let found = user.and_then(|user| known.find(|(it, _)| *it.user == *user));
@@ -220,16 +256,16 @@ impl<'a> Asker<'a> {
         }
     }
 
-    fn advice(&self, permission: Permission, name: &str) -> String {
-        let setting = format!(
-            "grant {} to a role of the user in the security-setting of broker.xml that matches {}",
-            permission.xml(),
-            split_fqqn(name).0
-        );
-        match self.roles_with(permission, name).as_str() {
-            "" => format!("To allow it, {setting}."),
-            roles => format!(
-                "Give the user one of the roles {roles} with `hind user reset`, or {setting}."
+    /// Never proposes an existing role: that brings all its other rights, which are often the administrator's.
+    fn advice(permission: Permission, name: &str) -> String {
+        let (verb, address) = (permission.xml(), split_fqqn(name).0);
+        match permission {
+            Permission::Manage | Permission::Edit => {
+                "Management is for administrators. Let one make this call, or remove it from the client.".to_owned()
+            }
+            _ => format!(
+                "Check the client's user and destination. If both are right, grant {verb} to the client's own role in a \
+                 security-setting of broker.xml for {address}. A new match replaces wider ones, so repeat their permissions in it."
             ),
         }
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
 
+use super::cause::Class;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
@@ -182,6 +183,15 @@ fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
         ),
     };
     report.add("address-full", text, remedy);
+}
+
+/// Whether all that keeps messages from the queue discards them, so that no producer waits or is refused.
+pub(super) fn only_drops(of: Subject<'_>, report: &Report) -> bool {
+    report.findings.iter().all(|it| match &*it.cause {
+        "address-full" => matches!(of.store.admission(of.address), Admission::Drop),
+        "disk-full" => of.address.settings.disk_full_policy == Some(DiskFullPolicy::Drop),
+        _ => !matches!(it.class(), Class::Broker | Class::Blocked),
+    })
 }
 
 /// Without an address, the policy is not named.

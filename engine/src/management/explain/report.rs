@@ -10,7 +10,7 @@ use hind_model::ordered::OrderedSet;
 use super::cause::{Class, rank};
 use crate::settings::store_and_forward::INFIX;
 
-/// The result of `explainQueue` or `explainBroker`.
+/// The result of `explainQueue`, `explainBroker` or `explainClient`.
 #[derive(Debug, Default)]
 pub(super) struct Report {
     /// The name that was asked for; `None` for the broker.
@@ -22,6 +22,8 @@ pub(super) struct Report {
     pub omitted: u64,
     /// Remarks that are no fault.
     pub notes: Vec<String>,
+    /// The refusals and disconnections; only `explainClient` has them.
+    pub events: Option<Vec<Json>>,
 }
 
 #[derive(Debug, Default)]
@@ -158,6 +160,8 @@ impl Report {
     pub fn sort(&mut self) {
         match self.asked {
             Some(_) => self.findings.sort_by_cached_key(Finding::rank),
+            // Those of a client have the latest first.
+            None if self.events.is_some() => {}
             None => self.findings.sort_by_cached_key(Finding::severity),
         }
         let mut seen = OrderedSet::new();
@@ -190,6 +194,7 @@ impl Report {
         };
         members.push(("findings", Json::List(findings.collect())));
         members.push(("notes", self.notes.clone().into()));
+        members.extend(self.events.clone().map(|it| ("events", Json::List(it))));
         Json::object(members)
     }
 
@@ -207,6 +212,7 @@ impl Report {
             counts: count("messageCount").zip(consumers),
             omitted: count("count").map_or(0, |it| it.saturating_sub(findings.len() as u64)),
             findings,
+            events: list("events").map(|it| it.cloned().collect()),
             notes: list("notes")?.map(Json::to_word).collect(),
         })
     }

@@ -10,8 +10,8 @@ use super::cause::Class;
 use super::report::{Culprit, Finding, Report, Severity};
 use super::wording::excerpt;
 use super::{
-    QUICK_UNITS, Scene, Subject, forwarding, history, mirrors, permissions, producers, sites,
-    throttling, waiting,
+    QUICK_UNITS, Scene, Subject, clients, forwarding, history, listeners, mirrors, permissions,
+    producers, sites, throttling, waiting,
 };
 use crate::cluster::outbound::is_announced;
 use crate::settings::store_and_forward::is_store_and_forward;
@@ -69,6 +69,8 @@ impl Survey {
                 producers::check_replica(of.management.backup, &mut report);
                 producers::check_disk(of, None, &mut report);
                 permissions::check_recent(of, &mut report);
+                clients::check_broker(of, &mut report);
+                listeners::check(of, &mut report);
                 throttling::check_broker(of, &mut report);
                 forwarding::check_credentials(of, &mut report);
                 sites::check_connections(of, &self.backlogs, &mut report);
@@ -76,7 +78,7 @@ impl Survey {
                 mirrors::check_differences(of, None, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);
                 super::configuration::check_broker(of, &mut report);
-                return (units, Some(report));
+                return (units + of.units(None), Some(report));
             }
         }
         (units, None)

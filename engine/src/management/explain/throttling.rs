@@ -27,6 +27,18 @@ pub(super) fn check_broker(of: Scene<'_>, report: &mut Report) {
     check_clients(of, true, report);
 }
 
+pub(super) fn check_user(of: Scene<'_>, name: &str, report: &mut Report) {
+    if let Some(user) = of
+        .management
+        .throttling
+        .users
+        .iter()
+        .find(|it| *it.user == *name)
+    {
+        slowed(of, user, report);
+    }
+}
+
 fn slowed(of: Scene<'_>, user: &SlowedUser, report: &mut Report) {
     let age = of.wall.age_of(user.until);
     if age >= RECENT {

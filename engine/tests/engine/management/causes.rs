@@ -504,12 +504,25 @@ fn a_node_that_does_not_answer_is_a_note_after_two_seconds() {
 fn a_question_and_its_answer_keep_their_bytes() {
     const QUESTION: &str = r#"{"number":7,"queue":"q","user":null}"#;
     const ANSWER: &str = r#"{"number":7,"report":{"queue":"q","messageCount":0,"consumerCount":1,"findings":[{"cause":"disabled","text":"The queue is disabled: no new message is routed to it.","remedy":"hind manage --url tcp://node:100 queue.q enable"}],"notes":[]}}"#;
+    assert_answer(QUESTION, ANSWER);
+}
+
+/// The messages of format level 5. Only `events` tells the answer from the survey that an earlier release sends.
+#[test]
+fn a_question_about_a_client_and_its_answer_keep_their_bytes() {
+    assert_answer(
+        r#"{"number":7,"clientID":"pump","user":null}"#,
+        r#"{"number":7,"report":{"count":0,"findings":[],"notes":["No such client is connected or in the record. Check the name, and the client's host, port and network."],"events":[]}}"#,
+    );
+}
+
+fn assert_answer(question: &str, answer: &'static str) {
     let mut nodes = Nodes::start(2);
     nodes[0].create_anycast("q", r#","enabled":false"#);
     nodes.exchange();
     let (own, other) = (nodes[0].cluster_node_id(), nodes[1].cluster_node_id());
     nodes[0].follow_queue(77, "q");
-    for body in ["{", r#"{"number":"7"}"#, QUESTION] {
+    for body in ["{", r#"{"number":"7"}"#, question] {
         let question = message("$.hind.internal.mqtt", body);
         nodes[0].send(
             77,
@@ -527,5 +540,5 @@ fn a_question_and_its_answer_keep_their_bytes() {
         },
         _ => None,
     });
-    assert_eq!(Vec::from_iter(sent), [(Some(&*own), Some(&ANSWER.into()))]);
+    assert_eq!(Vec::from_iter(sent), [(Some(&*own), Some(&answer.into()))]);
 }

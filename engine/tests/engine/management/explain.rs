@@ -412,7 +412,7 @@ fn a_user_without_a_permission_is_named() {
     assert_eq!(broker.findings(r#"["q","bob"]"#, "text"), [lacks]);
     let unknown = broker.explanation(r#"["q","dan"]"#).to_string();
     assert!(
-        unknown.contains(r#""findings":[]"#) && unknown.contains("needed: ann, bob"),
+        unknown.contains(r#""findings":[]"#) && unknown.contains("granted to: ann, bob"),
         "{unknown}"
     );
     broker.consume_from_q(3);

@@ -5,6 +5,7 @@ mod advisories;
 mod broker_connections;
 mod causes;
 mod cli;
+mod client_events;
 mod clients;
 mod explain;
 mod failures;

@@ -23,6 +23,9 @@ subject! {
     CERTIFICATE_NOT_VALID = HIND2102, Warn,
         meaning: "A certificate in a key store has expired or is not yet valid. Clients that verify it cannot connect.",
         action: "Renew the certificate, or correct the host's clock.";
+    CERTIFICATE_EXPIRING = HIND2109, Warn,
+        meaning: "A certificate of an acceptor or of the web server expires within 14 days.",
+        action: "Renew the certificate, and reload the key store.";
     KEY_RELOAD_FAILED = HIND2103, Error,
         meaning: "A changed key store or trust store cannot be read. The acceptor keeps its previous keys.",
         action: "Correct the file. It is read again when it changes.";
