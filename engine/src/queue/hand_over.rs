@@ -109,6 +109,8 @@ mod tests {
 
     use hind_model::time::Now;
 
+    use super::*;
+
     #[test]
     fn after_a_hand_over_schedules_return_in_portions_and_dispatch_waits_for_the_last() {
         let mut queue = Queue::unnamed(QueueId(1));

@@ -10,10 +10,12 @@ use hind_model::message::properties::{GROUP_ID, GROUP_SEQUENCE, PropertiesBuilde
 use hind_model::message::{Kind, Message};
 use hind_model::random::Random;
 use hind_model::selector::Selector;
+use hind_model::time::Now;
 
 use super::*;
 use crate::queue::Entry;
 use crate::queue::consumer::Consumer;
+use crate::wall_time::WallTime;
 
 const UNLIMITED: RoundLimits = RoundLimits {
     unsettled: usize::MAX,
@@ -61,7 +63,7 @@ impl Run {
         match self.below(10) {
             0 => self.held.push(MessageId(self.next_id)),
             _ => {
-                self.queue.release(MessageId(self.next_id), 0);
+                self.queue.release(MessageId(self.next_id), WallTime::EPOCH);
             }
         }
     }
@@ -89,7 +91,7 @@ impl Run {
 
     fn give_back(&mut self, id: MessageId) {
         self.queue.hold(id);
-        self.queue.release(id, 0);
+        self.queue.release(id, WallTime::EPOCH);
     }
 
     fn act(&mut self) {
@@ -100,7 +102,7 @@ impl Run {
             (3..8, _) => (0..1 + self.below(3) * self.below(8)).for_each(|_| self.send()),
             (8, _) => {
                 let id = self.held.pop();
-                id.map(|it| self.queue.release(it, 0));
+                id.map(|it| self.queue.release(it, WallTime::EPOCH));
             }
             (9..11, Some(key)) => {
                 let mut closed = self.queue.remove_consumer(key).expect("open");
@@ -162,7 +164,14 @@ impl Run {
                 return count;
             };
             let (mut sessions, mut dispatched) = Default::default();
-            (self.queue).deliver(key, id, 0, &mut sessions, &mut Vec::new(), &mut dispatched);
+            (self.queue).deliver(
+                key,
+                id,
+                Now::default(),
+                &mut sessions,
+                &mut Vec::new(),
+                &mut dispatched,
+            );
             self.last_served = Some(key);
         }
         unreachable!("the queue is finite")
