@@ -273,16 +273,16 @@ impl Acceptor {
     ) -> Option<T> {
         let until = handshake.map(|handshake| self.context.clock.at(handshake.until));
         tokio::select! {
-                    biased;
-                    done = step => Some(done),
-                    () = closed_with_grace(handshakes) => None,
-                    () = sleep_until(until) => {
-                        let timeout = handshake.map_or(Duration::ZERO, |handshake| handshake.timeout);
-                        self.report(peer, Reason::HandshakeTimeout, "");
-        self.log_end(peer, &End::HandshakeTimeout(timeout));
-                        None
-                    }
-                }
+            biased;
+            done = step => Some(done),
+            () = closed_with_grace(handshakes) => None,
+            () = sleep_until(until) => {
+                let timeout = handshake.map_or(Duration::ZERO, |handshake| handshake.timeout);
+                self.report(peer, Reason::HandshakeTimeout, "");
+                self.log_end(peer, &End::HandshakeTimeout(timeout));
+                None
+            }
+        }
     }
 
     /// Performs the TLS handshake and detects the protocol. Then starts the connection, or on a passive broker relays or
