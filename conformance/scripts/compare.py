@@ -5,12 +5,12 @@
 Progress goes to standard error. A run that reaches its time limit counts with the messages that it has sent. Incomplete runs are
 counted in the table and left out of its figures. RabbitMQ and Artemis are suspended (SIGSTOP) while another broker is measured.
 The Java clients are taken from the distribution of --artemis, and run against Hind and Artemis.
+The floor is half the CPU time of a relay that only passes the same traffic on: about the least that a broker without a disk can need.
 """
 
 import argparse
 import contextlib
 import dataclasses
-import itertools
 import json
 import re
 import shutil
@@ -36,6 +36,7 @@ FRESH_MEMORY, FIRST_PORT, CONNECTING = "broker_rss_before_mb", "first_port_ms", 
 IDLE, IDLE_CONNECTIONS = "mqtt-idle", 10_000
 JVM_WARM_UP_SECONDS, AFTER_START_SECONDS = 2.5, 1
 JMS_WARM_UP_ROUNDS = 2
+FLOOR, WAKE_UPS = "Floor", "wake_ups_per_msg"
 NAMED: list[Scenario | jms.JmsScenario] = [*SCENARIOS, *FURTHER, *jms.SINGLE, *jms.PAIRED]
 
 # By scenario, then by broker.
@@ -72,6 +73,7 @@ def contenders(options: argparse.Namespace) -> list[Contender]:
             found.append(Contender(label, kind, program))
         elif getattr(options, kind):
             print(f"skipped: no {label} (--{kind})")
+    found.append(Contender(FLOOR, "floor", found[0].program))
     if len({each.label for each in found}) < len(found):
         sys.exit("two brokers have the same label")
     return found
@@ -118,14 +120,18 @@ def run_rounds(load: Load, brokers: list[Contender], scenarios: list[Scenario], 
                     progress(f"round {number + 1}", scenario.name, broker, result, CPU)
 
 
+def runs_jms(broker: Contender, scenario: jms.JmsScenario) -> bool:
+    return scenario.kind not in ("tls", "paged", "pair") if broker.kind == "floor" else broker.kind in ("hind", "artemis")
+
+
 def run_jms(load: jms.JmsLoad, brokers: list[Contender], scenarios: list[jms.JmsScenario], rounds: int, results: Results) -> None:
     """The first rounds warm up the JVMs, and are not recorded. A pair is not suspended, because it would fail over."""
     for start, group in ((started, jms.SINGLE), (pair, jms.PAIRED)):
         chosen = [each for each in scenarios if each in group]
         with contextlib.ExitStack() as stack:
-            running = {each: stack.enter_context(start(each)) for each in brokers if chosen and each.kind in ("hind", "artemis")}
+            running = {each: stack.enter_context(start(each)) for each in brokers if any(runs_jms(each, one) for one in chosen)}
             for number in range(-JMS_WARM_UP_ROUNDS, rounds):
-                for scenario, broker in itertools.product(chosen, running):
+                for scenario, broker in ((one, each) for one in chosen for each in running if runs_jms(each, one)):
                     with turn(broker, running[broker]) if start is started else contextlib.nullcontext():
                         result = {**load.messages(running[broker], scenario), "version": running[broker].version}
                     if number >= 0:
@@ -136,7 +142,7 @@ def run_jms(load: jms.JmsLoad, brokers: list[Contender], scenarios: list[jms.Jms
 def run_idle(load: Load, brokers: list[Contender], results: Results) -> None:
     """Each broker is started afresh, since memory that earlier work has freed would hide the growth. None has a key store to open."""
     connections = min(IDLE_CONNECTIONS, raise_file_limit() - 500)
-    for broker in brokers:
+    for broker in (each for each in brokers if each.kind != "floor"):
         with started(broker, is_plain=True) as running:
             time.sleep(AFTER_START_SECONDS)
             result = {**load.idle(running, connections), "version": running.version, FIRST_PORT: 1000 * running.first_port_seconds}
@@ -172,6 +178,14 @@ def table(title: str, field: str, digits: int, rows: dict[str, dict[str, list[Re
         row(name, *(cell(runs.get(label, []), figures.get(label), digits) for label in labels), best or "–", *ratios)
 
 
+def floor_table(relays: dict[str, list[Result]], results: Results, ours: list[str]) -> None:
+    header("Broker CPU per message against the floor", "Floor, µs", *(f"{label} ÷ floor" for label in ours))
+    for scenario in (each for each in NAMED if each.name in relays):
+        figures = medians({**results[scenario.name], FLOOR: relays[scenario.name]}, CPU)
+        if floor := figures.get(FLOOR, 0) / 2:
+            row(scenario.title, f"{floor:.1f}", *(f"{figures[label] / floor:.2f}" if label in figures else "–" for label in ours))
+
+
 def print_versions(results: Results, labels: list[str]) -> None:
     versions = {label: runs[0]["version"] for by_broker in results.values() for label, runs in by_broker.items() if runs[0]["version"]}
     print("\nMeasured: " + ", ".join(f"{label} {versions[label]}".strip() for label in labels if label in versions) + ".")
@@ -200,12 +214,17 @@ def main() -> None:
     if options.json:
         options.json.write_text(json.dumps(results, indent=1) + "\n")
 
-    labels, ours = [each.label for each in brokers], [each.label for each in brokers if each.kind == "hind"]
+    relays = {name: runs.pop(FLOOR) for name, runs in results.items() if FLOOR in runs}
+    labels, ours = [each.label for each in brokers if each.kind != "floor"], [each.label for each in brokers if each.kind == "hind"]
     print_versions(results, labels)
     table("Broker CPU per message, µs", CPU, 1, {each.title: results[each.name] for each in scenarios}, labels, ours)
     table("Median latency, ms", LATENCY, 3, {each.title: results[each.name] for each in scenarios if each.fixed_rate}, labels, ours)
     of_java = {each.title: results[each.name] for each in with_java if artemis}
     table("Broker CPU per message with the Java clients, µs", CPU, 1, of_java, [*ours, "Artemis"], ours)
+    table("Wake-ups per message with the Java clients", WAKE_UPS, 2, of_java, [*ours, "Artemis"], ours)
+    table("Median latency with the Java clients, ms", LATENCY, 3, of_java, [*ours, "Artemis"], ours)
+    if relays:
+        floor_table(relays, results, ours)
     if idle:
         table("Resident memory, KiB", MEMORY, 2, {"An idle MQTT connection": results[IDLE]}, labels, ours)
         table("Broker CPU, µs", CONNECTING, 0, {"Opening an MQTT connection": results[IDLE]}, labels, ours)

@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -49,13 +50,15 @@ OTHERS = [load.Scenario("", f"{name}, {title}", name.lower(), messages, 0, flags
 
 
 class Counted(Broker):
+    valgrind: Sequence[str] = CALLGRIND
+
     def create(self) -> None:
         """Checking a hashed password would take as many instructions as hundreds of messages."""
         super().create()
         (self.instance / "etc" / "artemis-users.properties").write_text(f"{USER} = {PASSWORD}\n", encoding="utf-8")
 
     def on_host(self, words: list[str]) -> list[str]:
-        return [*CALLGRIND, f"--callgrind-out-file={self.home}/callgrind.%p", *words] if words[-1] == "run" else words
+        return [*self.valgrind, f"--callgrind-out-file={self.home}/callgrind.%p", *words] if words[-1] == "run" else words
 
     def control(self, option: str) -> None:
         subprocess.run(["callgrind_control", option, str(self.process.pid)], check=True, capture_output=True)
@@ -63,6 +66,9 @@ class Counted(Broker):
     def dump(self) -> Path:
         """The profile since the last `--zero`."""
         self.control("--dump")
+        return self.last_dump()
+
+    def last_dump(self) -> Path:
         return max(self.home.glob(f"callgrind.{self.process.pid}.*"), key=lambda path: int(path.suffix[1:]))
 
 

@@ -19,8 +19,8 @@ import javax.jms.Session;
  * One producer and one listener of an official JMS client, with its default settings. The JVM serves many runs, so that it is warm.
  *
  * <p>A run is one line of input: FACTORY_CLASS URL USER PASSWORD QUEUE MESSAGES RATE PERSISTENT TRANSACTION_SIZE BACKLOG. The program
- * answers "ready" after a warm-up, starts at the next line, and answers with a JSON object. At the line after that it disconnects,
- * and answers "closed".
+ * answers "ready" after a warm-up, and runs once for each line "start", which it answers with a JSON object. At any other line it
+ * disconnects, and answers "closed".
  */
 public final class JmsClients {
   private static final int WARM_UP = 200;
@@ -38,7 +38,7 @@ public final class JmsClients {
   private final Session receiving;
   private final MessageProducer producer;
   private final String queue;
-  private int count;
+  private volatile int count;
 
   private JmsClients(String[] words) throws Exception {
     var factory = (ConnectionFactory) Class.forName(words[0]).getConstructor(String.class).newInstance(words[1]);
@@ -47,7 +47,7 @@ public final class JmsClients {
     rate = Integer.parseInt(words[6]);
     transactionSize = Integer.parseInt(words[8]);
     hasBacklog = Boolean.parseBoolean(words[9]);
-    latencies = new long[WARM_UP + messages];
+    latencies = new long[Math.max(WARM_UP, messages)];
     producing = factory.createConnection(words[2], words[3]);
     consuming = factory.createConnection(words[2], words[3]);
     int mode = transactionSize > 0 ? Session.SESSION_TRANSACTED : Session.AUTO_ACKNOWLEDGE;
@@ -63,9 +63,9 @@ public final class JmsClients {
       var run = new JmsClients(line.split(" "));
       run.warmUp();
       System.out.println("ready");
-      input.readLine();
-      System.out.println(run.measure());
-      input.readLine();
+      while ("start".equals(input.readLine())) {
+        System.out.println(run.measure());
+      }
       run.producing.close();
       run.consuming.close();
       System.out.println("closed");
@@ -82,7 +82,7 @@ public final class JmsClients {
   }
 
   private String measure() throws Exception {
-    int first = count;
+    count = 0;
     long began = System.nanoTime();
     send(messages);
     if (hasBacklog) {
@@ -90,8 +90,8 @@ public final class JmsClients {
     }
     await(messages);
     double seconds = (System.nanoTime() - began) / 1e9;
-    Arrays.sort(latencies, first, first + messages);
-    return "{\"delivered\":" + messages + ",\"wall_s\":" + seconds + ",\"p50_ms\":" + latencies[first + messages / 2] / 1e6 + "}";
+    Arrays.sort(latencies, 0, messages);
+    return "{\"delivered\":" + messages + ",\"wall_s\":" + seconds + ",\"p50_ms\":" + latencies[messages / 2] / 1e6 + "}";
   }
 
   private void listen() throws JMSException {

@@ -67,17 +67,22 @@ class JmsLoad:
     process: subprocess.Popen[str]
     scale: float
 
-    def messages(self, broker: Running, scenario: JmsScenario) -> Result:
+    def prepare(self, broker: Running, scenario: JmsScenario, count: int) -> None:
+        """Connects the clients, which then exchange `count` messages for each "start", until "close"."""
         _, factory, scheme = CLIENTS[scenario.protocol]
         url = f"tcp://127.0.0.1:{broker.tls_port}{TLS}" if scenario.kind == "tls" else f"{scheme}://{broker.address(scenario.protocol)}"
         is_paged = scenario.kind == "paged"
         queue = f"{PAGED if is_paged else 'jms'}.{uuid.uuid4().hex[:10]}"
+        self.ask(factory, url, USER, PASSWORD, queue, count, scenario.rate, scenario.persistent, scenario.transaction_size, is_paged)
+
+    def messages(self, broker: Running, scenario: JmsScenario) -> Result:
         # Whole transactions of any size here.
         count = 100 * max(1, round(scenario.messages * self.scale / 100))
-        self.ask(factory, url, USER, PASSWORD, queue, count, scenario.rate, scenario.persistent, scenario.transaction_size, is_paged)
-        before = broker.cpu_seconds()
+        self.prepare(broker, scenario, count)
+        wake_ups, before = broker.wake_ups(), broker.cpu_seconds()
         result: Result = json.loads(self.ask("start"))
         result["broker_cpu_us_per_msg"] = 1e6 * (broker.cpu_seconds() - before) / count
+        result["wake_ups_per_msg"] = (broker.wake_ups() - wake_ups) / count
         self.ask("close")
         return result
 
@@ -90,10 +95,10 @@ class JmsLoad:
 
 
 @contextlib.contextmanager
-def started_clients(artemis: str, scale: float) -> Iterator[JmsLoad]:
+def started_clients(artemis: str, scale: float, source: Path = SOURCE) -> Iterator[JmsLoad]:
     """`artemis` is the program of an unpacked distribution, whose `lib` has all three clients."""
     libraries = Path(artemis).resolve().parents[1] / "lib" / "*"
-    command = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-Dlog4j2.level=OFF", "-cp", str(libraries), str(SOURCE)]
+    command = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-Dlog4j2.level=OFF", "-cp", str(libraries), str(source)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         try:
             yield JmsLoad(process, scale)

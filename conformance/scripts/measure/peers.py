@@ -21,16 +21,19 @@ from support.replicated_pair import half
 
 # The addresses below this name page from 1 MiB on.
 PAGED = "paged"
+PAGING = address_setting(f"{PAGED}.#", max_size_bytes="1M", address_full_policy="PAGE")
 
 
 @dataclass(frozen=True)
 class Contender:
     label: str
-    kind: str  # "hind", "artemis", "rabbitmq" or a key of CONFIGURATIONS
+    kind: str  # "hind", "artemis", "rabbitmq", "floor" or a key of CONFIGURATIONS
     program: str
 
     def runs(self, scenario: Scenario) -> bool:
         protocol = scenario.protocol
+        if self.kind == "floor":
+            return scenario.fixed_rate
         if self.kind == "rabbitmq":
             return protocol in rabbitmq.PROTOCOLS and "--tls" not in scenario.flags
         return protocol == "mqtt" or self.kind not in CONFIGURATIONS
@@ -42,6 +45,8 @@ class Contender:
 
 
 def started(contender: Contender, *, is_plain: bool = False) -> contextlib.AbstractContextManager[Running]:
+    if contender.kind == "floor":
+        return relay(contender)
     if contender.kind == "rabbitmq":
         return rabbitmq.started(contender.program)
     return mqtt_broker(contender) if contender.kind in CONFIGURATIONS else instance(contender, is_plain=is_plain)
@@ -51,8 +56,7 @@ def add_tls_and_paging(broker: Broker) -> int:
     """Makes `create` add an acceptor with TLS and the settings of `PAGED`. Returns the port of that acceptor."""
     number, keys = broker.further_port(1), f"keyStorePath={TLS_SAMPLES / 'server.p12'};keyStorePassword=store-secret"
     acceptor = f'<acceptors><acceptor name="tls">tcp://127.0.0.1:{number}?sslEnabled=true;{keys}</acceptor>'
-    paging = address_setting(f"{PAGED}.#", max_size_bytes="1M", address_full_policy="PAGE")
-    broker.configure = lambda xml: paging(xml).replace("<acceptors>", acceptor, 1)
+    broker.configure = lambda xml: PAGING(xml).replace("<acceptors>", acceptor, 1)
     return number
 
 
@@ -61,8 +65,8 @@ def pair(contender: Contender) -> Iterator[Running]:
     """Hind or Artemis as a replicated pair whose backup is in sync."""
     first, second = free_offsets(2)
     flags = ["--no-web"] if contender.kind == "artemis" else []
-    with (half(Broker, contender.program, first, second, *flags) as primary,
-          half(Standby, contender.program, second, first, "--backup", *flags) as backup):
+    with (half(Broker, contender.program, first, second, *flags, configure=PAGING) as primary,
+          half(Standby, contender.program, second, first, "--backup", *flags, configure=PAGING) as backup):
         yield Running(primary.process.pid, first, backup_pid=backup.process.pid)
 
 
@@ -83,6 +87,18 @@ def instance(contender: Contender, *, is_plain: bool) -> Iterator[Running]:
             wait_until(lambda: broker.ready in broker.log_text(), START_SECONDS, f"{contender.label}'s start")
             version = reported_version(contender)
         yield Running(broker.process.pid, broker.offset, version, seconds, tls_port=tls_port)
+
+
+@contextlib.contextmanager
+def relay(contender: Contender) -> Iterator[Running]:
+    """A relay in front of a Hind of its own. It makes each of that broker's socket calls twice, and nothing else."""
+    with tempfile.TemporaryDirectory(prefix="hind-compare.") as folder, instance(contender, is_plain=True) as broker:
+        program, log, offset = f"{folder}/relay", Path(folder) / "log", free_offset()
+        subprocess.run(["cc", "-O2", "-Wall", "-Wextra", "-Werror", "-o", program, Path(__file__).with_name("relay.c")], check=True)
+        ports = [port(protocol, side) for protocol in ("core", "amqp", "mqtt", "stomp") for side in (offset, broker.offset)]
+        with spawned([program, *map(str, ports)], log, os.environ) as process:
+            wait_for_ports(process, ports[::2], log, time.monotonic())
+            yield Running(process.pid, offset)
 
 
 @contextlib.contextmanager

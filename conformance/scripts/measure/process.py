@@ -43,6 +43,14 @@ class Running:
         """With those of its backup."""
         return sum(cpu_seconds(pid) for pid in (self.pid, self.backup_pid) if pid)
 
+    def wake_ups(self) -> int:
+        """How often its present threads have slept, with those of its backup."""
+        total = 0
+        for status in (it for pid in (self.pid, self.backup_pid) for it in Path(f"/proc/{pid}/task").glob("*/status")):
+            with contextlib.suppress(OSError):
+                total += int(status.read_text().split("\nvoluntary_ctxt_switches:")[1].split()[0])
+        return total
+
     def address(self, protocol: str) -> str:
         return f"127.0.0.1:{port(protocol, self.offset)}"
 
@@ -52,6 +60,9 @@ class Running:
     def resume(self) -> None:
         """Returns when the broker has caught up with its overdue timers, so that they do not count as the cost of messages."""
         os.killpg(self.pid, signal.SIGCONT)
+        self.settle()
+
+    def settle(self) -> None:
         end = time.monotonic() + SETTLE_SECONDS_MAX
         while time.monotonic() < end:
             before = self.cpu_seconds()
