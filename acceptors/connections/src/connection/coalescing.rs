@@ -2,7 +2,7 @@
 //! Coalesces the reads of a client that sends at a high rate and waits for nothing.
 //!
 //! Such a client wakes a worker for every three or four messages, and the wake-up costs more than they do. So the socket's
-//! low-water mark is raised to what arrives in [`BATCH_TIME`]. A client that gets replies or deliveries is never delayed,
+//! low-water mark is raised to what arrives in [`BATCH_TIME`]. A client that gets replies or deliveries is not delayed here,
 //! because its next packet may be the one that it waits on.
 
 use std::time::Duration;
@@ -23,7 +23,7 @@ const AFTER_FAILURE: Duration = Duration::from_millis(4);
 /// The most doublings: about a second.
 const DOUBLINGS_MAX: u8 = 8;
 /// The highest mark, in bytes. The kernel enlarges the receive buffer for a higher one.
-const MARK_MAX: u32 = 32 * 1024;
+pub(super) const MARK_MAX: u32 = 32 * 1024;
 
 /// A new low-water mark for the socket, in bytes.
 pub(super) type Mark = u32;

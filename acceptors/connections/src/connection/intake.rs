@@ -55,6 +55,7 @@ impl Connection {
         }
         let read = self.wire.poll_read(cx, &mut shared);
         if let Poll::Ready(Ok(bytes)) = read {
+            self.ack_batching.count_bytes(bytes);
             self.wire
                 .set_low_water(self.coalescing.read(now.monotonic, bytes));
         }

@@ -8,6 +8,7 @@
 //! The socket, the timer and the acceptor's token are polled only after they have woken the task. In a fan-out, polling them
 //! all would cost more than the encoding.
 
+mod ack_batching;
 mod admission;
 mod alarm;
 mod coalescing;
@@ -56,6 +57,7 @@ use crate::login::LoginChecker;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::turn::TIME_SLICE;
 use crate::socket::outbox::Outbox;
+use ack_batching::{AckBatching, is_acknowledgement};
 use admission::Admission;
 use alarm::Alarm;
 use coalescing::Coalescing;
@@ -130,6 +132,7 @@ pub struct Connection {
     postponements: u8,
     read_order: ReadOrder,
     coalescing: Coalescing,
+    ack_batching: AckBatching,
     /// The next check for a socket error while the connection is not being read.
     probe: Option<Instant>,
     /// When the machine was last told that the pacer keeps its socket from being read.
@@ -222,6 +225,7 @@ impl Connection {
             postponements: 0,
             read_order: ReadOrder::new(id),
             coalescing: Coalescing::default(),
+            ack_batching: AckBatching::default(),
             probe: None,
             kept_alive: Instant::default(),
             drain: Drain::default(),
@@ -325,8 +329,7 @@ impl Connection {
         let mut handled = self.handle_events(now)?;
         if !self.commands.is_empty() {
             // If this worker runs the turn, the replies are there at once and leave with this step's write.
-            self.submit();
-            handled |= self.handle_events(now)?;
+            handled |= self.submit_and_handle(read, now)?;
         }
         self.follow_login_stage(read, now);
         let expired = self.expire(cx, read, now)?;
@@ -347,6 +350,22 @@ impl Connection {
         let has_drained = was_full && !self.outbox.is_full();
         let needs_alarm = self.registration.pacer.needs_alarm;
         Ok(arrived || expired || needs_alarm || has_drained || (handled || read) && !is_settled)
+    }
+
+    /// Submits the commands, and handles the events that are there afterwards. Returns whether there were any.
+    fn submit_and_handle(&mut self, has_read: bool, now: Now) -> Result<bool, End> {
+        // Producers may wait for the acknowledgements of a link's target.
+        let is_acknowledging = !self.is_dialled && self.commands.iter().all(is_acknowledgement);
+        let count = self.commands.len();
+        self.submit();
+        let handled = self.handle_events(now)?;
+        if has_read {
+            self.wire.set_low_water(match is_acknowledging && !handled {
+                true => self.ack_batching.acknowledged(now.monotonic, count),
+                false => self.ack_batching.requested(now.monotonic),
+            });
+        }
+        Ok(handled)
     }
 
     /// Hands the node's events to the machine while the outbox has room.

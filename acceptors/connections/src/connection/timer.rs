@@ -30,6 +30,7 @@ impl Connection {
         let others = handshake.into_iter().chain(self.probe);
         let others = others.chain(self.drain.deadline());
         let others = others.chain(self.coalescing.deadline());
+        let others = others.chain(self.ack_batching.deadline());
         let others = others.chain(self.registration.pacer.deadline());
         self.registration.pacer.needs_alarm = false;
         let deadline = self.machine.deadline().into_iter().chain(others).min();
@@ -51,6 +52,8 @@ impl Connection {
         self.drain.check(now)?;
         self.wire
             .set_low_water(self.coalescing.expire(now.monotonic));
+        self.wire
+            .set_low_water(self.ack_batching.expire(now.monotonic));
         self.check_login_deadline(now)?;
         if self.probe.is_some_and(|probe| probe <= now.monotonic) {
             self.probe = None;
