@@ -153,6 +153,7 @@ pub(crate) fn log_routed(store: &Store, id: MessageId, has_queue: bool, turn: &m
 }
 
 /// Logs a refused message, which has no id.
+#[cold]
 pub(crate) fn log_refused(
     store: &Store,
     of: ConnectionId,

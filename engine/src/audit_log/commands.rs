@@ -19,6 +19,7 @@ use crate::store::Store;
 use crate::turn::Turn;
 
 /// Audits a command before it is executed, whatever its outcome.
+#[cold]
 pub(crate) fn audit_command(
     store: &Store,
     clients: &Clients,

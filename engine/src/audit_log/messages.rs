@@ -26,6 +26,7 @@ pub(crate) enum TransactionStep {
 }
 
 /// Audits a sent message, after it has got its id.
+#[cold]
 pub(crate) fn audit_sent(
     store: &Store,
     clients: &Clients,
@@ -42,6 +43,7 @@ pub(crate) fn audit_sent(
 }
 
 /// Audits the deliveries of one dispatch: the events from index `since` on, and the `packets` that wait for the gate.
+#[cold]
 pub(crate) fn audit_delivered(
     store: &Store,
     clients: &Clients,

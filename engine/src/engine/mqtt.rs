@@ -50,6 +50,7 @@ impl Engine {
     }
 
     /// Handles a message that only Hind members exchange.
+    #[cold]
     pub(super) fn apply_shared_mqtt(
         &mut self,
         caller: SessionKey,

@@ -19,6 +19,7 @@ use crate::turn::Turn;
 
 impl Engine {
     /// Handles what the machine of a link between sites reports or asks.
+    #[cold]
     pub(super) fn site_command(
         &mut self,
         from: ConnectionId,
@@ -150,6 +151,7 @@ impl Engine {
     }
 
     /// Handles a report from the machine of an outgoing connection.
+    #[cold]
     pub(super) fn outgoing_report(
         &mut self,
         from: ConnectionId,

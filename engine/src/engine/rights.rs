@@ -24,6 +24,7 @@ const CHECK: u64 = 2;
 
 impl Engine {
     /// Takes the host's verdict on a login. The next command of the connection meets it; its consumers are checked by a job.
+    #[cold]
     pub(super) fn change_rights(
         &mut self,
         from: ConnectionId,

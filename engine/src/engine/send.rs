@@ -60,6 +60,7 @@ impl Engine {
     }
 
     /// Returns a command, unless it is a send that waits for the grouping handler or was refused for want of its decision.
+    #[cold]
     pub(super) fn await_group(
         &mut self,
         from: ConnectionId,
@@ -261,6 +262,7 @@ impl Engine {
     }
 
     /// Aborts the upload of a refused send, and fails its transaction. Returns the refusal.
+    #[cold]
     fn discard_send(
         &mut self,
         from: ConnectionId,
@@ -282,6 +284,7 @@ impl Engine {
     }
 
     /// Carries out a management request at once, also within a transaction.
+    #[cold]
     fn manage(
         &mut self,
         from: ConnectionId,

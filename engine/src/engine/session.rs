@@ -27,6 +27,7 @@ const METADATA_BYTES_MAX: usize = 64 * 1024;
 
 impl Engine {
     /// Opens a session.
+    #[cold]
     pub(super) fn open_session(
         &mut self,
         from: ConnectionId,

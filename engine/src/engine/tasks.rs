@@ -123,6 +123,8 @@ impl Engine {
         let mut earliest: Option<Instant> = None;
         let mut note = |at: Option<Instant>| {
             if let Some(at) = at {
+                // Most have none, so their tests lie together in few cache lines.
+                std::hint::cold_path();
                 earliest = Some(earliest.map_or(at, |earlier| earlier.min(at)));
             }
         };
@@ -172,7 +174,7 @@ impl Engine {
         }
         self.clients.date_denials(turn.now.monotonic);
         self.publish_facts(turn);
-        for_each!(PLACE, TASK: Task, TASKS => if (TASK.has_work)(self) { self.run_task(PLACE, turn) });
+        for_each!(PLACE, TASK: Task, TASKS => if (TASK.has_work)(self) { std::hint::cold_path(); self.run_task(PLACE, turn) });
     }
 
     /// Runs a task, unless it has used its share in an earlier call of this turn and asks for another turn anyway.

@@ -33,6 +33,7 @@ impl Engine {
     }
 
     /// Ends the span of a send, if its message is sampled.
+    #[cold]
     pub(super) fn end_send_trace(
         &mut self,
         from: ConnectionId,
@@ -51,6 +52,7 @@ impl Engine {
 }
 
 /// Traces the deliveries from a queue, and returns the number of new spans.
+#[cold]
 pub(super) fn trace_deliveries<'a>(
     tracer: &mut Tracer,
     clients: &Clients,

@@ -55,6 +55,7 @@ impl Queue {
     }
 
     /// Ends the delay if its conditions are met, and returns whether the queue may dispatch.
+    #[cold]
     pub(super) fn try_end_dispatch_delay(&mut self) -> bool {
         if self.pauses.dispatch_delay {
             let enough = self.consumers.len() >= self.options.consumers_before_dispatch as usize;

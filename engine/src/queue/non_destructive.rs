@@ -15,6 +15,7 @@ use crate::keys::ConsumerKey;
 
 impl Queue {
     /// Moves a consumer's scan past a message that it has received and that stays on the queue.
+    #[cold]
     pub(super) fn scan_past(&mut self, key: ConsumerKey, id: MessageId) {
         let Some(entry) = self.entries.get(id) else {
             return;

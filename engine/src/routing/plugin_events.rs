@@ -77,6 +77,7 @@ pub(super) fn report_address(
 }
 
 /// Reports the delivery of a message to a consumer.
+#[cold]
 pub(crate) fn report_delivery(
     router: &mut Router<'_>,
     queue: QueueId,

@@ -199,7 +199,7 @@ fn addressed(
         _ => expires.unwrap_or(0),
     };
     let id = properties.and_then(|properties| properties.message_id);
-    message.user_id = id.map(|id| text(&id).into_owned().into());
+    message.user_id = id.map(|id| text(&id).into());
     message.properties = engine_properties(sections, known, options, now);
     Ok((message, routing))
 }

@@ -375,16 +375,7 @@ impl Turn {
                     continue;
                 }
                 Entry::Join(id, mailbox, facts) => {
-                    // The topology may have changed since the acceptor passed it to the connection.
-                    if self.topology.borrow().is_some() {
-                        locked.woken.extend(mailbox.put(self.topology_events()));
-                    }
-                    if let (Some(own), "AMQP") = (&self.pair_address, facts.protocol) {
-                        let event = locked.other_brokers.event(locked.node.known_brokers(), own);
-                        locked.woken.extend(mailbox.put(event));
-                    }
-                    locked.mailboxes.insert(id, mailbox);
-                    locked.inputs.push(Input::Connected(id));
+                    self.register(id, mailbox, &facts, locked);
                     Input::Introduced(id, facts)
                 }
                 Entry::RequestInput(request) => {
@@ -412,18 +403,9 @@ impl Turn {
             self.peers.push(&mut effects.peers);
         }
         if let Some(topology) = effects.topology.take() {
-            locked.other_brokers.remember(&topology);
-            let groups = locked.node.scale_down_groups();
-            let mut published = self.scale_down_groups.lock();
-            if published.is_some() || !groups.is_empty() {
-                *published = Some(groups);
-            }
-            self.topology.send_replace(Some(Arc::new(topology)));
-            drop(published);
-            for mailbox in locked.mailboxes.iter() {
-                locked.woken.extend(mailbox.put(self.topology_events()));
-            }
+            self.publish_topology(topology, locked);
         }
+        let effects = &mut locked.effects;
         (locked.mailboxes).deliver(&mut effects.events, &mut locked.woken);
         locked.node.take_throttles(&mut |id, is_throttled| {
             let mailbox = locked.mailboxes.get(id);
@@ -447,6 +429,41 @@ impl Turn {
             self.deferred.add(effects);
         }
         deferred
+    }
+
+    #[cold]
+    fn register(
+        &self,
+        id: ConnectionId,
+        mailbox: Arc<Mailbox>,
+        facts: &ConnectionFacts,
+        locked: &mut LockedNode,
+    ) {
+        // The topology may have changed since the acceptor passed it to the connection.
+        if self.topology.borrow().is_some() {
+            locked.woken.extend(mailbox.put(self.topology_events()));
+        }
+        if let (Some(own), "AMQP") = (&self.pair_address, facts.protocol) {
+            let event = locked.other_brokers.event(locked.node.known_brokers(), own);
+            locked.woken.extend(mailbox.put(event));
+        }
+        locked.mailboxes.insert(id, mailbox);
+        locked.inputs.push(Input::Connected(id));
+    }
+
+    #[cold]
+    fn publish_topology(&self, topology: Topology, locked: &mut LockedNode) {
+        locked.other_brokers.remember(&topology);
+        let groups = locked.node.scale_down_groups();
+        let mut published = self.scale_down_groups.lock();
+        if published.is_some() || !groups.is_empty() {
+            *published = Some(groups);
+        }
+        self.topology.send_replace(Some(Arc::new(topology)));
+        drop(published);
+        for mailbox in locked.mailboxes.iter() {
+            locked.woken.extend(mailbox.put(self.topology_events()));
+        }
     }
 
     fn queue_disk_requests(&self, effects: &mut Effects) {
