@@ -30,6 +30,7 @@ SAMPLES, CYCLES_PER_RELOAD = 9, 5
 CPU = "CPU per cycle, ms"
 # A figure at 10 N may be its value at N times the first number, plus the second. A broker trims its heap only for 8 MiB or more.
 # The files must hold the stragglers, and the mirror's 20,000 receipts, which a short run has not reached at N.
+# Each MQTT session that has ended leaves two tombstones, which reach their limit only after 50,000 cycles.
 TOLERANCES = {"memory, MiB": (1.1, 16), "descriptors": (1, 6), "files": (1, 10), "disk, MiB": (1, 10), "scrape, KiB": (1.2, 16), CPU: (1.5, 2)}
 
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
 use hind_model::message::Message;
@@ -20,7 +21,7 @@ use crate::store::facts::Subject;
 use crate::store::mirrors::tombstones::seen_addendum;
 use crate::store::mirrors::{Announcement, highest_received};
 use crate::store::paged::page_for;
-use crate::store::queue_json::to_json;
+use crate::store::queue_json::{is_auto_delete, to_json};
 use crate::store::state::State;
 use crate::turn::{Turn, Unit};
 
@@ -69,7 +70,7 @@ pub(super) fn mirror_deletion(
     let deleted = match subject {
         Subject::Queue(id) => store
             .queue(id)
-            .filter(|it| it.is_durable() && store.is_mirrored(it))
+            .filter(|it| it.is_durable() && store.is_mirrored(it) && !is_transient(store, it))
             .map(|it| (Deleted::Queue, it.name(), it.address_name())),
         Subject::Address(id) => store
             .address(id)
@@ -92,6 +93,15 @@ pub(super) fn mirror_deletion(
             );
         }
     }
+}
+
+/// Whether a queue comes and goes with its messages. If a restored site brings it back, auto-deletion takes it again. Tombstones of
+/// such queues would only displace the others.
+fn is_transient(store: &Store, queue: &Queue) -> bool {
+    queue.record().auto_created
+        && queue.routing() == RoutingType::Anycast
+        && is_auto_delete(store.state(), queue)
+        && store.message_count(queue.id()) == 0
 }
 
 /// Gives one mirror the event that creates an address or a queue, or changes a queue.
