@@ -98,6 +98,9 @@ impl Broker {
         let began = Instant::now();
         if options.frugal {
             allocator::minimize_retention();
+        } else if options.signals {
+            // The process is this broker's. Turns run one at a time, so few threads allocate at once.
+            allocator::limit_arenas(u8::try_from(options.workers.min(7) + 1).unwrap_or(1));
         }
         log_start(&options);
         if options.signals {

@@ -22,6 +22,24 @@ pub fn minimize_retention() {
     }
 }
 
+/// Limits glibc's arenas, unless the environment does. Each keeps free memory that [`trim`] cannot return, and the new threads after a
+/// failback would spread over eight for each core. Does nothing under another C library.
+#[doc(hidden)]
+#[cfg_attr(
+    not(all(target_os = "linux", target_env = "gnu")),
+    expect(unused_variables, reason = "only glibc has arenas")
+)]
+pub fn limit_arenas(count: u8) {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
+        #[expect(unsafe_code, reason = "glibc's settings have no safe interface")]
+        // SAFETY: as in `minimize_retention`.
+        unsafe {
+            libc::mallopt(libc::M_ARENA_MAX, count.into());
+        }
+    }
+}
+
 /// Returns freed memory to the system. Recovery reads the journal into large buffers, which glibc would keep for later
 /// allocations of that size. Does nothing under another C library.
 pub fn trim() {
