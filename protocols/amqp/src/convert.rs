@@ -245,7 +245,13 @@ fn engine_properties(
     options: &Options,
     now: Now,
 ) -> message::Properties {
-    let mut builder = PropertiesBuilder::default();
+    // An empty builder would grow several times for the first property.
+    let has_properties = sections.application_properties.is_some()
+        || sections
+            .properties
+            .as_ref()
+            .is_some_and(|it| it.content_type.is_some());
+    let mut builder = PropertiesBuilder::with_capacity(if has_properties { 256 } else { 0 });
     annotations(sections, known, now, &mut builder);
     if let Some(properties) = &sections.properties {
         standard(properties, known, &mut builder);
