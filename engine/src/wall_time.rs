@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The type of a reading of the wall clock. The lint configuration denies the bare number in [`Now`] to the other modules.
+//! The type of a reading of the wall clock. The tidy test denies the bare number in [`Now`] to the other modules.
 
 use std::time::Duration;
 
@@ -16,7 +16,6 @@ impl WallTime {
     /// For a read in which nothing is to expire or to become due.
     pub const EPOCH: Self = Self(0);
 
-    #[expect(clippy::disallowed_fields, reason = "the one place that reads it")]
     pub const fn of(now: Now) -> Self {
         Self(now.wall)
     }

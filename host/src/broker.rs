@@ -96,12 +96,7 @@ impl Broker {
         settings: Option<&Settings>,
     ) -> Result<BrokerHandle, StartError> {
         let began = Instant::now();
-        if options.frugal {
-            allocator::minimize_retention();
-        } else if options.signals {
-            // The process is this broker's. Turns run one at a time, so few threads allocate at once.
-            allocator::limit_arenas(u8::try_from(options.workers.min(7) + 1).unwrap_or(1));
-        }
+        configure_allocator(&options);
         log_start(&options);
         if options.signals {
             raise_descriptor_limit();
@@ -423,6 +418,15 @@ fn runtime(options: &BrokerOptions, parking: &Arc<Parking>) -> Result<Runtime, S
         .enable_all()
         .build()
         .map_err(failing("the worker threads cannot be started"))
+}
+
+fn configure_allocator(options: &BrokerOptions) {
+    if options.frugal {
+        allocator::minimize_retention();
+    } else if options.signals {
+        // The process is this broker's. Turns run one at a time, so few threads allocate at once.
+        allocator::limit_arenas(u8::try_from(options.workers.min(7) + 1).unwrap_or(1));
+    }
 }
 
 impl BrokerHandle {

@@ -10,32 +10,32 @@ pub const LOW_MEMORY_BYTES: u64 = 256 << 20;
 /// Makes glibc use one arena for all threads, and unmap blocks above 256 KiB as soon as they are freed. Otherwise page buffers
 /// and per-thread arenas stay half used, which exhausts a control group of 128 MiB. Does nothing under another C library.
 pub fn minimize_retention() {
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    configure(1, Some(256 << 10));
+}
+
+/// Limits glibc's arenas, unless the environment does. Each keeps free memory that [`trim`] cannot return, and the new threads after a
+/// failback would spread over eight for each core. Does nothing under another C library.
+#[doc(hidden)]
+pub fn limit_arenas(count: u8) {
+    if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
+        configure(count, None);
+    }
+}
+
+#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
+fn configure(_arenas: u8, _mapped_from: Option<i32>) {}
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+fn configure(arenas: u8, mapped_from: Option<i32>) {
     #[expect(
         unsafe_code,
         reason = "glibc's settings have no safe interface; the one file of the repository"
     )]
     // SAFETY: mallopt(3) only sets numbers that glibc looks at under its own lock; a number it refuses changes nothing.
     unsafe {
-        libc::mallopt(libc::M_ARENA_MAX, 1);
-        libc::mallopt(libc::M_MMAP_THRESHOLD, 256 << 10);
-    }
-}
-
-/// Limits glibc's arenas, unless the environment does. Each keeps free memory that [`trim`] cannot return, and the new threads after a
-/// failback would spread over eight for each core. Does nothing under another C library.
-#[doc(hidden)]
-#[cfg_attr(
-    not(all(target_os = "linux", target_env = "gnu")),
-    expect(unused_variables, reason = "only glibc has arenas")
-)]
-pub fn limit_arenas(count: u8) {
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
-        #[expect(unsafe_code, reason = "glibc's settings have no safe interface")]
-        // SAFETY: as in `minimize_retention`.
-        unsafe {
-            libc::mallopt(libc::M_ARENA_MAX, count.into());
+        libc::mallopt(libc::M_ARENA_MAX, arenas.into());
+        if let Some(bytes) = mapped_from {
+            libc::mallopt(libc::M_MMAP_THRESHOLD, bytes);
         }
     }
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A replicated pair with a mirror needs no more after 10 N cycles of churn than after N.
 
-`--set=minutes=60` is the approximate length, and `--set=churn=files,queues` selects kinds of churn. `-s` shows the table.
+`--set=minutes=60` is the least length, and `--set=churn=files,queues` selects kinds of churn. `-s` shows the table.
 A restart hides a leak, so the failovers come at the start of each of the two parts. The mirror never restarts.
 """
 
@@ -122,14 +122,14 @@ def test_a_pair_and_its_mirror_do_not_grow_under_churn(hind, start_broker, setti
         cycles_per_sample = max(1, soak.cycles // SAMPLES)
         early, n = soak.measure(cycles_per_sample), soak.cycles
         soak.disturb(9 * failovers)
-        while soak.cycles < 10 * n - SAMPLES * cycles_per_sample:
+        while soak.cycles < 10 * n - SAMPLES * cycles_per_sample or time.monotonic() - soak.began < soak.seconds:
             soak.cycle()
         late = soak.measure(cycles_per_sample)
         seconds = time.monotonic() - soak.began
         parked = [count(it, churn.PARKED) for it in (pair.primary, mirror)]
 
     print(f"\n{soak.cycles} cycles in {seconds:.0f} s, with {10 * failovers} failovers, {soak.reloads} reloads and {soak.stragglers} stragglers")
-    print(f"\n| Broker | Figure | N = {n} | 10 N | Limit | |\n|---|---|--:|--:|--:|---|")
+    print(f"\n| Broker | Figure | N = {n} | {soak.cycles / n:.0f} N | Limit | |\n|---|---|--:|--:|--:|---|")
     limits = {key: value * TOLERANCES[key[1]][0] + TOLERANCES[key[1]][1] for key, value in early.items()}
     grown = [key for key in limits if late[key] > limits[key]]
     for key, limit in limits.items():

@@ -230,6 +230,22 @@ fn lint_exemptions_are_few_and_give_a_reason() {
 }
 
 #[test]
+fn the_engine_reads_the_wall_clock_through_its_type() {
+    let mut findings = Vec::new();
+    for file in rust(&files()) {
+        if file.path.starts_with("engine/src/") && !file.path.ends_with("/wall_time.rs") {
+            let source = Source::new(&file.text);
+            let reads = source.code.match_indices("now.wall");
+            findings.extend(reads.map(|(at, _)| format!("{}:{}", file.path, source.line(at))));
+        }
+    }
+    report(
+        &findings,
+        "Time and order by `Now::monotonic`, and stamp with `WallTime`.",
+    );
+}
+
+#[test]
 fn nothing_is_left_unfinished_or_switched_off() {
     let files = files();
     let mut findings: Vec<String> = ["todo!", "unimplemented!", "dbg!"]

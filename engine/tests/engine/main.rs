@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Integration tests of the engine, in one binary.
 
-#![allow(clippy::disallowed_fields, reason = "tests set the clock")]
-
 mod address;
 mod basics;
 mod clients;

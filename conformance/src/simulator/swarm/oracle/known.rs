@@ -4,8 +4,6 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::case::Case;
-
 use super::{Finding, Oracle};
 
 use crate::simulator::swarm::scenario::Scenario;
@@ -22,16 +20,8 @@ pub struct KnownFault {
     pub seed: u64,
     /// The checks that find it.
     checks: &'static [&'static str],
-    signature: Signature,
-}
-
-/// What tells a fault from others that the same check finds.
-#[derive(Debug)]
-#[expect(dead_code, reason = "no fault is known")]
-enum Signature {
-    /// The copy that was wrong, and the time of the finding.
-    Copy(fn(Case<'_>, u64) -> bool),
-    Run(fn(&Oracle, &Scenario, &Finding) -> bool),
+    /// What tells it from other faults that the same checks find.
+    signature: fn(&Oracle, &Scenario, &Finding) -> bool,
 }
 
 pub(super) fn recognise(
@@ -39,16 +29,10 @@ pub(super) fn recognise(
     oracle: &Oracle,
     scenario: &Scenario,
 ) -> Option<&'static KnownFault> {
-    let case = finding
-        .copy
-        .and_then(|it| Case::of(oracle, scenario, it.0, it.1));
     KNOWN_FAULTS
         .iter()
         .filter(|it| it.checks.contains(&finding.violation.check))
-        .find(|it| match it.signature {
-            Signature::Copy(matches) => case.is_some_and(|it| matches(it, finding.at)),
-            Signature::Run(matches) => matches(oracle, scenario, finding),
-        })
+        .find(|it| (it.signature)(oracle, scenario, finding))
 }
 
 /// All of them.
