@@ -12,7 +12,7 @@ pytestmark = pytest.mark.hind_only
 
 @pytest.mark.parametrize("window", [1, 3, 1000])
 def test_every_message_arrives_and_the_last_acknowledgement_is_read(start_broker, window):
-    broker = start_broker()
+    broker = start_broker(create_flags=["--no-autotune", "--name", "b"])
     count = jolokia.read(jolokia.BROKER, "TotalMessageCount")
     with RawMqtt(broker.port("mqtt")) as publisher, RawMqtt(broker.port("mqtt")) as subscriber:
         publisher.connect("publisher")

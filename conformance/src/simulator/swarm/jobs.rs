@@ -77,7 +77,6 @@ impl Jobs {
                 oracle.findings.push(Finding {
                     violation,
                     at: hosts.now,
-                    copy: Some((uid, place)),
                 });
             }
             false

@@ -101,7 +101,6 @@ impl World {
             self.oracle.findings.push(Finding {
                 violation,
                 at: self.hosts.now,
-                copy: None,
             });
         }
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::case::{Case, Excuse};
-use super::{Event, Failure, Kind, Oracle, Place, known};
+use super::{Event, Failure, Kind, Oracle, known};
 use crate::simulator::check::Violation;
 use crate::simulator::counters::Counters;
 use crate::simulator::feature::Feature::*;
@@ -15,7 +15,6 @@ use crate::simulator::swarm::scenario::Scenario;
 pub struct Finding {
     pub violation: Violation,
     pub at: u64,
-    pub copy: Option<(usize, Place)>,
 }
 
 struct Verdict<'a> {
@@ -71,11 +70,7 @@ pub fn judge(
 fn finding(case: Case<'_>, at: u64, check: &'static str, what: &str) -> Finding {
     let mut violation = case.oracle.violation(check, case.uid, case.place, what);
     violation.what += &case.story(at);
-    Finding {
-        violation,
-        at,
-        copy: Some((case.uid, case.place)),
-    }
+    Finding { violation, at }
 }
 
 impl<'a> Verdict<'a> {
