@@ -210,10 +210,24 @@ impl Case<'_> {
             .iter()
             .flat_map(|it| &it.headers)
             .any(|it| it.properties.contains_key(GAP));
+        // Another site's history can have the messages that a damaged one lacked.
+        let is_filled = || {
+            let own = &self.copy.deliveries[number];
+            let node = self.visit(own).node;
+            let mut older = self
+                .neighbours()
+                .filter(|it| it.uid < self.uid)
+                .flat_map(|it| it.copy.deliveries.first());
+            earlier.iter().all(|it| self.visit(it).node != node)
+                && older.any(|it| {
+                    self.visit(it).node == node && (earlier[0].at..=own.at).contains(&it.at)
+                })
+        };
         forbid(
             had_gap
                 && !earlier.iter().any(|it| it.is_acknowledged)
-                && !headers.properties.contains_key(GAP),
+                && !headers.properties.contains_key(GAP)
+                && !is_filled(),
             "gap",
             "arrived again without its gap",
         )
