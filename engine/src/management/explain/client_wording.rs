@@ -108,8 +108,7 @@ pub(super) fn client(facts: &ClientFacts) -> String {
 }
 
 pub(super) fn sentence(of: Scene<'_>, event: &ClientEvent) -> String {
-    let age = of.now.monotonic.since(event.at.monotonic).as_millis();
-    let ago = duration(age.try_into().unwrap_or(u64::MAX));
+    let ago = duration(of.age(event.at.monotonic));
     let times = match event.count {
         1 => String::new(),
         count => format!(" {count} times, last"),

@@ -74,7 +74,7 @@ pub(super) fn explain(of: Scene<'_>, wanted: &Wanted) -> Report {
         let is_over = match event.reason {
             Reason::Left => true,
             Reason::Denied if permissions::check_denied(of, event, &mut report) => continue,
-            // A client that was dropped has usually reconnected by the time that somebody asks why.
+            // A client that was dropped has usually reconnected by the time that an operator asks why.
             _ if event.is_recent(of.now) => evidence.is_mended(event),
             _ => evidence.has_returned(event),
         };
