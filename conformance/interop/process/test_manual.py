@@ -86,11 +86,10 @@ def test_the_data_tools_keep_the_messages(service):
 
 
 def test_a_restore_brings_back_the_messages_of_the_backup(service):
-    service.run(examples("docs/guides/upgrading.md", "## Backup"))
-    service.await_log("INSTANCE", ACTIVE, 2)
+    service.run(filled(blocks("docs/guides/backup.md", "# Backup and restore")[0], {" --user admin": ""}))
     service.run(SEND)
-    service.run(examples("docs/guides/upgrading.md", "## Restore"))
-    service.await_log("INSTANCE", ACTIVE, 3)
+    service.run(examples("docs/guides/backup.md", "## Restoring"))
+    service.await_log("INSTANCE", ACTIVE, 2)
     assert count(service, "orders") == 5
 
 
