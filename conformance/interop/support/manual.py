@@ -31,6 +31,21 @@ def examples(page: str, heading: str, language: str = "sh") -> str:
     return "".join(blocks(page, heading, language))
 
 
+def all_blocks(page: str) -> list[tuple[str, str]]:
+    """The language and the text of each code block of a page, in order. A diagram's language is empty."""
+    return re.findall(r"^ *```(\S*)\n(.*?)^ *```", (REPOSITORY / page).read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
+
+
+def with_sections(configuration: str, example: str) -> str:
+    """A broker.xml with the example's children of `<core>`. If the file has such a child already, that gets the example's content."""
+    section = re.compile(r"^<([\w-]+)>\n(.*?)^</\1>\n", re.MULTILINE | re.DOTALL)
+    assert not section.sub("", example).strip(), f"text outside the sections of {example}"
+    for found in section.finditer(example):
+        end = f"</{found[1]}>"
+        configuration = filled(configuration, {end: found[2] + end} if end in configuration else {"</core>": found[0] + "</core>"})
+    return configuration
+
+
 def filled(script: str, values: Mapping[str, str]) -> str:
     """The script with values for its placeholders, each of which it must have."""
     for placeholder, value in values.items():
