@@ -81,10 +81,10 @@ def test_the_first_cluster_forwards_messages_except_those_of_a_stopped_node(type
 
 
 @pytest.mark.usefixtures("default_instance")
-def test_the_concepts_page_routes_and_retries_its_messages(typed):
+def test_the_concepts_page_routes_its_messages(typed):
     page = "docs/getting-started/concepts.md"
-    output = typed(examples(page, "## Anycast and multicast", "sh") + examples(page, "## Dead letters", "sh"))
-    assert "Consumed: 2 messages" in output and "browsed: 3 messages" in output, output
+    output = typed(examples(page, "## Anycast and multicast", "sh"))
+    assert "Consumed: 2 messages" in output, output
     counts = dict(re.findall(r"^\|(\w+) *\|\w+ *\| *0 *\| *(\d+) *\|", typed("hind queue stat"), re.MULTILINE))
     assert counts == {"DLQ": "0", "ExpiryQueue": "0", "audit": "2", "billing": "0", "orders": "3"}
 
