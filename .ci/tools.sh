@@ -86,12 +86,14 @@ fetch_java_libraries() {
         maven --file conformance/interop/protocols/jms/pom.xml --activate-profiles "$profile" dependency:resolve
     done
     for project in arbiters bodies tracing web; do maven --file "conformance/interop/$project/pom.xml" dependency:resolve; done
+    # That example's test has no network.
+    maven --file examples/gateway/pom.xml dependency:copy-dependencies -DoutputDirectory="$1"
 }
 
 install_java() {
     needs java mvn "$python"
     cached artemis "$artemis_version" unpack_artemis org.apache.activemq "$artemis_version"
-    cached java-libraries "$(cat conformance/interop/{protocols/jms,*}/pom.xml | cksum && ls -d ~/.m2)" fetch_java_libraries
+    cached java-libraries "$(cat conformance/interop/{protocols/jms,*}/pom.xml examples/gateway/pom.xml | cksum && ls -d ~/.m2)" fetch_java_libraries
     # The HA suites run side by side and share these classes.
     (cd conformance/interop && "$python" -c 'from ha.programs import USUAL, build_jms; build_jms(USUAL)')
 }
