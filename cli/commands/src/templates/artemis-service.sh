@@ -21,11 +21,16 @@ fi
 PID_FILE="$ARTEMIS_INSTANCE/data/artemis.pid"
 mkdir -p "$ARTEMIS_INSTANCE/data"
 
+# A process that has ended still takes signals until its parent collects it, which a container's first process may never do.
+is_zombie() {
+    [ "$(grep -cE '^(State:.Z|Threads:.1$)' "/proc/$pid/status" 2> /dev/null)" = 2 ]
+}
+
 # 0 while the broker runs, 3 when it does not; sets pid.
 status() {
     [ -f "$PID_FILE" ] || return 3
     pid=$(cat "$PID_FILE")
-    if kill -0 "$pid" 2> /dev/null || ps -p "$pid" > /dev/null 2>&1; then
+    if ! is_zombie && { kill -0 "$pid" 2> /dev/null || ps -p "$pid" > /dev/null 2>&1; }; then
         return 0
     fi
     rm -f "$PID_FILE"
