@@ -5,6 +5,7 @@
 A restart hides a leak, so the failovers come at the start of each of the two parts. The mirror never restarts.
 """
 
+import math
 import os
 import time
 from contextlib import ExitStack, suppress
@@ -27,11 +28,14 @@ EVENTS = "$ACTIVEMQ_ARTEMIS_MIRROR_far"
 # Spread over the run. Their number does not depend on its length, so the tolerances need not either.
 STRAGGLERS = 3_000
 SAMPLES, CYCLES_PER_RELOAD = 9, 5
-CPU = "CPU per cycle, ms"
+# A machine's speed can vary by half within an hour. The clients do the same work in each cycle, so their CPU time is the reference.
+CPU, RELATIVE_CPU = "CPU per cycle, ms", "CPU, % of the clients'"
 # A figure at 10 N may be its value at N times the first number, plus the second. A broker trims its heap only for 8 MiB or more.
 # The files must hold the stragglers, and the mirror's 20,000 receipts, which a short run has not reached at N.
 # Each MQTT session that has ended leaves two tombstones, which reach their limit only after 50,000 cycles.
-TOLERANCES = {"memory, MiB": (1.1, 16), "descriptors": (1, 6), "files": (1, 10), "disk, MiB": (1, 10), "scrape, KiB": (1.2, 16), CPU: (1.5, 2)}
+# Compaction rewrites those records and the stragglers, which adds CPU time until it has at most doubled the journal's writes.
+TOLERANCES = {"memory, MiB": (1.1, 16), "descriptors": (1, 6), "files": (1, 10), "disk, MiB": (1, 10), "scrape, KiB": (1.2, 16),
+              CPU: (1, math.inf), RELATIVE_CPU: (1.5, 1)}
 
 
 def ask(broker, request):
@@ -100,10 +104,13 @@ class Soak:
         samples = {name: [] for name in self.brokers}
         for _ in range(SAMPLES):
             before = {name: cpu_seconds(it.process.pid) for name, it in self.brokers.items()}
+            began = time.process_time()
             for _ in range(cycles_per_sample):
                 self.cycle()
+            of_clients = time.process_time() - began
             for name, it in self.brokers.items():
-                samples[name].append({CPU: 1000 * (cpu_seconds(it.process.pid) - before[name]) / cycles_per_sample} | sample(it))
+                spent = cpu_seconds(it.process.pid) - before[name]
+                samples[name].append({CPU: 1000 * spent / cycles_per_sample, RELATIVE_CPU: 100 * spent / of_clients} | sample(it))
         return {(name, figure): median(it[figure] for it in samples[name]) for name in samples for figure in TOLERANCES}
 
 
