@@ -18,7 +18,9 @@ use crate::vocabulary::{self, ADDITIONS, PARAMETERS, Place, ROOT, Status, Vocabu
 const GENERATED: &str = "<!-- Generated from config/vocabulary by: UPDATE_EXPECT=1 cargo test -p hind-config reference_page -->";
 
 const SETTINGS: &str = "\
-Every element and attribute (`@name`) below `<core>`. They have Artemis's meaning; the guides explain those that only Hind has.
+Every element and attribute (`@name`) below `<core>`.
+[Artemis's configuration index](https://artemis.apache.org/components/artemis/documentation/latest/configuration-index.html)
+gives their meaning; the guides explain those that only Hind has.
 *Reload* says whether a change applies [without a restart](configuration.md#reload). A setting without a default is unset, or follows from
 others: a queue takes its address's settings, for example. `hind check config --print-effective` shows the values of your instance.
 ";

@@ -100,7 +100,7 @@ pub enum Command {
     Properties(properties::Arguments),
     /// Mask a password and print it out.
     Mask(mask::Arguments),
-    /// Import messages, or recover a damaged journal.
+    /// Print, export, import, compact or recover a broker's data.
     #[command(subcommand)]
     Data(data::Command),
     /// Generate load on a broker and measure throughput and latency.

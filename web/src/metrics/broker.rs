@@ -116,7 +116,7 @@ fn resources(text: &mut Text, status: &Status) {
         ),
         (
             "artemis_address_memory_usage_percentage",
-            "That memory in percent of global-max-size",
+            "Memory that messages take, in percent of global-max-size",
             Some(percent),
         ),
         (
@@ -131,7 +131,7 @@ fn resources(text: &mut Text, status: &Status) {
         ),
         (
             "artemis_disk_free_bytes",
-            "Free space on that disk",
+            "Free space on the fullest data disk",
             disk.map(|it| it.free),
         ),
         (
@@ -147,7 +147,7 @@ fn resources(text: &mut Text, status: &Status) {
     let used = sized.map_or(0.0, |disk| 1.0 - disk.free as f64 / disk.total as f64);
     text.single(
         "artemis_disk_store_usage",
-        "Used share of that disk, from 0 to 1",
+        "Used share of the fullest data disk, from 0 to 1",
         Some(used),
     );
 }

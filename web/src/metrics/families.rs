@@ -113,7 +113,7 @@ pub(super) const QUEUE: &[Column] = &[
     column("artemis_oldest_message_age_seconds", "OldestMessageAge", "Age of the oldest message that is due"),
     column("artemis_replaced_messages_total", "MessagesReplaced", "Messages displaced from a last-value or ring queue"),
     column("artemis_filtered_messages_total", "MessagesFiltered", "Messages that the filter of the queue rejected"),
-    column("artemis_repeated_redeliveries_total", "RepeatedRedeliveries", "Returns of a message to the queue, from its third on"),
+    column("artemis_repeated_redeliveries_total", "RepeatedRedeliveries", "Returns of messages to the queue, except the first two of each"),
     dead("DeadAfterAttempts").labelled(r#",reason="attempts""#),
     dead("DeadWhenRejected").labelled(r#",reason="rejected""#),
     dead("DeadByOperator").labelled(r#",reason="operator""#),
@@ -160,8 +160,8 @@ pub(super) const MIRROR: &[Column] = &[
 pub(super) const STREAM_CONSUMER: &[Column] = &[
     column("artemis_stream_consumer_up", "connected", "1 if a stream consumer of this name is connected"),
     column("artemis_stream_consumer_lag_messages", "lag", "Messages of the history that the named consumer has not acknowledged"),
-    column("artemis_stream_consumer_lag_seconds", "lagMillis", "The estimated age of the oldest of them"),
-    column("artemis_stream_consumer_retention_percent", "retentionPercent", "How much of the history's nearest limit those messages have used"),
+    column("artemis_stream_consumer_lag_seconds", "lagMillis", "Estimated age of the consumer's oldest unacknowledged message"),
+    column("artemis_stream_consumer_retention_percent", "retentionPercent", "The consumer's lag in percent of the history's nearest limit"),
 ];
 
 const fn links(stage: &'static str) -> Column {

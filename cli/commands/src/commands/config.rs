@@ -21,10 +21,10 @@ pub enum Command {
 
 #[derive(Debug, clap::Args)]
 pub struct DropArguments {
-    /// Its element in broker.xml.
+    /// The kind of the saved change, as its element in broker.xml.
     #[arg(value_parser = ["address-setting", "security-setting", "divert", "bridge", "connector"])]
     kind: String,
-    /// Its match or name.
+    /// The match or name of the saved change.
     name: String,
     #[command(flatten)]
     managed: managed::Arguments,

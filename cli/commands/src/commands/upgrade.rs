@@ -41,7 +41,7 @@ pub struct Arguments {
     /// Words to add to JAVA_ARGS in the profile; each -Dname=value defines ${name}.
     #[arg(long, allow_hyphen_values = true)]
     java_options: Vec<String>,
-    /// The same for the profile of the other commands.
+    /// Words to add to JAVA_ARGS in artemis-utility.profile.
     #[arg(long, allow_hyphen_values = true)]
     java_utility_options: Vec<String>,
     #[command(flatten)]

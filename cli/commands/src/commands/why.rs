@@ -19,7 +19,7 @@ pub struct Arguments {
         allow_hyphen_values = true
     )]
     client: Option<String>,
-    /// The same for the clients of this user. With a queue: also check whether the user may send to it and consume from it.
+    /// Explain why this user's clients cannot connect or were dropped. With a queue: also check whether the user may send to it and consume from it.
     #[arg(long, value_name = "USER", allow_hyphen_values = true)]
     for_user: Option<String>,
     #[command(flatten)]

@@ -57,8 +57,8 @@ subject! {
             used, if there are any.",
         action: "Check the name and the name servers.";
     ATTEMPTS_EXCEEDED = HIND2010, Warn,
-        meaning: "An address has connected more often than the acceptor's `connectionAttemptsPerMinute` allows, and was \
-            disconnected.",
+        meaning: "A client's IP address has connected more often than the acceptor's `connectionAttemptsPerMinute` allows, \
+            and was disconnected.",
         action: "Let the client keep its connection or retry less often, or raise the limit.";
     DISPLACED = HIND2011, Warn,
         meaning: "At `connectionsAllowed` or the limit of open files, a connection that had not logged in was closed to make \

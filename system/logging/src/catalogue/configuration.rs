@@ -41,8 +41,8 @@ subject! {
         action: "To keep a saved change in `broker.xml`, print it with `hind config export`.";
     #[doc(hidden)]
     EDIT_HIDDEN = HIND1114, Warn,
-        meaning: "A match that was saved at run time wins over the files. Logged at a reload whose edit it hides, and when \
-            the broker becomes active.",
+        meaning: "An address setting or security setting that management has saved overrides the one with the same `match` in \
+            the files. Logged when a reload changes the overridden setting, and when the broker becomes active.",
         action: "Compare them with `hind config diff`. Drop the saved match with `hind config drop`, or change it too.";
     #[doc(hidden)]
     USER_CHANGED = HIND1115, Info,

@@ -22,11 +22,12 @@ subject! {
         meaning: "The import fits on the disk, but leaves so little space that producers are blocked.",
         action: "Add space, consume messages, or remove Artemis's files.";
     AWAITING_PEER = HIND4308, Warn,
-        meaning: "A broker of a replicated pair waits for its peer, because the files of one do not show which was active \
-            last. It serves no clients meanwhile.",
+        meaning: "A broker of a replicated pair waits for its peer, because one broker's Artemis files do not show which of \
+            the two was active last. It serves no clients meanwhile.",
         action: "Start the peer with Hind, or name the importing broker with `--import-on`.";
     LEFT_ASIDE = HIND4309, Info,
-        meaning: "The peer's copy is imported. This broker leaves its own unchanged, and replicates from the peer.";
+        meaning: "The peer imports its copy of Artemis's data. This broker leaves its own copy unchanged, and replicates from \
+            the peer.";
     AWAITING_LOCK = HIND4310, Info,
         meaning: "Artemis or another broker is using the data. The broker waits for 10 s, or for as long as the other \
             broker of a shared store imports.";

@@ -47,8 +47,8 @@ subject! {
             serves, and merges what the peer can still read.",
         action: "Check the peer's disk. Messages that only the peer had may be lost.";
     PEER_LOST_RECORDS = HIND4212, Warn,
-        meaning: "The active broker lacks records that it had stored. This broker still has them, and treats them as \
-            acknowledged.",
+        meaning: "The active broker lacks journal records that it had stored. This broker still has them, and assumes that \
+            they were confirmed to clients.",
         action: "Check the active broker's disk, unless its data was restored from a backup.";
     PRIMARY_REPLACED = HIND4213, Warn,
         meaning: "The primary lost its data and serves under a new node id. This broker merges its messages into that \
@@ -67,6 +67,7 @@ subject! {
             `oldreplica` directory.",
         action: "Check the disk, and have the unreadable messages sent again.";
     DATA_MISSING = HIND4217, Warn,
-        meaning: "The instance has had data, and its journal directory has none. The broker starts without its messages.",
+        meaning: "This instance has stored data before, but its journal directory now holds none. The broker starts without \
+            its messages.",
         action: "If the volume is not mounted, stop the broker and mount it. `run --require-data` refuses such a start.";
 }

@@ -43,8 +43,8 @@ subject! {
     ADDRESS_AUTO_DELETED = AMQ224113, Info,
         meaning: "An unused address is deleted because of `auto-delete-addresses`.";
     UNROUTED = HIND3001, Warn,
-        meaning: "A message matched no queue of its address. It was acknowledged to the producer and dropped. Logged once \
-            per address.",
+        meaning: "A message matched no queue of its address. The broker confirmed it to the producer and dropped it. Logged \
+            once per address.",
         action: "Nothing, if this is a topic without subscribers. Otherwise create a queue, check filters and routing \
             types, or set `send-to-dla-on-no-route`.";
     NOT_MOVED = HIND3002, Warn,

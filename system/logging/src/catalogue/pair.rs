@@ -30,8 +30,8 @@ subject! {
         meaning: "The passive broker was stopped. New messages are on one disk only.",
         action: "Start it again.";
     BACKUP_FAILED = AMQ222092, Warn,
-        meaning: "The replication connection failed. Acknowledgements wait until the passive broker can no longer take \
-            over.",
+        meaning: "The replication connection failed. Confirmations to clients wait until the passive broker can no longer \
+            take over.",
         action: "Check the passive broker and the network.";
     DATA_SET_ASIDE = AMQ222162, Warn,
         meaning: "Data of this broker is moved to `oldreplica.N` before it replicates the active broker. The level is \
@@ -52,8 +52,7 @@ subject! {
         action: "Restore the network or the host. If the active broker is down, run `artemis activation force`. An \
             [arbiter](../guides/ha-arbiters.md) makes this failover automatic.";
     ACTIVATION_FORCED = HIND5003, Warn,
-        meaning: "`activation force` took effect. Messages that only the peer acknowledged are unavailable until it \
-            returns.",
+        meaning: "`activation force` took effect. Messages that only the peer has stored are unavailable until it returns.",
         action: "Make sure that the peer is not active. Start it when you can.";
     FORCE_IGNORED = HIND5004, Warn,
         meaning: "`activation force` had no effect, because the broker is active, replicates an active broker, or waits \
@@ -94,7 +93,7 @@ subject! {
             [wait](../guides/ha.md#never-on-one-disk) until one is.",
         action: "Start a backup, or check the connection to it. To serve from one disk, set `min-in-sync` to 1 and restart.";
     PORT_STAYS_OPEN = HIND5020, Warn,
-        meaning: "The acceptor that the peer connects to has `whilePassive=closed`, but listens: under `safe-standby` the \
-            active broker takes a closed port for a dead peer.",
+        meaning: "The acceptor that the peer connects to has `whilePassive=closed`, but stays open. Under `safe-standby`, the \
+            active broker would conclude from a closed port that this broker has stopped.",
         action: "Give the cluster connection's connector an acceptor of its own, with `whilePassive=redirect`.";
 }

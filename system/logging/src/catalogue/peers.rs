@@ -42,13 +42,13 @@ subject! {
         action: "Once all brokers run Hind 0.4.0 or later, set \
             [`cluster-password-sent-to`](../guides/security.md#the-cluster-password) to `configured`.";
     PASSWORD_WITHHELD = HIND5109, Warn,
-        meaning: "Another broker has not proved the cluster password, and `cluster-password-sent-to` does not allow sending \
-            it. This broker does not connect to it, and retries.",
+        meaning: "Another broker has not proved that it knows the cluster password, and `cluster-password-sent-to` does not \
+            allow sending the password there. This broker does not connect to it, and retries.",
         action: "Set the same credentials on both. For Artemis or Hind before 0.4.0, add a `<connector>` with its address, \
             or [allow more](../guides/security.md#the-cluster-password).";
     PROOF_FOR_OTHER_ADDRESS = HIND5110, Warn,
-        meaning: "A broker of the cluster has dialled a discovered address that this broker does not announce, and the \
-            connection was passed on to this broker. It was refused.",
+        meaning: "Another broker of the cluster connected to a discovered address, and the connection was relayed to this \
+            broker. This broker refused the connection, because it does not announce that address.",
         action: "Find the host that broadcasts that address.";
     LISTING_FAILED = HIND5111, Warn,
         meaning: "A discovery group cannot list the pods of `KUBE_PING` or the folder of `FILE_PING`. It keeps the brokers \

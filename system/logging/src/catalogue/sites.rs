@@ -12,7 +12,8 @@ subject! {
     CONNECTED = AMQ111003, Info,
         meaning: "An AMQP broker connection is connected.";
     DOWNSTREAM_UNAUTHORIZED = AMQ224159, Warn,
-        meaning: "Another broker has asked this one to be its downstream, and its user may not. The connection is closed.",
+        meaning: "Another broker has asked this one to be its downstream, but that broker's user has no role in \
+            `downstream-authorization`. The connection is closed.",
         action: "If the request is wanted, add a role of that user to `downstream-authorization`.";
     DOWNSTREAM_DEPLOYED = AMQ224160, Info,
         meaning: "Another broker has made this one the downstream of a Core federation. This one connects back to it.";
@@ -37,7 +38,8 @@ subject! {
         meaning: "A Core federation has used up its attempts to connect.",
         action: "Remove the cause, and call `startBrokerConnection`.";
     ORPHAN = HIND5707, Warn,
-        meaning: "A queue collects messages for the federation of a site that is connected and no longer asks for them.",
+        meaning: "A queue still collects messages for another site's federation. That site is connected, but no longer \
+            consumes from the queue.",
         action: "If that site has no subscriber for them, delete the queue.";
     TOO_MANY_DOWNSTREAMS = HIND5730, Warn,
         meaning: "Another broker has asked for a downstream beyond the limit. The connection is closed.",

@@ -28,7 +28,7 @@ pub struct PrintArguments {
     /// Do not list the addresses, queues and settings.
     #[arg(long)]
     skip_bindings: bool,
-    /// Do not list what else the journal holds: of the messages, only the paged ones are listed.
+    /// Do not list the journal's messages and other items; addresses, queues, settings and paged messages are still listed.
     #[arg(long)]
     skip_journal: bool,
     #[arg(long, hide = true)]
