@@ -55,6 +55,8 @@ class Drill:
         flags = ["-Xmx96m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", classes]
         self.launch("java", [*JAVA, *flags, "hind.interop.DrillLoad"], rate, first.port("core"))
         self.ledger = DrillLedger([folder / f"{it}.records" for it in self.programs], is_sync)
+        # On a busy machine the JVM's start alone can take as long as a producer may stall.
+        wait_until(lambda: all(it.exists() and it.stat().st_size for it in self.ledger.read_so_far), 4 * SECONDS, "the clients' start", pause=0.1)
         self.await_flow()
 
     def launch(self, name: str, command: list[str], *arguments: object) -> None:

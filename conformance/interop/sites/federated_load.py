@@ -14,7 +14,7 @@ from ha.link import Broken, Route
 from ha.load import produce
 from ha.mqtt_link import MqttLink
 from ha.records import Records
-from support.broker import Broker, wait_until
+from support.broker import LOGS, Broker, wait_until
 
 TOPIC = "news.tea"
 SECONDS = 120
@@ -51,6 +51,7 @@ class Load:
     def __init__(self, folder: Path, resubscribes: bool = False) -> None:
         self.resubscribes = resubscribes
         self.records, self.ledger = Records(str(folder / "records")), SubscriptionLedger(folder / "records")
+        LOGS[folder / "records"] = b""
         self.ended, self.threads = threading.Event(), list[threading.Thread]()
         self.places: dict[str, Broker] = {}  # client → the node that it is to use
         self.subscriptions: set[str] = set()
@@ -107,16 +108,15 @@ class Load:
         wait_until(flows, SECONDS, f"new messages for {subscriptions or 'all subscriptions'}", pause=0.2)
 
     def await_all(self) -> None:
-        """Waits until each subscription has every message that has been confirmed so far."""
+        """Waits until each subscription has every message that has been confirmed so far. A backlog may take long, but must shrink."""
         now = time.monotonic()
 
         def lost() -> dict[str, list[int]]:
             return {name: numbers for name in self.subscriptions if (numbers := self.ledger.read().missing(name, self.since, now))}
 
-        try:
-            wait_until(lambda: not lost(), SECONDS, pause=0.2)
-        except AssertionError:
-            raise AssertionError(f"lost: {({name: (len(it), it[:10]) for name, it in lost().items()})}") from None
+        while before := lost():
+            summary = {name: (len(it), it[:10]) for name, it in before.items()}
+            wait_until(lambda: lost() != before, SECONDS, f"the arrival of the missing messages {summary}", pause=0.2)
 
     def end(self) -> None:
         self.ended.set()

@@ -14,7 +14,7 @@ import pytest
 
 from sites.linked import addresses
 from support import manual, members
-from support.broker import PASSWORD, USER, address_setting, changes, core_settings, wait_until
+from support.broker import PASSWORD, USER, acceptor_parameters, address_setting, changes, core_settings, wait_until
 from support.browser import Browser
 from support.jolokia import BROKER, DOMAIN, Managed, address, execute, queue, read
 from support.paho import Mqtt, Will
@@ -73,7 +73,9 @@ def started(start, rules=str, **options):
         return xml.replace('roles="amq"', 'roles="amq,viewer"').replace("<addresses>", f"{PLUGIN}<addresses>{ADDRESSES}")
 
     histories = [address_setting(it, history_enabled="true", dead_letter_address=it) for it in ("pay", "open", "ledger")]
-    return start(Managed, flags=["--no-fsync"], configure=changes(for_viewer, rules, core_settings(max_disk_usage=100), *histories), **options)
+    # The stuck consumers send nothing for as long as the tests run.
+    no_ttl = acceptor_parameters("stomp", connectionTtl=-1)
+    return start(Managed, flags=["--no-fsync"], configure=changes(for_viewer, rules, no_ttl, core_settings(max_disk_usage=100), *histories), **options)
 
 
 def secret(name):
