@@ -51,11 +51,11 @@ impl Applied<'_> {
         let has_queues = existing
             .and_then(|id| store.address(id))
             .is_some_and(|it| !it.queues.is_empty());
+        // Hind mirrors the deletion of each queue first, so it has not known a queue that remains. Artemis mirrors only the address's.
+        let seemed_unused = flag("auto-created") && event.extension.is_some();
         match (event.action, existing) {
-            // The source may have found an auto-created address unused, because it does not know these queues.
             (Action::DeleteAddress, _)
-                if !is_trusted
-                    || has_queues && (event.has(Traits::REPAIRED) || flag("auto-created")) => {}
+                if !is_trusted || has_queues && (event.has(Traits::REPAIRED) || seemed_unused) => {}
             (Action::AddAddress, None)
                 if !is_trusted
                     && repeat_deletion(store, event.via, Deleted::Address, name, turn) => {}
