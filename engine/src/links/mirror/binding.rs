@@ -51,7 +51,8 @@ impl Applied<'_> {
         let has_queues = existing
             .and_then(|id| store.address(id))
             .is_some_and(|it| !it.queues.is_empty());
-        // Hind mirrors the deletion of each queue first, so it has not known a queue that remains. Artemis mirrors only the address's.
+        // A Hind source deletes the queues that it knows first, so the remaining ones must stay.
+        // Artemis, which sends no extension, deletes an address and its queues with this one command.
         let seemed_unused = flag("auto-created") && event.extension.is_some();
         match (event.action, existing) {
             (Action::DeleteAddress, _)
