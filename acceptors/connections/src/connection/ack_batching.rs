@@ -9,6 +9,7 @@ use std::time::Duration;
 use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand, Outcome};
 use hind_model::time::Instant;
 
+use super::Protocol;
 use super::coalescing::Mark;
 
 /// The longest time for which input stays unread.
@@ -44,7 +45,7 @@ pub(super) struct AckBatching {
     reads: u32,
     commands: u32,
     bytes: u32,
-    /// The start of the count, or else the last read.
+    /// The end of an exemption or the start of the count, or else the last read.
     since: Instant,
 }
 
@@ -61,6 +62,15 @@ pub(super) fn is_acknowledgement(command: &Command) -> bool {
 }
 
 impl AckBatching {
+    /// An AMQP connection is always exempt. With batches, a Qpid JMS consumer that was short of CPU time fell behind its producer.
+    pub fn new(protocol: Option<Protocol>) -> Self {
+        let mut batching = Self::default();
+        if protocol == Some(Protocol::Amqp) {
+            batching.since = Instant::from_nanos(u64::MAX);
+        }
+        batching
+    }
+
     pub fn count_bytes(&mut self, bytes: usize) {
         self.bytes = self
             .bytes
@@ -167,6 +177,16 @@ mod tests {
                 mark,
                 "{gap} {commands}"
             );
+        }
+    }
+
+    #[test]
+    fn an_amqp_connection_has_no_batches() {
+        for protocol in Protocol::ALL {
+            let mut batching = AckBatching::new(Some(protocol));
+            assert_eq!(batching.requested(at(0)), None);
+            let mark = stream(&mut batching, 0, 1_000, 1);
+            assert_eq!(mark.is_none(), protocol == Protocol::Amqp, "{protocol:?}");
         }
     }
 

@@ -225,7 +225,7 @@ impl Connection {
             postponements: 0,
             read_order: ReadOrder::new(id),
             coalescing: Coalescing::default(),
-            ack_batching: AckBatching::default(),
+            ack_batching: AckBatching::new(protocol),
             probe: None,
             kept_alive: Instant::default(),
             drain: Drain::default(),
