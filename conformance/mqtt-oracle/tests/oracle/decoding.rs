@@ -235,6 +235,11 @@ fn a_damaged_packet_that_hind_accepts_reads_the_same_in_rumqttd() {
             all += 1;
             let is_excluded = match decode(&bytes, it.version) {
                 Err(_) => true,
+                // Hind accepts the flag that Mosquitto's bridges set in the protocol level, and rumqttd does not.
+                Ok(packet) if bytes[..place].ends_with(b"\0\x04MQTT") && bytes[place] > 0x80 => {
+                    assert_eq!(Ok(packet), decode(&intact, it.version));
+                    true
+                }
                 // `faults::refuses_a_binary_password`
                 Ok(Packet::Connect(.., Some(login))) => {
                     login.password.contains(char::REPLACEMENT_CHARACTER)
