@@ -22,6 +22,8 @@ SECONDS = 120
 SETTLE_SECONDS = 2
 # Several publishers keep several messages in flight at each kill.
 PUBLISHERS = 4
+# On a busy machine the subscribers are slower than the publishers, which pause when they are this many messages ahead.
+LEAD_MAX = 200
 
 
 class SubscriptionLedger(Ledger):
@@ -47,6 +49,16 @@ class SubscriptionLedger(Ledger):
                        for (at, first), (_, second) in itertools.pairwise(all_of))}
 
 
+class Publisher(MqttLink):
+    def __init__(self, may_publish: threading.Event, port: int, host: str, stream: str) -> None:
+        super().__init__(host, stream, port=port)
+        self.may_publish = may_publish
+
+    def send(self, stream: str, body: str) -> None:
+        self.may_publish.wait()
+        super().send(stream, body)
+
+
 class Load:
     def __init__(self, folder: Path, resubscribes: bool = False) -> None:
         self.resubscribes = resubscribes
@@ -57,6 +69,9 @@ class Load:
         self.subscriptions: set[str] = set()
         self.subscribed: set[str] = set()
         self.since = math.inf
+        self.connections: dict[str, Broker] = {}
+        self.may_publish = threading.Event()
+        self.may_publish.set()
 
     def start(self, work: partial[None]) -> None:
         self.threads.append(threading.Thread(target=work, daemon=True))
@@ -66,7 +81,7 @@ class Load:
         """A subscription takes effect at the other site a little later, so the ledger begins when each has had a message."""
         wait_until(lambda: self.subscribed == set(self.places), SECONDS, "all subscriptions")
         for first in range(PUBLISHERS):
-            route = Route(partial(MqttLink, port=site.port("mqtt")), [site.host], self.ended)
+            route = Route(partial(Publisher, self.may_publish, site.port("mqtt")), [site.host], self.ended)
             self.start(partial(produce, route, TOPIC, self.records, rate / PUBLISHERS, first, PUBLISHERS))
         self.await_flow()
         self.since = time.monotonic()
@@ -86,6 +101,7 @@ class Load:
             node, connection, link = self.places[client], next(connections), None
             try:
                 link = MqttLink(node.host, client, is_durable, partial(record, connection), node.port("mqtt"))
+                self.connections[connection] = node
                 if self.resubscribes or not is_durable or client not in self.subscribed:
                     link.subscribe(topic)
                     self.subscribed.add(client)
@@ -93,9 +109,15 @@ class Load:
                     link.wait_for_end(0.1)
             except Broken:
                 pass
-            self.ledger.cuts[connection] = time.monotonic()
+            self.ledger.cuts.setdefault(connection, time.monotonic())
             if link:
                 link.close()
+
+    def note_end_of(self, node: Broker) -> None:
+        """A slow client goes on reading from its socket for seconds after the node has ended. Its acknowledgements no longer arrive."""
+        for connection, place in self.connections.copy().items():
+            if place is node:
+                self.ledger.cuts.setdefault(connection, time.monotonic())
 
     def await_flow(self, *subscriptions: str) -> None:
         """Waits until these subscriptions, or all, have got several messages that were sent from now on."""
@@ -103,9 +125,14 @@ class Load:
 
         def flows() -> bool:
             new = [number for number, it in self.ledger.read().acked[TOPIC].items() if it.sent_at >= now]
+            if len(new) > LEAD_MAX and self.since < now and not subscriptions:
+                self.may_publish.clear()
             return all(sum((name, it) in self.ledger.got for it in new) >= 20 for name in subscriptions or self.subscriptions)
 
-        wait_until(flows, SECONDS, f"new messages for {subscriptions or 'all subscriptions'}", pause=0.2)
+        try:
+            wait_until(flows, SECONDS, f"new messages for {subscriptions or 'all subscriptions'}", pause=0.2)
+        finally:
+            self.may_publish.set()
 
     def await_all(self) -> None:
         """Waits until each subscription has every message that has been confirmed so far. A backlog may take long, but must shrink."""

@@ -74,6 +74,7 @@ def test_each_subscription_gets_each_message_through_kills_and_rolling_restarts(
         load.publish(upstream, rate)
 
         def interrupt(node, end):
+            load.note_end_of(node)
             end(node)
             load.await_flow(*(f"plain{index}" for index, it in enumerate(nodes) if it is not node))
             node.start()
