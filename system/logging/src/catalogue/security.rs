@@ -23,6 +23,7 @@ subject! {
     CERTIFICATE_NOT_VALID = HIND2102, Warn,
         meaning: "A certificate in a key store has expired or is not yet valid. Clients that verify it cannot connect.",
         action: "Renew the certificate, or correct the host's clock.";
+    #[doc(hidden)]
     CERTIFICATE_EXPIRING = HIND2109, Warn,
         meaning: "A certificate of an acceptor or of the web server expires within 14 days.",
         action: "Renew the certificate, and reload the key store.";
