@@ -153,19 +153,27 @@ impl Cluster {
             && state.queues().get(id).is_some_and(Queue::is_temporary)
     }
 
-    /// The messages of such queues that another node can take. Resumes their redistribution.
-    pub(crate) fn drain_before_leaving(&mut self, state: &State) -> u64 {
-        let mut left = 0;
-        for (&id, drain) in &self.draining.queues {
-            if self.drains_before_leaving(state, id)
-                && state.message_count(id) > 0
-                && self.is_continued_elsewhere(state, id, drain.precedence)
-            {
-                left += state.message_count(id);
-                self.redistribution.changed.insert(id);
-            }
-        }
-        left
+    /// Those of such queues whose messages another node can take.
+    fn leaving_drains(&self, state: &State) -> impl Iterator<Item = QueueId> {
+        let all = self.draining.queues.iter().filter(|(id, drain)| {
+            self.drains_before_leaving(state, **id)
+                && state.message_count(**id) > 0
+                && self.is_continued_elsewhere(state, **id, drain.precedence)
+        });
+        all.map(|(id, _)| *id)
+    }
+
+    /// The messages that must drain before a scale-down ends.
+    pub(crate) fn drain_backlog(&self, state: &State) -> u64 {
+        self.leaving_drains(state)
+            .map(|id| state.message_count(id))
+            .sum()
+    }
+
+    /// Resumes their redistribution. That causes another turn, so it must not be called in every turn.
+    pub(crate) fn resume_drains(&mut self, state: &State) {
+        let ids = Vec::from_iter(self.leaving_drains(state));
+        self.redistribution.changed.extend(ids);
     }
 
     /// Makes a draining queue an ordinary one again, because its subscription has a new local member.

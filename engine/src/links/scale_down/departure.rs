@@ -171,6 +171,10 @@ impl Departure {
         if self.due <= now {
             self.due = now.after(TICK);
             self.dismiss_clients(parts, stuck, turn);
+            if matches!(self.stage, Stage::Forwarding(_)) {
+                let router = &mut parts.router;
+                router.cluster.resume_drains(router.store.state());
+            }
         }
         self.watch(parts.router.store, parts.router.clients, turn);
         self.pass_stalled_queue(parts, now);
@@ -380,7 +384,7 @@ impl Departure {
                     + parts
                         .router
                         .cluster
-                        .drain_before_leaving(parts.router.store.state())
+                        .drain_backlog(parts.router.store.state())
                 {
                     0 => Stage::Bridges,
                     left if left < before => Stage::Forwarding(left),
