@@ -8,6 +8,7 @@
 
 mod branches;
 mod duplicates;
+mod mirror_events;
 pub(crate) mod missed;
 mod moved;
 mod sessions;

@@ -11,6 +11,7 @@ use hind_model::message::{Body, LargeBody, Message};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::branches::Branches;
+use super::mirror_events::is_overruled;
 use super::moved::SourceBindings;
 use super::{Item, Tail};
 use crate::bindings::{NewQueue, create_queue, ensure_address, ensure_own_queue};
@@ -322,7 +323,8 @@ impl MergeTarget {
         router.store.keep_identity(&record.message, &mut message);
         replace_body(&mut message.body, body);
         let (mut routes, mut change) = (Vec::new(), Change::new(None, true));
-        for route in record.routes.iter().filter(|_| !is_duplicate) {
+        let is_wanted = !is_duplicate && !is_overruled(router.store, &message);
+        for route in record.routes.iter().filter(|_| is_wanted) {
             if self
                 .queues
                 .get(&route.queue)

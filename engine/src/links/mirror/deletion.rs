@@ -13,6 +13,7 @@ use super::scan::{Portion, Scan};
 use super::seen::Observed;
 use super::session::is_of_local_session;
 use crate::bindings::delete_queue;
+use crate::cluster::draining::remember_drained;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
 use crate::store::Store;
@@ -66,7 +67,13 @@ impl Applied<'_> {
             && (id.0 > observed.own.existing && !queue.is_created_via(origin_hash(event.via))
                 || queue.is_configured()
                 || !queue.has_no_consumers());
-        if is_renewed || !store.trusts(event) || is_of_local_session(store, queue, event) {
+        // Its session has left, and other nodes may still send to it.
+        let is_retired = self.router.cluster.mqtt.retired.contains_key(&id);
+        if is_renewed
+            || is_retired
+            || !store.trusts(event)
+            || is_of_local_session(store, queue, event)
+        {
             return true;
         }
         // The source may have lost these messages in a restore, and so have found its queue unused. A comparison decides.
@@ -86,6 +93,7 @@ impl Applied<'_> {
                 Some(false) => {}
             }
         }
+        self.remember_subscription(id, turn);
         delete_queue(
             self.router.store,
             self.router.clients,
@@ -94,6 +102,19 @@ impl Applied<'_> {
             turn,
         );
         true
+    }
+
+    /// Precedes the deletion of a queue. At the source, its subscription may only have moved to another node, which must then get the
+    /// messages that are on their way here.
+    pub(super) fn remember_subscription(&mut self, id: QueueId, turn: &mut Turn<'_>) {
+        let store = &mut *self.router.store;
+        let can_move = store.queue(id).is_some_and(|it| {
+            let mut sessions = store.client_sessions().subscribers_of(it.name());
+            it.is_shared_subscription() || sessions.next().is_some()
+        });
+        if can_move && !self.router.cluster.members.is_empty() {
+            remember_drained(store, id, turn);
+        }
     }
 
     /// Whether a queue has a message that the source has not seen. If so, removes the others. `None`: the scans continue in a later turn.

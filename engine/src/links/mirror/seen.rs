@@ -22,6 +22,7 @@ use crate::turn::Turn;
 #[derive(Debug)]
 pub(super) struct Observed {
     source: Arc<str>,
+    node_id: Arc<str>,
     /// How far the source knew this broker's ids.
     pub own: SeenOf,
     /// The same for this broker's other sources.
@@ -63,6 +64,7 @@ impl Observed {
             .filter(|it| !it.has_lost_nothing);
         Self {
             source: event.via.into(),
+            node_id: Arc::clone(store.node_id()),
             own,
             others: sources
                 .filter_map(|(node, _)| {
@@ -79,6 +81,8 @@ impl Observed {
     pub fn includes(&self, message: &Message, is_durable: bool) -> bool {
         match MirrorId::of(message) {
             None => message.id.0 <= self.own.received,
+            // It has got a new id here, as in a merge or the move of a session.
+            Some(MirrorId { origin, id }) if *origin == *self.node_id => id <= self.own.received,
             Some(MirrorId { origin, id }) if *origin == *self.source => self
                 .status
                 .as_ref()

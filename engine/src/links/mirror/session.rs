@@ -221,17 +221,25 @@ impl Applied<'_> {
         deletion: &mut Deletion,
         turn: &mut Turn<'_>,
     ) -> Option<bool> {
+        let sessions = self.router.store.client_sessions();
+        let Some(own) = sessions.get(session).filter(|it| it.moves == 0) else {
+            return Some(true);
+        };
+        // No client has unsubscribed at the source. A merge adds subscriptions one by one, and half of a dual mirror offers its copies.
+        let may_be_partial = state.connected_at == 0
+            && state.lifetime.is_some()
+            && (!event.has(Traits::REPEATED) || self.router.store.is_dual_with(event.via));
+        // The source keeps the queues of a session that has moved until this site has the new ones.
+        let may_have_moved = state.lifetime.is_none()
+            && own.connected_at == 0
+            && !self.router.cluster.members.is_empty();
         let wanted =
             OrderedSet::from_iter(state.subscriptions.iter().map(|it| &it.subscription.filter));
         let observed = event
             .addendum
             .get(Part::Seen)
             .map(|_| Observed::of(self.router.store, event));
-        let all = self
-            .router
-            .store
-            .client_sessions()
-            .subscriptions_by_filter(session);
+        let all = sessions.subscriptions_by_filter(session);
         let mut keeps_any = false;
         for ended in Vec::from_iter(
             all.filter(|it| !wanted.contains(&it.subscription.filter))
@@ -240,6 +248,7 @@ impl Applied<'_> {
             let store = &mut *self.router.store;
             let is_shared = ended.shared && store.client_sessions().sharing(&ended.queue) > 1;
             let stays = match (store.queues().named(&ended.queue), &observed) {
+                (Some(_), Some(_)) if may_be_partial && !ended.shared => true,
                 // The queue's own tombstone has come first, so a queue that is left is a later one.
                 (Some(_), Some(observed)) if event.has(Traits::REPAIRED) => {
                     !ended.shared || ended.id.0 > observed.own.existing
@@ -265,10 +274,39 @@ impl Applied<'_> {
             };
             keeps_any |= stays;
             if !stays {
-                drop_subscription(&mut self.router, self.cause, &ended, turn);
+                let leaves_queue = may_have_moved && observed.is_some() && !ended.shared;
+                self.end_subscription(&ended, leaves_queue, turn);
             }
         }
         Some(keeps_any)
+    }
+
+    fn end_subscription(
+        &mut self,
+        ended: &SubscriptionRecord,
+        leaves_queue: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(queue) = self
+            .router
+            .store
+            .queues()
+            .named(&ended.queue)
+            .map(Queue::id)
+        else {
+            return drop_subscription(&mut self.router, self.cause, ended, turn);
+        };
+        self.remember_subscription(queue, turn);
+        if leaves_queue {
+            let removal = [Record::SubscriptionRemoved(ended.id)];
+            self.router.store.write(self.cause, &removal, true, turn);
+        } else {
+            drop_subscription(&mut self.router, self.cause, ended, turn);
+            // The source has sent no deletion of this queue, and may still need it.
+            self.router
+                .store
+                .remove_tombstone(Deleted::Queue, &ended.queue, turn);
+        }
     }
 
     /// Adds the subscriptions that a session lacks. A connected client must connect again to consume from them.
@@ -386,8 +424,9 @@ fn may_have_own(store: &Store, queue: &Queue) -> bool {
     store.message_count(queue.id()) > queue.len() as u64 || queue.has_unmirrored()
 }
 
-/// Whether the queue is a subscription of a client that has used this broker since the source last told of its session.
+/// Whether the queue is a subscription of a client that has used this broker since the source last told of its session,
+/// or of a session that is moving between nodes.
 pub(super) fn is_of_local_session(store: &Store, queue: &Queue, event: &MirrorEvent<'_>) -> bool {
     let mut subscribers = store.client_sessions().subscribers_of(queue.name());
-    subscribers.any(|it| it.connected_at > 0 && !has_seen_change(store, it, event))
+    subscribers.any(|it| it.moves > 0 || it.connected_at > 0 && !has_seen_change(store, it, event))
 }

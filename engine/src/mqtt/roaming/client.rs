@@ -198,6 +198,7 @@ impl Client {
                     source: from,
                     time,
                     queues,
+                    newest: None,
                     since: now,
                 }),
             },

@@ -2,13 +2,20 @@
 //! A member's reply to [`Control::Flush`]. It waits until that member routes past the retired queues.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
 use super::control::{Control, QueueName};
 use super::exchange::Exchange;
 use crate::cluster::member::GRACE;
 use crate::cluster::precedence::retired;
+use crate::queue::Queue;
+use crate::store::Store;
+
+/// How long a reply waits for the mirrors. It is then not final, and the source asks again.
+const MIRROR_WAIT: Duration = Duration::from_millis(50);
 
 /// A flush without a reply. The announcements that it depends on travel on other links.
 #[derive(Debug)]
@@ -17,6 +24,8 @@ pub(super) struct Fence {
     pub time: u64,
     /// The queues that messages may still be routed to.
     pub queues: Vec<QueueName>,
+    /// The newest of this node's queues that replace the others.
+    pub newest: Option<QueueId>,
     pub since: Instant,
 }
 
@@ -30,9 +39,15 @@ impl Fence {
             && binding.announced.precedence == retired
             && cluster.successor(state, address, name, retired).is_some()
         {
+            let local = state.queues().named(name).map(Queue::id);
+            self.newest = self.newest.max(local);
             self.queues.pop();
         }
-        if !self.queues.is_empty() && exchange.now().since(self.since) < GRACE {
+        let waited = exchange.now().since(self.since);
+        // Otherwise the other site could delete the old queue before it has the new one.
+        let is_mirrored =
+            (self.newest).is_none_or(|it| have_mirrors_queue(exchange.router.store, it));
+        if !self.queues.is_empty() && waited < GRACE || !is_mirrored && waited < MIRROR_WAIT {
             exchange.poll(self.since);
             return true;
         }
@@ -40,9 +55,16 @@ impl Fence {
         let waiting = exchange
             .member(&self.source)
             .and_then(|it| exchange.queue(it.queue));
-        let is_final =
-            self.queues.is_empty() && waiting.is_some_and(|it| it.waiting().all.messages == 0);
+        let is_final = self.queues.is_empty()
+            && is_mirrored
+            && waiting.is_some_and(|it| it.waiting().all.messages == 0);
         exchange.send(&self.source, self.time, Control::Fence { is_final });
         false
     }
+}
+
+/// Whether the Hind targets of this node's mirrors have confirmed the creation of a queue.
+fn have_mirrors_queue(store: &Store, queue: QueueId) -> bool {
+    let mut sources = store.mirrors().sources.iter().filter(|it| it.has_addenda);
+    sources.all(|it| it.confirmed.0 > queue.0 || store.message_count(it.queue) == 0)
 }

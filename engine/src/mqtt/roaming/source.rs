@@ -75,6 +75,7 @@ impl Source {
 
     /// Continues a stored move.
     pub fn resume(stored: Move, ids: &[QueueId], exchange: &mut Exchange<'_, '_>) -> Self {
+        stored.count(1, exchange);
         exchange
             .router
             .store
@@ -319,6 +320,8 @@ impl Source {
             .member(&self.stored.node)
             .is_none_or(|it| !it.is_connected)
         {
+            // The target may end the move meanwhile, and give the session to this node's other broker. It must accept again.
+            self.stored.stage = Stage::Offered;
             return;
         }
         let is_fenced = self.is_fenced(exchange);

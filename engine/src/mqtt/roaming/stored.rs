@@ -37,7 +37,16 @@ impl Move {
             .write(None, &unit, true, exchange.turn);
     }
 
+    /// Changes the number of its session's moves, if the session is still here.
+    pub(super) fn count(&self, change: i8, exchange: &mut Exchange<'_, '_>) {
+        let sessions = exchange.router.store.client_sessions_mut();
+        if let Some(session) = sessions.get_mut(self.session) {
+            session.moves = session.moves.saturating_add_signed(change);
+        }
+    }
+
     pub(super) fn remove(&self, exchange: &mut Exchange<'_, '_>) {
+        self.count(-1, exchange);
         let key = RowKey::SessionMove(self, &exchange.client_id);
         let removal = exchange.router.store.cluster_entries().removal(key);
         exchange

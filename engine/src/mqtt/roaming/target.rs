@@ -94,6 +94,7 @@ impl Target {
 
     /// Continues a stored move.
     pub fn resume(stored: Move, exchange: &mut Exchange<'_, '_>) -> Self {
+        stored.count(1, exchange);
         if let Some(session) = exchange
             .router
             .store

@@ -86,6 +86,12 @@ impl Store {
         unit.push(self.row_record(Row::Tombstone(tombstone), turn.wall().stamp(), turn));
     }
 
+    /// Forgets a deletion, so that it is not repeated at another site.
+    pub(crate) fn remove_tombstone(&mut self, of: Deleted, name: &str, turn: &mut Turn<'_>) {
+        let removal = self.cluster_entries().removal(RowKey::Tombstone(of, name));
+        self.write(None, removal.as_slice(), true, turn);
+    }
+
     /// A tombstone with its time, if it counts against a peer. One from before this site last caught up does not: the lost data may have
     /// renewed what it names.
     pub(crate) fn tombstone(
