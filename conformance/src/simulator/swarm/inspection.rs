@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use hind_engine::journal::file::{File, is_history};
 use hind_engine::management::facts::Backup;
+use hind_engine::queue::Entry;
 use hind_engine::queue::Queue;
 use hind_engine::state::State;
 use hind_model::message::Value;
@@ -118,11 +119,17 @@ pub struct Content {
 
 impl Content {
     pub fn of(state: &State, queue: &str) -> Self {
+        Self::selected(state, queue, |_| true)
+    }
+
+    /// Lists only some of the messages in memory.
+    pub fn selected(state: &State, queue: &str, selects: fn(&Entry) -> bool) -> Self {
         let Some(queue) = state.queues.named(queue) else {
             return Self::default();
         };
         let uids = queue
             .entries()
+            .filter(|(_, it)| selects(it))
             .filter_map(|(_, it)| match it.message.carries("uid") {
                 Some(Value::Text(uid)) => uid.parse().ok(),
                 _ => uid_of(it.message.body.inline()?),

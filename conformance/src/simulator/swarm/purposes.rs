@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hind_engine::queue::Place::Ahead;
 use hind_engine::state::State;
 use hind_model::message::Value;
 
@@ -89,9 +90,9 @@ pub fn overlong_ring(world: &World) -> Option<Violation> {
         })
 }
 
-/// The uids on a queue, without scheduled messages.
+/// The uids on a queue, without scheduled messages. One that was read ahead for a selector still counts as paged.
 fn waiting(world: &World, state: &State, queue: &str) -> impl Iterator<Item = usize> {
-    Content::of(state, queue)
+    Content::selected(state, queue, |it| it.place != Ahead)
         .uids
         .into_iter()
         .filter(|it| world.oracle.sent[*it].message.due.is_none())

@@ -81,6 +81,8 @@ fn faults_hit_clusters_while_messages_move_for_all_seeds() {
         ],
     );
     if is_long() {
+        // A scale-down waits for the other nodes' messages, so they redirect only those that a fault has held up.
+        counters.merge(&pass(0, seeds, Some("ScaleDown,Topic,FullDisk,Reset")));
         assert_met(
             &counters,
             &[

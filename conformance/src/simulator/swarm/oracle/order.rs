@@ -67,14 +67,14 @@ impl Case<'_> {
             && (features.has(QueueFederation) || scenario.has(Cluster))
             || self.place.kind.is_far() && scenario.nodes_of(Site::Remote).len() > 1;
         let is_pulled = self.place.kind.is_far() || self.is_linked() && scenario.has(PullBridge);
-        // A session that was moving when its site was lost is on two nodes until its client connects.
+        // A session that was moving when its site was lost, or its pair split, is on two nodes until its client connects.
         let has_two_sessions = self.place.kind == Kind::Session
             && scenario.has(Cluster)
             && self
                 .oracle
                 .incidents
                 .during(0, until)
-                .any(|it| it.is(&Failure::OF_SITES));
+                .any(|it| it.is(&Failure::OF_SITES) || it.is(&[Failure::SplitBrain]));
         first_of([
             (
                 is_queue && features.has(Redistribution),
