@@ -121,8 +121,12 @@ def test_hind_votes_on_a_pair_of_artemis(hind, artemis):
         all_know(hind, {"the voter": broker}, 2)
         with half(Standby, second, first, ["--backup"]) as backup:
             all_know(hind, {"the voter": broker}, 3)
-            while not asks(primary, backup):
+            for _ in range(8):
+                if asks(primary, backup):
+                    break
                 backup.start()
+            else:
+                pytest.fail("the primary never asks for votes")
             assert "AMQ224098" not in primary.log_text() and primary.accepts(), "the primary does not find itself in the answer"
             backup.start()
             began = len(backup.log_text())
@@ -149,8 +153,11 @@ def asks(primary, backup):
     wait_until(lambda: has_replica(primary), SECONDS, "the primary has a replica")
     began = len(primary.log_text())
     backup.kill9()
-    wait_until(lambda: re.search("AMQ221067|AMQ221083", primary.log_text(began)), SECONDS, "the primary thinks of a vote")
-    if "AMQ221083" in primary.log_text(began):
+    wait_until(lambda: "AMQ222092" in primary.log_text(began), SECONDS, "the primary notices the loss")
+    # Artemis handles the failure and the close of the connection on two threads. If the close comes first, it silently skips the vote.
+    with contextlib.suppress(AssertionError):
+        wait_until(lambda: re.search("AMQ221067|AMQ221083", primary.log_text(began)), 15)
+    if "AMQ221067" not in primary.log_text(began):
         return False
     wait_until(lambda: "AMQ221068" in primary.log_text(began), SECONDS, "the voter answers the primary")
     return True
