@@ -165,7 +165,7 @@ install_tools() {
     if "$1" libraries; then
         required "install: client libraries" install_debian /usr/share/perl5/Net/Stomp.pm:libnet-stomp-perl php:php-cli mosquitto:mosquitto
     fi
-    if "$1" web sites; then required "install: Chromium and Prometheus" install_debian chromium:chromium prometheus:prometheus; fi
+    if "$1" web web/test_console sites; then required "install: Chromium and Prometheus" install_debian chromium:chromium prometheus:prometheus; fi
     if "$1" sites; then required "install: RabbitMQ" install_conda rabbitmq rabbitmq-server=4; fi
     if "$1" packaging/linux; then required "install: packaging tools" install_packagers; fi
     if "$1" packaging/linux packaging/kubernetes; then
