@@ -8,6 +8,7 @@
 
 mod branches;
 mod duplicates;
+mod history;
 mod mirror_events;
 pub(crate) mod missed;
 mod moved;

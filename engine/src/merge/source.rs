@@ -9,7 +9,7 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use smallvec::SmallVec;
 
-use super::target::history_address;
+use super::history::history_address;
 use super::{Item, branches, duplicates, moved, sessions};
 use crate::journal::file::FIRST_HISTORY_PAGE;
 use crate::journal::record::merged::Progress;

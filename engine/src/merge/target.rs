@@ -11,6 +11,7 @@ use hind_model::message::{Body, LargeBody, Message};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::branches::Branches;
+use super::history::{history_address, place_entry};
 use super::mirror_events::is_overruled;
 use super::moved::SourceBindings;
 use super::{Item, Tail};
@@ -28,7 +29,7 @@ use crate::journal::record::{
 use crate::keys::QueuedMessage;
 use crate::queue::Place;
 use crate::routing::origin::Origin;
-use crate::routing::plan::{Arrival, Given, InHistory, Outcome, Plan};
+use crate::routing::plan::{Arrival, Given, InHistory, Plan};
 use crate::routing::retain::retain;
 use crate::routing::{Router, Target};
 use crate::settings::store_and_forward::{KEPT, is_store_and_forward};
@@ -37,7 +38,6 @@ use crate::state::bridge_id_cache::is_bridge_cache;
 use crate::store::Store;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
-use crate::store::duplicate_id::address_of;
 use crate::store::facts::Fact;
 use crate::turn::{Turn, Unit};
 
@@ -60,6 +60,8 @@ pub struct MergeTarget {
     pub(super) addresses: OrderedMap<AddressId, AddressRecord>,
     pub(super) queues: OrderedMap<QueueId, QueueRecord>,
     queue_ids: OrderedMap<Arc<str>, QueueId>,
+    /// The source's addresses that have a queue.
+    pub(super) bound: OrderedSet<Arc<str>>,
     /// The local session for each of the source's MQTT sessions.
     pub(super) sessions: OrderedMap<ClientSessionId, ClientSessionId>,
     /// The source's queues that end with the last member of their shared subscription.
@@ -230,6 +232,8 @@ impl MergeTarget {
             self.note_subscription(router, &record, turn);
         }
         self.queue_ids.insert(Arc::clone(&record.name), id);
+        let address = self.addresses.get(&record.address);
+        self.bound.extend(address.map(|it| Arc::clone(&it.name)));
         self.queues.insert(id, record);
         // Its subscribers rely on it, even if it has no messages yet.
         if is_made && !self.parks {
@@ -253,60 +257,6 @@ impl MergeTarget {
             router.store.note(Fact::QueueChanged(here));
         }
         Some(here)
-    }
-
-    /// Merges a message that only a history of the source has. It is parked only if no queue could have consumed it.
-    fn merge_entry(
-        &mut self,
-        router: &mut Router<'_>,
-        record: &MessageRecord,
-        body: Option<LargeId>,
-        turn: &mut Turn<'_>,
-    ) {
-        let (name, mut change) = (
-            Arc::from(address_of(&record.message)),
-            Change::new(None, true),
-        );
-        let known = router.store.addresses().named(&name);
-        let (known, is_stream) = (
-            known.map(|it| it.record.id),
-            known.is_none_or(|it| it.queues.is_empty()),
-        );
-        let is_duplicate = self.is_duplicate(router.store.state(), &record.message);
-        if !is_duplicate && (is_stream || !self.parks) {
-            let mut message = (*record.message).clone();
-            router.store.keep_identity(&record.message, &mut message);
-            replace_body(&mut message.body, body);
-            let parked = self.parks.then(|| parking_queue(router.store, &name, turn));
-            let address = known.unwrap_or_else(|| {
-                ensure_address(
-                    router.store,
-                    None,
-                    &name,
-                    &[RoutingType::Multicast],
-                    true,
-                    turn,
-                )
-            });
-            let arrival = Arrival::of(Target::address(address), Origin::Merge);
-            let mut plan = router.plan_accepted(
-                message.into(),
-                arrival,
-                Given::queues(parked.as_slice()),
-                turn,
-            );
-            // The message has had its queues at the source.
-            plan.first.outcome = Outcome::Placed;
-            if self.parks {
-                plan.first.history = InHistory::No;
-            }
-            router.place(plan, &mut change, turn);
-            self.counts.messages += u64::from(is_stream);
-        }
-        change.write_last([self.progress()]);
-        release_body(router.store, body);
-        router.store.commit(&mut change, turn);
-        self.counts.duplicates += u64::from(is_duplicate);
     }
 
     /// Merges a message that only the source has, onto the queues that it was still on there.
@@ -340,6 +290,9 @@ impl MergeTarget {
             }
         }
 
+        if is_wanted && self.misses_history(router.store.state(), record, &routes, is_paged) {
+            place_entry(router, message.clone(), None, &mut change, turn);
+        }
         if !routes.is_empty() {
             let plan = self.plan(router, message, &routes, is_paged, turn);
             let tried = routes.iter().filter(|route| route.count > 0);
@@ -437,6 +390,7 @@ pub(crate) fn begin_merging(state: &State, tail: Tail, parks: bool) -> (MergeTar
         addresses: OrderedMap::new(),
         queues: OrderedMap::new(),
         queue_ids: OrderedMap::new(),
+        bound: OrderedSet::new(),
         sessions: OrderedMap::new(),
         shared: OrderedSet::new(),
         returned: OrderedSet::new(),
@@ -494,7 +448,7 @@ pub(super) fn release_body(store: &mut Store, body: Option<LargeId>) {
 }
 
 /// The [`PARKED`] queue for a queue's messages; created if necessary.
-fn parking_queue(store: &mut Store, queue: &str, turn: &mut Turn<'_>) -> QueueId {
+pub(super) fn parking_queue(store: &mut Store, queue: &str, turn: &mut Turn<'_>) -> QueueId {
     let name: Arc<str> = format!("{PARKED}{queue}").into();
     let options = QueueOptions::from_record(&[]);
     ensure_own_queue(store, &name, RoutingType::Anycast, options, true, turn)
@@ -628,32 +582,4 @@ pub(super) fn replace_body(body: &mut Body, with: Option<LargeId>) {
             size: large.size,
         });
     }
-}
-
-/// The address whose history gets a merged message for these queues. A message comes once for each paging address that it has
-/// reached by a wildcard, and only one of these copies may count.
-pub(super) fn history_address(
-    state: &State,
-    message: &Message,
-    queues: &[QueueId],
-    is_paged: bool,
-) -> Option<AddressId> {
-    let address = state.addresses().named(address_of(message))?;
-    let id = address.record.id;
-    let is_own = |queue: &QueueId| {
-        state
-            .queues()
-            .get(*queue)
-            .is_some_and(|it| it.address_id() == id)
-    };
-    // A mirror's event and a copy for another node have that address too.
-    let is_wildcard = |queue: &QueueId| {
-        state
-            .queues()
-            .get(*queue)
-            .is_some_and(|it| state.settings().wildcard.is_wildcard(it.address_name()))
-    };
-    (queues.iter().any(is_own)
-        || !is_paged && address.queues.is_empty() && queues.iter().any(is_wildcard))
-    .then_some(id)
 }
