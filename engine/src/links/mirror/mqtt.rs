@@ -227,11 +227,21 @@ fn session_event(
     let is_wanted = source.settings.queue_creation
         && (state.lifetime.is_some() || source.settings.queue_removal && !change.is_offer);
     let addendum = seen_addendum(source, &store.seen());
+    let mut retired = change
+        .retired
+        .iter()
+        .filter_map(|it| store.queues().named(it));
+    let has_moved =
+        source.has_addenda && retired.any(|it| source.settings.selects(it.address_name()));
     let event = MirrorEvent {
         id,
         addendum: Addendum(&addendum),
         via: change.via.as_deref().unwrap_or_default(),
-        extension: source.extension(Traits::default().with(Traits::REPEATED, change.is_offer)),
+        extension: source.extension(
+            Traits::default()
+                .with(Traits::REPEATED, change.is_offer)
+                .with(Traits::MOVED, has_moved),
+        ),
         ..MirrorEvent::new(Action::Session, turn.wall().stamp())
     };
     let owner = store

@@ -222,17 +222,13 @@ impl Applied<'_> {
         turn: &mut Turn<'_>,
     ) -> Option<bool> {
         let sessions = self.router.store.client_sessions();
-        let Some(own) = sessions.get(session).filter(|it| it.moves == 0) else {
+        if sessions.get(session).is_some_and(|it| it.moves > 0) {
             return Some(true);
-        };
+        }
         // No client has unsubscribed at the source. A merge adds subscriptions one by one, and half of a dual mirror offers its copies.
         let may_be_partial = state.connected_at == 0
             && state.lifetime.is_some()
             && (!event.has(Traits::REPEATED) || self.router.store.is_dual_with(event.via));
-        // The source keeps the queues of a session that has moved until this site has the new ones.
-        let may_have_moved = state.lifetime.is_none()
-            && own.connected_at == 0
-            && !self.router.cluster.members.is_empty();
         let wanted =
             OrderedSet::from_iter(state.subscriptions.iter().map(|it| &it.subscription.filter));
         let observed = event
@@ -274,7 +270,13 @@ impl Applied<'_> {
             };
             keeps_any |= stays;
             if !stays {
-                let leaves_queue = may_have_moved && observed.is_some() && !ended.shared;
+                // The source keeps the queues of a session that has moved until this site has the new ones.
+                let leaves_queue = event.has(Traits::MOVED) && !ended.shared;
+                if leaves_queue {
+                    self.router
+                        .store
+                        .note_retired(&state.client_id, &ended.queue);
+                }
                 self.end_subscription(&ended, leaves_queue, turn);
             }
         }

@@ -330,6 +330,12 @@ impl Source {
         self.queues.sort_by_key(|(id, _)| !in_flight.contains(id));
         let is_empty = self.send_queues(exchange);
         if is_fenced && is_empty {
+            for (_, (_, name)) in &self.queues {
+                exchange
+                    .router
+                    .store
+                    .note_retired(&exchange.client_id, name);
+            }
             self.enter(
                 Stage::Ended,
                 Some(Record::ClientSessionRemoved(self.stored.session)),

@@ -41,6 +41,8 @@ pub(crate) struct MqttChange {
     pub is_offer: bool,
     /// The session's first known owner since the mirrors were last told.
     pub former_owner: Option<Arc<str>>,
+    /// The queues that have outlasted their subscription, because the session has moved to another node.
+    pub retired: Vec<Arc<str>>,
 }
 
 impl Store {
@@ -101,6 +103,19 @@ impl Store {
             .filter(|_| via.is_none())
         {
             session.changed_at = last;
+        }
+    }
+
+    /// Notes that a session is about to leave one of its queues behind.
+    pub(crate) fn note_retired(&mut self, client_id: &Arc<str>, queue: &Arc<str>) {
+        if self.mirrors.is_on() {
+            let item = MqttItem::Session(Arc::clone(client_id));
+            self.mirrors
+                .mqtt
+                .entry(item)
+                .or_default()
+                .retired
+                .push(Arc::clone(queue));
         }
     }
 
