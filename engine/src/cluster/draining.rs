@@ -136,14 +136,17 @@ impl Cluster {
                     .first_check
                     .is_some_and(|at| now.monotonic.since(at) + CHECK_PERIOD < SPLIT_WAIT)
         });
-        let may_be_split =
-            self.split.is_possible() || self.members.values().any(|it| it.may_be_split);
-        let stays = is_recent && may_be_split
+        let stays = is_recent && self.may_be_split()
             || store.message_count(id) > 0 && self.members.values().any(Member::is_awaited);
         stays
             && store
                 .queue(id)
                 .is_some_and(|it| it.is_stored() && it.is_shared_subscription())
+    }
+
+    /// Whether this pair, or that of a member, may have two active brokers.
+    pub(crate) fn may_be_split(&self) -> bool {
+        self.split.is_possible() || self.members.values().any(|it| it.may_be_split)
     }
 
     /// Whether a queue must drain during a scale-down, which does not hand non-durable subscriptions over.

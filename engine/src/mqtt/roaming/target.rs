@@ -21,6 +21,7 @@ use crate::mqtt::ending::mark_expired;
 use crate::mqtt_state::STAGING;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::routing::cluster::forward::scheduled_time;
+use crate::routing::cluster::reroute::replacement;
 use crate::store::commit::Change;
 use crate::store::commit::placement::Placement;
 use crate::turn::Unit;
@@ -345,8 +346,11 @@ impl Queued {
         let (Some(queue), Some(target), Some((packet, qos))) =
             (local, session.filter(|_| !has_ended), self.packet)
         else {
+            // The other broker of a split pair may have the session.
+            let is_kept = target.is_none() && cluster.may_be_split();
             let copy = local
                 .or_else(remote)
+                .or_else(|| is_kept.then(|| replacement(router, &destination, turn)))
                 .and_then(|id| router.plan_move(&message, id, turn));
             change.place_all(copy);
             return router.store.commit(&mut change, turn);

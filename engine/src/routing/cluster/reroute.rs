@@ -73,47 +73,14 @@ impl Rerouting {
         {
             return None;
         }
-        // Only its filter excludes the message. A second anycast queue would take a share of all later messages, and have no consumer.
+        // Only its filter excludes the message. A second queue would have no consumer.
         let namesake = router.store.queues().named(&gone.queue);
-        if let Some(queue) = namesake.filter(|it| {
-            is_anycast && it.routing() == gone.routing && *it.address_name() == gone.address
-        }) {
+        if let Some(queue) =
+            namesake.filter(|it| it.routing() == gone.routing && *it.address_name() == gone.address)
+        {
             return Some(queue.id());
         }
-        let name: Arc<str> = match is_taken {
-            true => format!("{}.{}", gone.queue, gone.address).into(),
-            false => gone.queue.clone(),
-        };
-        let existing = router.store.queues().named(&name).map(|it| it.id());
-        let queue = existing.unwrap_or_else(|| {
-            let new = NewQueue {
-                name,
-                address: ensure_address(
-                    router.store,
-                    None,
-                    &gone.address,
-                    &[gone.routing],
-                    true,
-                    turn,
-                ),
-                routing: gone.routing,
-                filter: Arc::default(),
-                user: Arc::default(),
-                // No subscriber knows the changed name, so the queue must not collect new messages.
-                options: QueueOptions {
-                    enabled: is_anycast || !is_taken,
-                    ..QueueOptions::default()
-                },
-                durable: true,
-                auto_created: is_anycast,
-            };
-            let id = create_queue(router.store, None, new, turn);
-            if !is_anycast && !is_taken {
-                router.cluster.begin_stand_in(router.store, id, turn);
-            }
-            id
-        });
-        Some(queue)
+        Some(replacement(router, gone, turn))
     }
 
     /// Routes a copy to the queues of the dead-letter address on this node, if there are any. Load balancing could choose the
@@ -139,4 +106,47 @@ impl Rerouting {
         self.dead_letters += u64::from(plan.is_placed());
         plan.is_placed().then(|| router.place(plan, change, turn))
     }
+}
+
+/// Creates the queue that holds the messages for one that no node has.
+pub(crate) fn replacement(
+    router: &mut Router<'_>,
+    gone: &Destination,
+    turn: &mut Turn<'_>,
+) -> QueueId {
+    let is_anycast = gone.routing == RoutingType::Anycast;
+    let is_taken = router.store.queues().named(&gone.queue).is_some();
+    let name: Arc<str> = match is_taken {
+        true => format!("{}.{}", gone.queue, gone.address).into(),
+        false => gone.queue.clone(),
+    };
+    let existing = router.store.queues().named(&name).map(|it| it.id());
+    existing.unwrap_or_else(|| {
+        let new = NewQueue {
+            name,
+            address: ensure_address(
+                router.store,
+                None,
+                &gone.address,
+                &[gone.routing],
+                true,
+                turn,
+            ),
+            routing: gone.routing,
+            filter: Arc::default(),
+            user: Arc::default(),
+            // No subscriber knows the changed name, so the queue must not collect new messages.
+            options: QueueOptions {
+                enabled: is_anycast || !is_taken,
+                ..QueueOptions::default()
+            },
+            durable: true,
+            auto_created: is_anycast,
+        };
+        let id = create_queue(router.store, None, new, turn);
+        if !is_anycast && !is_taken {
+            router.cluster.begin_stand_in(router.store, id, turn);
+        }
+        id
+    })
 }

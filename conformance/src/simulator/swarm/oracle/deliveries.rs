@@ -140,7 +140,8 @@ impl Case<'_> {
             is_own(it.place)
                 && it.from < until
                 && self.sent.at <= it.until
-                && it.until <= until
+                // A broker that hands over counts its deliveries before it closes their connections.
+                && (it.until <= until || self.oracle.incidents.during(it.from, until).any(|at| at.is(&[Failure::Restart]) && at.node == it.node && it.from <= at.from))
                 && it
                     .colour
                     .is_none_or(|it| Some(it) == self.sent.message.colour)
