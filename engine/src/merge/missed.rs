@@ -15,6 +15,7 @@ use hind_model::ordered::OrderedSet;
 use super::MergeTarget;
 use crate::bindings::{delete_address, delete_queue, ensure_address};
 use crate::cluster::destination::Destination;
+use crate::cluster::member::Member;
 use crate::cluster::split::Recipients;
 use crate::fate::Fate;
 use crate::journal::Level;
@@ -132,7 +133,10 @@ pub(crate) fn follow_split(router: &mut Router<'_>, turn: &mut Turn<'_>) {
             router.cluster.split.clear();
         }
         Some((queue, _)) if router.store.message_count(queue) > 0 => {
-            give_portion(router, queue, turn)
+            // A subscription may have moved to a member that has not listed its queues yet.
+            if !router.cluster.members.values().any(Member::is_awaited) {
+                give_portion(router, queue, turn);
+            }
         }
         None if removals.is_empty() => router.cluster.split.clear(),
         _ => router.store.write(None, &removals, true, turn),

@@ -202,6 +202,8 @@ impl Applied<'_> {
             }
         } else if is_doubtful
             && state.connected_at == 0
+            // A queue that has come back would otherwise collect messages for no session.
+            && (state.subscriptions.iter()).all(|it| it.shared || store.queues().named(&it.queue).is_none())
             && store
                 .tombstone(Deleted::Session, &state.client_id, event.via, turn.now)
                 .is_some()
