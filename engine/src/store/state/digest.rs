@@ -9,6 +9,7 @@ use hind_model::message::{Body, Message};
 use rustc_hash::FxHasher;
 
 use super::State;
+use crate::journal::record::RowKey;
 
 /// A hasher that also accepts formatted text.
 #[derive(Default)]
@@ -91,7 +92,9 @@ impl State {
         for binding in self.remote_bindings.iter() {
             binding.hash(&mut digest.0);
         }
-        for entry in self.cluster_entries.iter() {
+        // Below format level 5, the marks of a merge are only in memory.
+        let entries = self.cluster_entries.iter();
+        for entry in entries.filter(|it| !matches!(it.row.key(), RowKey::Merged(_))) {
             let (key, value) = entry.texts();
             (entry.id, key, entry.time, value).hash(&mut digest.0);
         }
