@@ -22,6 +22,7 @@ use hind_ha::peer::PeerRequest;
 use hind_ha::{Node, Seed};
 use hind_model::event::{Delivery, Event};
 use hind_model::id::ConnectionId;
+use hind_model::management::Query;
 use hind_model::outgoing::{Dial, OutgoingId, Task};
 use hind_model::protocol::{Close, Connection, Outbound};
 use hind_model::site::Wire;
@@ -506,7 +507,9 @@ impl Process {
 
     fn turn(&mut self, now: Now, input: Input, effects: &mut Effects) {
         let work = |node: &Node| (node.activation().serves()).then(|| node.engine().work_done());
-        let before = work(&self.node);
+        // A dry run is one step, with its own limit on the queues that it examines.
+        let is_dry_run = matches!(&input, Input::Query(it) if matches!(&it.query, Query::Invoke(_, name, _) if name == "explainRoute"));
+        let before = work(&self.node).filter(|_| !is_dry_run);
         self.node.handle(now, input, effects);
         if let (Some(before), Some(after)) = (before, work(&self.node)) {
             turn_work::check(after - before, self.setup.work_budget);

@@ -5,16 +5,17 @@ use std::collections::BTreeSet;
 
 use hind_engine::journal::file::{File, is_history};
 use hind_engine::management::facts::Backup;
-use hind_engine::queue::Entry;
-use hind_engine::queue::Queue;
+use hind_engine::queue::{Entry, Queue};
 use hind_engine::state::State;
 use hind_model::message::Value;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::Hosts;
 use super::broker_xml::AUDIT;
+use super::faults::FAULTS;
 use super::message::uid_of;
 use super::oracle::{Kind, Place};
+use super::scenario::Site;
 use super::world::stuck;
 use crate::simulator::check::Violation;
 use crate::simulator::disk::bulk::Name;
@@ -202,9 +203,17 @@ pub fn leftover(hosts: &Hosts) -> Option<Violation> {
             .queues
             .iter()
             .partition(|it| it.name().starts_with("notif."));
+        // The queue that a session has left is deleted later, when the mirror's filter may exclude it.
+        let is_filtered_out = |name: &str| {
+            others > 0
+                && scenario.has(Feature::MirrorFilter)
+                && scenario.nodes[node].site != Site::Main
+                && name.contains("device")
+                && scenario.features.any(&FAULTS)
+        };
         let queue = queues
             .iter()
-            .find(|it| !is_lasting(hosts, node, it.name()))
+            .find(|it| !is_lasting(hosts, node, it.name()) && !is_filtered_out(it.name()))
             .or(notifications.get(others));
         let held = state
             .queues
