@@ -190,9 +190,13 @@ fn a_retry_for_a_subscription_that_is_named_like_its_address_reaches_no_other_qu
 
 #[test]
 fn the_messages_for_a_forgotten_node_leave_no_subscription_that_collects_further_ones() {
-    for (is_enabled, filter, holder) in [(false, "", "daily"), (true, "n = 1", "daily.news")] {
+    for (address, is_enabled, filter, holder) in [
+        ("news", false, "", "daily"),
+        ("news", true, "n = 1", "daily"),
+        ("sports", true, "", "daily.news"),
+    ] {
         let mut nodes = with_operator();
-        let mut local = durable_queue("news", "daily", Multicast);
+        let mut local = durable_queue(address, "daily", Multicast);
         (local.options.enabled, local.filter) = (Some(is_enabled), filter.to_owned());
         nodes[0].add_queue(CLIENT, local);
         nodes[1].add_queue(CLIENT, durable_queue("news", "daily", Multicast));
