@@ -62,11 +62,12 @@ impl Jobs {
                 (!results.may_have(uid))
                     .then_some("is at the mirror's target neither as input nor as result")
             } else if !is_applying && inputs.uids.contains(&uid) && results.uids.contains(&uid) {
-                // These failures can repeat a job.
-                (!oracle
-                    .incidents
-                    .has_failed(0, &[SplitBrain, SiteOutage, SiteLoss, Restore]))
-                .then_some("is at the mirror's target both as input and as result")
+                let may_be_repeated = oracle.may_be_routed_again(scenario, uid, place)
+                    || oracle
+                        .incidents
+                        .has_failed(0, &[SplitBrain, SiteOutage, SiteLoss, Restore]);
+                (!may_be_repeated)
+                    .then_some("is at the mirror's target both as input and as result")
             } else {
                 return true;
             };

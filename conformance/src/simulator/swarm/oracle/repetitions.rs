@@ -3,12 +3,20 @@
 
 use super::case::{Case, Excuse};
 use super::guarantees::{COLUMNS, Guarantee, Way};
-use super::{Event, Failure, Incident, Kind};
+use super::{Event, Failure, Incident, Kind, Oracle, Place};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::scenario::Scenario;
 
 /// How long a stored offset may wait for its mirror's queue, while the brokers count as settled.
 const OFFSET_LAG: u64 = 500 * MILLISECOND;
+
+impl Oracle {
+    /// Whether federation can bring a message back, so that a place gets a second copy without any failure.
+    pub fn may_be_routed_again(&self, scenario: &Scenario, uid: usize, place: Place) -> bool {
+        Case::of(self, scenario, uid, place).is_some_and(Case::may_be_routed_again)
+    }
+}
 
 impl Case<'_> {
     /// The reason for which it may arrive at the time `again`, although it has left its queue at the time `first`.
