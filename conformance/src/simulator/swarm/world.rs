@@ -16,7 +16,7 @@ use super::monitor::Monitor;
 use super::oracle::{Finding, Kind, Oracle};
 use super::producer::Producer;
 use super::purposes;
-use super::scenario::Scenario;
+use super::scenario::{Scenario, Site};
 use super::wire::{Login, Reply};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
@@ -25,6 +25,8 @@ use crate::simulator::hosts::acceptors::Protocol;
 
 /// A wait that takes longer in virtual time is stuck.
 const WAIT_MAX: u64 = 45_000 * MILLISECOND;
+/// How long a two-way federation withholds the unconfirmed messages of a link that does not return.
+const WITHHELD_MAX: u64 = 60_000 * MILLISECOND;
 /// A run with more steps is in a busy loop.
 const STEPS_MAX: u64 = 600_000;
 /// How often a wait looks at the brokers.
@@ -198,7 +200,11 @@ impl World {
         quiet_ms: u64,
         obstacle: impl Fn(&Self) -> Option<Violation>,
     ) -> Result<(), Violation> {
-        self.wait_at_most(WAIT_MAX, goal, quiet_ms, obstacle)?
+        let scenario = &self.hosts.layout.scenario;
+        let may_withhold =
+            scenario.has(Feature::TwoWayFederation) && scenario.serving != Site::Main;
+        let limit = WAIT_MAX + if may_withhold { WITHHELD_MAX } else { 0 };
+        self.wait_at_most(limit, goal, quiet_ms, obstacle)?
             .map_or(Ok(()), Err)
     }
 

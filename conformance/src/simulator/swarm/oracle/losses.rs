@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! When a confirmed message may be missing.
 
+use std::collections::BTreeSet;
+
 use super::case::{Case, Excuse, first_of};
 use super::guarantees::{COLUMNS, Guarantee, Way};
 use super::{Event, Failure, Incident, Kind, OPEN, Outcome};
@@ -137,12 +139,12 @@ impl Case<'_> {
             {
                 Some("excuse.lost.dropped_at_full_disk")
             }
+            // Nothing fills the source of a one-way mirror.
             Event::SiteReturn
                 if is_being_sent
                     && self.scenario.has(LoseSource)
                     && (self.place.kind == Kind::Session || self.place.kind.is_far())
-// Nothing fills the source of a one-way mirror.
-&& !self.scenario.has(DualMirror) =>
+                    && !self.scenario.has(DualMirror) =>
             {
                 Some("excuse.lost.subscription_not_refilled")
             }
@@ -181,14 +183,18 @@ impl Case<'_> {
                     });
                     let cases =
                         copies.filter_map(|it| Self::of(self.oracle, self.scenario, it.0, it.1));
-                    let mut uids = Vec::from_iter(
+                    // The queues of a node share one message, but a copy that has moved is a message of its own.
+                    let is_scaled_down =
+                        self.incidents(until).any(|it| it.is(&[Failure::ScaleDown]));
+                    let own_place = |it: Self| {
+                        (is_scaled_down || it.may_change_node(until)).then_some(it.place)
+                    };
+                    let messages = BTreeSet::from_iter(
                         cases
                             .filter(|it| it.may_be_queued(self.sent.at, until))
-                            .map(|it| it.uid),
+                            .map(|it| (it.uid, own_place(it))),
                     );
-
-                    uids.dedup();
-                    uids.len() as u64 >= FULL_FROM
+                    messages.len() as u64 >= FULL_FROM
                 })
     }
 
