@@ -51,8 +51,12 @@ def await_mesh(nodes):
 
 
 @pytest.mark.parametrize("protocol", ["amqp", "core"])
-@pytest.mark.parametrize("third", ["hind", pytest.param("previous", marks=PREVIOUS), pytest.param("artemis", marks=pytest.mark.step("Artemis"))])
+@pytest.mark.parametrize("third", ["hind", pytest.param("previous", marks=PREVIOUS)])
 def test_each_subscription_gets_each_message_through_kills_and_rolling_restarts(hind, third, protocol, tmp_path, request, setting):
+    check_kills_and_rolling_restarts(hind, third, protocol, tmp_path, request, setting)
+
+
+def check_kills_and_rolling_restarts(hind, third, protocol, tmp_path, request, setting):
     rate, has_volatile, is_mixed = setting("rate", 100.0), setting("volatile", 0), third != "hind"
     other = request.config.getoption("--previous-hind") if third == "previous" else request.getfixturevalue(third)
     with ExitStack() as stack:
