@@ -59,7 +59,10 @@ impl Jobs {
                 }),
             );
             let what = if !inputs.may_have(uid) {
-                (!results.may_have(uid))
+                // A target that lags sees the input leave for another site before it sees the input return.
+                let may_be_away = scenario.has(TwoWayFederation)
+                    && scenario.addresses[place.address].has(QueueFederation);
+                (!results.may_have(uid) && !may_be_away)
                     .then_some("is at the mirror's target neither as input nor as result")
             } else if !is_applying && inputs.uids.contains(&uid) && results.uids.contains(&uid) {
                 let may_be_repeated = oracle.may_be_routed_again(scenario, uid, place)
