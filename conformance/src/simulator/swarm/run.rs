@@ -306,8 +306,9 @@ fn unexplained_repair(world: &World) -> Option<Violation> {
     ]
     .map(|it| world.hosts.counters.get(it));
     let has_restarted = incidents.has_failed(0, &[Failure::Restart]);
-    // A power loss can take an unconfirmed acknowledgement from the source that the target has.
-    let may_resend = has_restarted && features.any(&[PowerLoss, DiskErrors, Exhaustion]);
+    // A power loss can take an unconfirmed acknowledgement from the source that the target has. The operator may reset the machine of
+    // a broker that has failed.
+    let may_resend = has_restarted && features.any(&[PowerLoss, DiskErrors, Exhaustion, LostFiles]);
     // A wrong time cannot show that the target's retention has deleted a message.
     let is_misdated =
         features.has(Retention) && incidents.clock_offsets(0, world.hosts.now) != (0..=0);
