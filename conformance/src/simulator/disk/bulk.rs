@@ -45,6 +45,8 @@ pub struct Bulk {
     damage: Vec<Damage>,
     /// The former content of damaged files, until [`Bulk::take_before_damage`] collects it.
     before_damage: Vec<(Name, Vec<u8>)>,
+    /// The content of each damaged file after its last damage.
+    after_damage: BTreeMap<Name, Vec<u8>>,
     random: Random,
 }
 
@@ -98,6 +100,7 @@ impl Bulk {
             breach: None,
             damage: Vec::new(),
             before_damage: Vec::new(),
+            after_damage: BTreeMap::new(),
             random,
         }
     }

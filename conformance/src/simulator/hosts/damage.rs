@@ -6,6 +6,7 @@
 use hind_engine::journal::request::Segment;
 use hind_engine::notice::Notice;
 use hind_ha::integrity::Integrity;
+use hind_model::id::PageId;
 
 use super::{Deployment, Hosts, Machine};
 use crate::simulator::check::Violation;
@@ -109,6 +110,19 @@ impl<D: Deployment> Hosts<D> {
         let Machine { disk, damage, .. } = &mut self.machines[at];
         if let Some(bit) = damage.flipped.take() {
             toggle(disk, bit);
+        }
+    }
+
+    /// A machine has sealed a page. A new replica copies a page as it is, also if the scrub has not yet found its damage.
+    pub(super) fn note_copied_damage(&mut self, at: usize, page: PageId) {
+        let Machine { broker, disk, .. } = &self.machines[at];
+        let copied = self
+            .brokers_of(broker.node)
+            .filter(|it| it.broker != *broker)
+            .find_map(|it| it.disk.bulk.damage_copied_to(&disk.bulk, Name::Page(page)));
+        if let Some(damage) = copied {
+            self.machines[at].disk.bulk.note_damage(damage);
+            self.count_fault(at, "lost.damage_copied");
         }
     }
 

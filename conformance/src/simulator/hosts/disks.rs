@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Runs the disks of the machines, and lets the operator copy and replace them.
 
-use hind_engine::journal::request::{Completion, LargeRequest, PageRequest, Request};
+use hind_engine::journal::request::{
+    Completion, LargeRequest, PageCompletion, PageRequest, Request,
+};
 
 use super::damage::Damage;
 use super::{Call, Deployment, HostEvent, Hosts, Incarnation, Observed};
@@ -143,6 +145,9 @@ impl<D: Deployment> Hosts<D> {
             self.observe(at, Observed::Damaged(name, content.into(), address));
         }
         for completion in &completions {
+            if let Completion::Page(PageCompletion::Sealed(page)) = completion {
+                self.note_copied_damage(at, *page);
+            }
             if let Completion::Failed(why) = completion {
                 self.note(at, format_args!("{why}"));
                 self.machines[at].damage.may_fail = true;

@@ -183,6 +183,12 @@ impl World {
         }
     }
 
+    /// Whether a replica has copied the damaged file of a page, because the one with the good copy had failed.
+    fn has_copied_damage(&self, page: PageId) -> bool {
+        let machines = self.hosts.machines.iter();
+        machines.filter(|it| it.has_lost(page, false)).count() > 1
+    }
+
     /// Checks what the current broker logs about a history. Readers may miss what it reports as damaged.
     pub(super) fn history_event(&mut self, event: &HistoryEvent) -> Result<(), Violation> {
         let (counter, page) = match event {
@@ -197,7 +203,8 @@ impl World {
             self.machine()
                 .has_lost(page, self.hosts.layout.loses_files())
         };
-        if page.is_some_and(|it| !is_lost(it) || self.machine().has_replica()) {
+        let has_good_copy = |page| self.machine().has_replica() && !self.has_copied_damage(page);
+        if page.is_some_and(|it| !is_lost(it) || has_good_copy(it)) {
             let what =
                 format!("it gives up a file that is sound here or on its replica: {event:?}");
             return Err(Violation::new("damage", what));
@@ -273,7 +280,10 @@ impl World {
                 // The readers have made the active broker repair its files. A replica does so at its next scrub.
                 let may_be_lost = |page| match is_alone {
                     true => machine.has_lost(page, loses),
-                    false => machine.is_replica() && machine.has_lost(page, false),
+                    false => {
+                        machine.has_lost(page, false)
+                            && (machine.is_replica() || world.has_copied_damage(page))
+                    }
                 };
                 check::history_files::at_rest(process, &machine.disk, may_be_lost)
             };

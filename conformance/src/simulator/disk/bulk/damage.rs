@@ -40,6 +40,21 @@ impl Bulk {
         std::mem::take(&mut self.before_damage)
     }
 
+    /// The damage of a file, if another disk has a copy of its damaged content.
+    pub fn damage_copied_to(&self, other: &Self, name: Name) -> Option<Damage> {
+        let damaged = self.after_damage.get(&name)?;
+        let damage = self.damage.iter().rfind(|it| it.name == name)?;
+        (other.content(name)? == *damaged).then_some(*damage)
+    }
+
+    /// Records damage that a file has now.
+    pub fn note_damage(&mut self, damage: Damage) {
+        let content = self.content(damage.name);
+        self.after_damage
+            .extend(content.map(|it| (damage.name, it)));
+        self.damage.push(damage);
+    }
+
     /// Deletes a sealed file, if there is one.
     pub(in crate::simulator::disk) fn lose_file(&mut self, random: &mut Random) -> bool {
         let sealed = self.files.iter().filter(|(_, entry)| entry.sealed);
@@ -109,7 +124,7 @@ impl Bulk {
             }
             _ => at = offset,
         }
-        self.damage.push(Damage { name, fault, at });
+        self.note_damage(Damage { name, fault, at });
         fault == Fault::PageUnreadable
     }
 }
