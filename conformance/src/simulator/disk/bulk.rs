@@ -45,8 +45,8 @@ pub struct Bulk {
     damage: Vec<Damage>,
     /// The former content of damaged files, until [`Bulk::take_before_damage`] collects it.
     before_damage: Vec<(Name, Vec<u8>)>,
-    /// The content of each damaged file after its last damage.
-    after_damage: BTreeMap<Name, Vec<u8>>,
+    /// The last damage that changed each file, and the content after it.
+    after_damage: BTreeMap<Name, (Damage, Vec<u8>)>,
     random: Random,
 }
 

@@ -42,16 +42,18 @@ impl Bulk {
 
     /// The damage of a file, if another disk has a copy of its damaged content.
     pub fn damage_copied_to(&self, other: &Self, name: Name) -> Option<Damage> {
-        let damaged = self.after_damage.get(&name)?;
-        let damage = self.damage.iter().rfind(|it| it.name == name)?;
-        (other.content(name)? == *damaged).then_some(*damage)
+        let (damage, content) = self.after_damage.get(&name)?;
+        (other.content(name)? == *content).then_some(*damage)
     }
 
     /// Records damage that a file has now.
     pub fn note_damage(&mut self, damage: Damage) {
-        let content = self.content(damage.name);
-        self.after_damage
-            .extend(content.map(|it| (damage.name, it)));
+        // A failed read leaves the content intact, so a copy of it is a good one.
+        if damage.fault != Fault::PageUnreadable
+            && let Some(content) = self.content(damage.name)
+        {
+            self.after_damage.insert(damage.name, (damage, content));
+        }
         self.damage.push(damage);
     }
 
