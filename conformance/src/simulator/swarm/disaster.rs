@@ -6,8 +6,8 @@ use hind_model::management::Resource;
 
 use super::broker_xml::COMPARE_PERIOD;
 use super::consumer::Duty;
-use super::inspection::unsettled;
-use super::operator::Operator;
+use super::inspection::{non_durable_surplus, unsettled};
+use super::operator::{Operator, queue};
 use super::oracle::{Event, Failure, Outcome};
 use super::run::RECONNECT_MS;
 use super::scenario::Site;
@@ -141,7 +141,27 @@ fn lose_site(world: &mut World, keeps_data: bool) -> Result<(), Violation> {
     world
         .oracle
         .list(now, &monitor::listings(&world.hosts, Site::Standby), false);
+    if !keeps_data && world.oracle.incidents.has_failed(0, &[Failure::Restart]) {
+        remove_chained_surplus(world)?;
+    }
     world.run_for(MILLISECOND)
+}
+
+/// Removes at the end of a chain the non-durable messages that the middle site has lost in a restart. A comparison removes them only
+/// after the middle site has compared itself with the main site, which is gone.
+fn remove_chained_surplus(world: &mut World) -> Result<(), Violation> {
+    let scenario = world.scenario();
+    let chained = scenario
+        .nodes_of(Site::Standby)
+        .zip(scenario.nodes_of(Site::Chained));
+    for (source, target) in chained {
+        for (name, id) in non_durable_surplus(&world.hosts, source, target) {
+            world
+                .call(target, queue(&name), "removeMessage", vec![id.0.into()])?
+                .map_err(|why| Violation::new("refusal", why))?;
+        }
+    }
+    Ok(())
 }
 
 fn take_over(world: &mut World) -> Result<(), Violation> {

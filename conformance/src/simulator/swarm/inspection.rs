@@ -7,8 +7,9 @@ use hind_engine::journal::file::{File, is_history};
 use hind_engine::management::facts::Backup;
 use hind_engine::queue::{Entry, Queue};
 use hind_engine::state::State;
+use hind_model::id::MessageId;
 use hind_model::message::Value;
-use hind_model::site::mirror::is_mirror_queue;
+use hind_model::site::mirror::{MirrorId, is_mirror_queue};
 
 use super::Hosts;
 use super::broker_xml::AUDIT;
@@ -190,6 +191,32 @@ pub fn unequal_mirror(hosts: &Hosts) -> Option<Violation> {
                 })
             })
         })
+}
+
+/// The mirrored non-durable messages that a target has in memory and its source has not, each with the name of its queue.
+pub fn non_durable_surplus(
+    hosts: &Hosts,
+    source: usize,
+    target: usize,
+) -> Vec<(String, MessageId)> {
+    let Some((source, target)) = state(hosts, source).zip(state(hosts, target)) else {
+        return Vec::new();
+    };
+    let mut surplus = Vec::new();
+    for queue in target.queues.iter() {
+        let original = source.queues.named(queue.name());
+        let is_at_source = |identity: MirrorId<'_>| {
+            let mut entries = original.into_iter().flat_map(Queue::entries);
+            entries.any(|(id, it)| {
+                MirrorId::of(&it.message).map_or(id.0 == identity.id, |it| it == identity)
+            })
+        };
+        let lost = queue.entries().filter(|(_, it)| {
+            !it.message.durable && MirrorId::of(&it.message).is_some_and(|it| !is_at_source(it))
+        });
+        surplus.extend(lost.map(|(id, _)| (queue.name().to_string(), id)));
+    }
+    surplus
 }
 
 /// A queue, a table entry or a file that outlives all messages.

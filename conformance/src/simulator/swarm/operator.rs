@@ -53,7 +53,7 @@ pub struct Operator {
     backed_up_at: u64,
 }
 
-fn queue(name: &str) -> Resource {
+pub fn queue(name: &str) -> Resource {
     Resource::new(management::Kind::Queue, name)
 }
 
