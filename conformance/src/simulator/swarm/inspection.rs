@@ -55,8 +55,8 @@ pub fn count(hosts: &Hosts, node: usize, queue: &str) -> Option<u64> {
     Some(state.message_count(state.queues.named(queue)?.id()))
 }
 
-/// A node without one active broker and a backup in sync, or a message between two nodes of a cluster or a mirror.
-pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
+/// A node without one active broker and a backup in sync.
+pub fn unhealthy(hosts: &Hosts) -> Option<Violation> {
     let unhealthy = nodes(hosts).find(|node| {
         let machines = || hosts.machines.iter().filter(|it| it.broker.node == *node);
         let pair = hosts.node(*node).and_then(|it| it.status().pair);
@@ -65,8 +65,12 @@ pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
             || machines().filter(|it| it.serves()).count() != 1
             || pair.is_some_and(|it| it.replica != Backup::InSync)
     });
-    let unhealthy = unhealthy.map(|node| stuck(format!("node {node} has not recovered")));
-    unhealthy.or_else(|| {
+    unhealthy.map(|node| stuck(format!("node {node} has not recovered")))
+}
+
+/// An [`unhealthy`] node, or a message between two nodes of a cluster or a mirror.
+pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
+    unhealthy(hosts).or_else(|| {
         let is_alone =
             hosts.layout.scenario.has(Feature::DualMirror) && hosts.machines[0].is_switched_off;
         backlog(hosts, |_, name| {

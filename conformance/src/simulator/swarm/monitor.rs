@@ -23,6 +23,8 @@ pub struct Monitor {
     /// The machines whose acceptors are open.
     serving: BTreeSet<usize>,
     merges: u64,
+    /// A node has logged that the target of a scale-down takes no message until the operator enables a queue.
+    pub awaits_enabled_queue: bool,
 }
 
 impl Monitor {
@@ -70,6 +72,10 @@ impl Monitor {
                 Logged::Notice(Notice::ScaleDown(ScaleDownEvent::Began)) => {
                     incidents.begin(now, node, Event::Failure(Failure::ScaleDown));
                 }
+                Logged::Notice(Notice::ScaleDown(ScaleDownEvent::RedirectDelayed {
+                    reason,
+                    ..
+                })) => self.awaits_enabled_queue |= reason.contains("is disabled"),
                 Logged::Notice(Notice::History(event))
                     if matches!(*event, HistoryEvent::Damaged { .. })
                         && hosts.machines_of(node).len() == 1 =>
@@ -83,6 +89,7 @@ impl Monitor {
 
     /// The brokers have settled. A merge shows that two brokers have served without each other, even if not at once.
     pub fn settle(&mut self, hosts: &Hosts, oracle: &mut Oracle) {
+        self.awaits_enabled_queue = false;
         let merges = hosts.counters.get("cluster.merged");
         if std::mem::replace(&mut self.merges, merges) < merges
             && hosts.layout.scenario.has(Feature::SplitBrain)

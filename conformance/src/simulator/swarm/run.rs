@@ -246,7 +246,10 @@ fn settle(world: &mut World, operator: &mut Operator, quiet_ms: u64) -> Result<(
     faults::reset_clocks(world);
     world.assign(0, |_, _| Duty::Leave);
     world.wait("the brokers have settled", quiet_ms, |it| {
-        unsettled(&it.hosts)
+        match it.monitor.awaits_enabled_queue {
+            true => inspection::unhealthy(&it.hosts),
+            false => unsettled(&it.hosts),
+        }
     })?;
     recover_branches(world)?;
     operator.conclude(world)?;
