@@ -215,6 +215,12 @@ impl Engine {
         self.store.state_mut().clear_deleted_backlog(live);
     }
 
+    /// Call on a replica that is in sync: drops records that refer to deleted resources.
+    #[doc(hidden)]
+    pub fn followed_in_sync(&mut self, live: &mut Liveness) {
+        self.store.state_mut().remove_orphans_of_replica(live);
+    }
+
     /// Call after the last intact record of a damaged journal was replayed: see [`State::restore_bindings`].
     pub fn salvaged(&mut self, removed: &BTreeSet<QueueId>) {
         self.store.state_mut().restore_bindings(removed, |_| None);

@@ -23,6 +23,7 @@ mod logged;
 mod lost_bindings;
 mod memory;
 pub(crate) mod operation;
+mod orphans;
 mod owners;
 mod pause;
 pub mod prepared;
@@ -65,6 +66,7 @@ use cluster_entries::ClusterEntries;
 use drained::DrainedQueues;
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
+use orphans::Orphans;
 use owners::Owners;
 use prepared::PreparedBranches;
 use remote_bindings::StoredBindings;
@@ -136,6 +138,7 @@ with_released_fields! {
         /// Queues that journal messages refer to and whose own record has not been read yet: compaction can move a record behind
         /// those that depend on it.
         unnamed: OrderedSet<QueueId>,
+        orphans: Orphans,
         /// Deleted queues that still have messages in memory.
         deleted_queues: OrderedMap<QueueId, Box<Queue>>,
         /// Queues whose address's record has not come yet, for the same reason.
@@ -180,6 +183,7 @@ impl State {
             counting: false,
             is_replica: false,
             unnamed: OrderedSet::new(),
+            orphans: Orphans::default(),
             deleted_queues: OrderedMap::new(),
             unbound: OrderedMap::new(),
             stale_after: None,
@@ -265,6 +269,7 @@ impl State {
             Record::Queue(record) => self.put_queue(record.clone(), true),
             Record::QueueRemoved(id) => {
                 self.remove_queue(*id, live);
+                self.remove_orphan_shares(*id, live);
                 live.dead(Key::Queue(*id));
             }
             Record::IdCounter(next) => self.id_counter = self.id_counter.max(*next),
@@ -341,6 +346,7 @@ impl State {
         self.work.spend(BINDING);
         self.uncharge_address(id);
         let address = self.addresses.get(id);
+        self.orphans.has_duplicate_ids |= address.is_none();
         if let Some(name) = address.map(|address| Arc::clone(&address.record.name))
             && !is_bridge_cache(&name)
         {
@@ -387,11 +393,14 @@ impl State {
             Record::Paged(record) => {
                 let ids = record.message.message.id.0.max(record.place.page.0);
                 self.highest_id = self.highest_id.max(ids);
+                let queues = record.message.routes.iter().map(|it| it.queue);
+                self.note_shares(record.address, queues);
                 self.pages.apply_paged(record);
                 (self.histories).apply_message(&record.message.message, &mut self.pages);
             }
             Record::Page(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);
+                self.note_shares(record.address, record.shares.iter().map(|it| it.0));
                 self.pages.apply_page(record, live);
             }
             Record::PageAcknowledge {
@@ -497,6 +506,7 @@ impl State {
     pub(crate) fn put_queue(&mut self, record: QueueRecord, durable: bool) {
         self.work.spend(BINDING);
         let (id, address, name) = (record.id, record.address, record.name.clone());
+        self.orphans.paged_queues.remove(&id);
         self.highest_id = self.highest_id.max(id.0);
         if self.queues.get(id).is_none() {
             self.queues
@@ -546,33 +556,6 @@ impl State {
         self.work.spend(BINDING + moved as u64 / 256);
         self.pages.remove_queue(id, Some(queue.address_id()), live);
         self.add_deleted_backlog(queue, live);
-    }
-
-    /// After replay: removes what refers to records that were removed and compacted away. These are the messages of queues
-    /// without a record, and the duplicate ids of addresses that are missing or newer than the ids.
-    pub fn remove_orphans(&mut self, live: &mut Liveness) {
-        for id in self.unnamed.clone() {
-            self.remove_queue(id, live);
-        }
-        self.clear_all_deleted_backlogs(live);
-        let shares = self.pages.iter().flat_map(|(_, page)| page.shares());
-        let queues: OrderedSet<QueueId> = shares.map(|(queue, _)| *queue).collect();
-        for id in queues {
-            if self.queues.get(id).is_none() {
-                self.pages.remove_queue(id, None, live);
-            }
-        }
-        self.client_sessions.forget_strays(live);
-        self.histories.remove_unnamed(&mut self.pages, live);
-        self.remove_orphan_branches(live);
-        self.remove_orphan_owners(live);
-        let addresses = &self.addresses;
-        self.duplicates.retain(
-            |address, sequence| {
-                is_bridge_cache(address) || addresses.id(address).is_some_and(|id| id.0 < sequence)
-            },
-            |sequence| live.dead(Key::DuplicateId(sequence)),
-        );
     }
 
     /// Messages on a queue, in memory and in pages.

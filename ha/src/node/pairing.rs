@@ -304,6 +304,14 @@ impl Node {
             }
         }
         self.engine.continue_following(self.storage.live());
+        if self
+            .replication
+            .as_ref()
+            .expect(PAIRED)
+            .is_replica_in_sync()
+        {
+            self.engine.followed_in_sync(self.storage.live());
+        }
         if let Some(batch) = self.storage.take_batch() {
             self.write_batch(batch, effects);
         }

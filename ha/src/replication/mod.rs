@@ -382,6 +382,11 @@ impl Replication {
         self.pair.partner().filter(|_| follows)
     }
 
+    /// Whether this broker is a replica that has every live record.
+    pub fn is_replica_in_sync(&self) -> bool {
+        matches!(self.pair.role(), Role::Replica { counted: true })
+    }
+
     /// Resets the stream if its link has changed.
     pub fn sync_stream_link(&mut self, storage: &mut Storage) {
         self.stream.follow(self.followed(), storage);
@@ -413,7 +418,7 @@ impl Replication {
     pub fn finish_stream(&mut self, storage: &Storage, state: &State, effects: &mut Effects) {
         self.stream.finish(storage.stored(), state, effects);
         // Until it is in sync, a replica does not know all live records.
-        if matches!(self.pair.role(), Role::Replica { counted: true })
+        if self.is_replica_in_sync()
             && let Some(last) = storage.compaction_needed()
             && self
                 .followed()

@@ -137,22 +137,25 @@ impl DuplicateIdCaches {
         }
     }
 
-    /// Keeps the ids that `belongs` accepts, by address and sequence; calls `forgotten` with every other sequence.
-    pub(crate) fn retain(
+    /// Forgets the ids of each address up to the sequence that `last` gives for it; calls `forgotten` with their sequences.
+    pub(crate) fn remove_oldest(
         &mut self,
-        belongs: impl Fn(&str, u64) -> bool,
+        last: impl Fn(&str) -> Option<u64>,
         mut forgotten: impl FnMut(u64),
     ) {
         for (address, cache) in &mut self.by_address {
-            cache.by_age.retain(|sequence, id| {
-                let keep = belongs(address, *sequence);
-                if !keep {
-                    cache.by_id.remove(id);
-                    self.by_sequence.remove(sequence);
-                    forgotten(*sequence);
-                }
-                keep
-            });
+            let last = last(address);
+            while cache
+                .by_age
+                .keys()
+                .next()
+                .is_some_and(|it| Some(*it) <= last)
+                && let Some((sequence, id)) = cache.by_age.pop_first()
+            {
+                cache.by_id.remove(&id);
+                self.by_sequence.remove(&sequence);
+                forgotten(sequence);
+            }
         }
         self.by_address.retain(|_, cache| !cache.by_age.is_empty());
     }
