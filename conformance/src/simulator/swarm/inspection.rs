@@ -25,6 +25,8 @@ use crate::simulator::hosts::is_forwarding;
 
 /// The queue on which a mirror's target holds the events of unfinished transactions.
 pub const HELD: &str = "$ACTIVEMQ_ARTEMIS_MIRROR.held";
+/// The prefix of the queues on which the new messages of a moving MQTT session wait.
+const STAGING: &str = "$.hind.internal.staging.";
 
 /// Whether a target may wait in vain for the end of a transaction, which it does for longer than a run takes. Only half of a dual
 /// mirror learns that its source was replaced.
@@ -74,7 +76,7 @@ pub fn unsettled(hosts: &Hosts) -> Option<Violation> {
         let is_alone =
             hosts.layout.scenario.has(Feature::DualMirror) && hosts.machines[0].is_switched_off;
         backlog(hosts, |_, name| {
-            is_forwarding(name) || is_mirror_queue(name) && !is_alone
+            is_forwarding(name) || name.starts_with(STAGING) || is_mirror_queue(name) && !is_alone
         })
     })
 }

@@ -81,6 +81,7 @@ impl Jobs {
                 oracle.findings.push(Finding {
                     violation,
                     at: hosts.now,
+                    uid: Some(uid),
                 });
             }
             false

@@ -103,6 +103,7 @@ impl World {
             self.oracle.findings.push(Finding {
                 violation,
                 at: self.hosts.now,
+                uid: None,
             });
         }
     }

@@ -56,9 +56,8 @@ fn the_scenario_of_each_known_fault_still_fails() {
         };
         assert!(
             [fault.seed].into_iter().chain(0..300).any(shows),
-            "{} of issue {} no longer shows. If it is mended, move its scenario from known.rs to scenarios.txt",
-            fault.name,
-            fault.issue
+            "{} no longer shows. If it is mended, move its scenario from known.rs to scenarios.txt",
+            fault.name
         );
     }
 }

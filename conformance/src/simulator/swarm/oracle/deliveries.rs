@@ -19,6 +19,15 @@ fn forbid(is_wrong: bool, check: &'static str, what: &str) -> Checked {
 }
 
 impl Case<'_> {
+    /// A restored node routes by the stored filter of another node's queue, until that node announces the queue again.
+    fn may_meet_restored_filter(self) -> bool {
+        let change = Event::Operation(ChangeFilter, self.place);
+        let mut restores =
+            (self.incidents(self.sent.confirmed_at)).filter(|it| it.is(&[Failure::Restore]));
+        self.scenario.has(Cluster)
+            && restores.any(|it| self.oracle.incidents.has(it.settled, change))
+    }
+
     pub fn check_delivery(self, number: usize) -> Checked {
         let delivery = &self.copy.deliveries[number];
         let selected = self.visit(delivery).colour;
@@ -28,7 +37,9 @@ impl Case<'_> {
             "arrived, but was refused",
         )?;
         forbid(
-            self.copy.is_filtered && !self.has_undergone(ChangeFilter, delivery.at),
+            self.copy.is_filtered
+                && !self.has_undergone(ChangeFilter, delivery.at)
+                && !self.may_meet_restored_filter(),
             "routing",
             "passed a filter that rejects it",
         )?;

@@ -4,17 +4,15 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::{Finding, Oracle};
-
+use super::{Failure, Finding, Oracle};
+use crate::simulator::feature::Feature::{NodeChain, SyncMirror};
 use crate::simulator::swarm::scenario::Scenario;
 
-/// A fault of the broker that an open issue describes.
+/// A fault of the broker that docs/reference/guarantees.md lists.
 #[derive(Debug)]
 pub struct KnownFault {
     /// Its name in reports.
     pub name: &'static str,
-    /// The issue that is to mend it.
-    pub issue: u32,
     /// The features of runs that show it, and a seed that does. A seed that no longer does only makes the test longer.
     pub features: &'static str,
     pub seed: u64,
@@ -36,4 +34,20 @@ pub(super) fn recognise(
 }
 
 /// All of them.
-pub const KNOWN_FAULTS: &[KnownFault] = &[];
+pub const KNOWN_FAULTS: &[KnownFault] = &[KnownFault {
+    name: "sync_mirror_misses_message_on_middle_node",
+    features: "Cluster,Mirror,SyncMirror,NodeChain,GroupingHandler,ClientClocks,Filter,Groups,AutoCreate,NonDurable,ChangeFilter,Move,PowerLoss,Stop,LoseSource",
+    seed: 1798979297229449683,
+    checks: &["no_loss"],
+    signature: |oracle, scenario, finding| {
+        let sent = finding.uid.map(|it| &oracle.sent[it]);
+        let mut losses = oracle
+            .incidents
+            .all
+            .iter()
+            .filter(|it| it.is(&[Failure::SiteLoss]));
+        scenario.has(SyncMirror)
+            && scenario.has(NodeChain)
+            && sent.is_some_and(|sent| losses.any(|it| (it.settled..=it.from).contains(&sent.at)))
+    },
+}];

@@ -94,6 +94,9 @@ impl Case<'_> {
                     way != Way::Mirror
                         || incident.settled <= self.sent.at
                         || self.may_change_node(incident.until)
+                        || (self.oracle.incidents)
+                            .during(incident.settled, incident.until)
+                            .any(|it| it.is(&[Failure::ScaleDown]))
                 };
                 self.ways(incident.until)
                     .any(|it| it.under(failure) == Guarantee::CanBeLost && touches(it))

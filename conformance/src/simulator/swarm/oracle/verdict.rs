@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::case::{Case, Excuse};
-use super::{Event, Failure, Kind, Oracle, known};
+use super::{Event, Failure, Kind, Oracle, Visit, known};
 use crate::simulator::check::Violation;
 use crate::simulator::counters::Counters;
 use crate::simulator::feature::Feature::*;
@@ -15,6 +15,8 @@ use crate::simulator::swarm::scenario::Scenario;
 pub struct Finding {
     pub violation: Violation,
     pub at: u64,
+    /// The message that it concerns.
+    pub uid: Option<usize>,
 }
 
 struct Verdict<'a> {
@@ -70,7 +72,11 @@ pub fn judge(
 fn finding(case: Case<'_>, at: u64, check: &'static str, what: &str) -> Finding {
     let mut violation = case.oracle.violation(check, case.uid, case.place, what);
     violation.what += &case.story(at);
-    Finding { violation, at }
+    Finding {
+        violation,
+        at,
+        uid: Some(case.uid),
+    }
 }
 
 impl<'a> Verdict<'a> {
@@ -278,13 +284,13 @@ impl<'a> Verdict<'a> {
                 let owner = owners
                     .entry((case.place, visit.machine, group.filter(|_| !is_exclusive)))
                     .or_insert(number);
-                if visits[*owner].until <= at || case.has_undergone(Recreate, at) {
+                // A message that the owner does not select goes to another consumer.
+                let Visit { until, colour, .. } = visits[*owner];
+                let is_selected = colour.is_none_or(|it| Some(it) == case.sent.message.colour);
+                // An owner that leaves in the same instant may still have had the group.
+                if until < at || until == at && is_selected || case.has_undergone(Recreate, at) {
                     *owner = number;
                 }
-                // A message that the owner does not select goes to another consumer.
-                let is_selected = visits[*owner]
-                    .colour
-                    .is_none_or(|it| Some(it) == case.sent.message.colour);
                 if *owner != number && is_selected {
                     self.report(
                         case,
