@@ -33,6 +33,9 @@ impl Case<'_> {
         if self.may_have_lost_carrier(again) {
             return Some("excuse.repeated.upstream_forgot_carrier");
         }
+        if self.may_meet_new_upstream() {
+            return Some("excuse.repeated.new_upstream");
+        }
         let ways = self.ways(again);
         self.incidents(again)
             .find_map(|incident| match incident.event {
@@ -136,6 +139,16 @@ impl Case<'_> {
                         || it.is(&[Failure::LinkLoss]) && it.from < restart.from
                 })
             })
+    }
+
+    /// The node that first connects to the standby site does not know that the other node will connect too. So it gives the backlog
+    /// also to that node's wildcard subscription, whose own link repeats it.
+    fn may_meet_new_upstream(self) -> bool {
+        let incidents = &self.oracle.incidents;
+        let mut recent = incidents.during(incidents.settled_before(self.sent.at), self.sent.at);
+        self.place.kind == Kind::FarWild
+            && self.scenario.has(RemoteCluster)
+            && recent.any(|it| it.is(&[Failure::SiteOutage, Failure::SiteLoss]))
     }
 
     /// A message that federation brings back is routed again: into the history, and through diverts.
