@@ -47,6 +47,8 @@ pub struct Bulk {
     before_damage: Vec<(Name, Vec<u8>)>,
     /// The last damage that changed each file, and the content after it.
     after_damage: BTreeMap<Name, (Damage, Vec<u8>)>,
+    /// The files that were deleted while their broker was down. They excuse no loss, because the peer has a copy while it needs one.
+    lost: BTreeSet<Name>,
     random: Random,
 }
 
@@ -101,6 +103,7 @@ impl Bulk {
             damage: Vec::new(),
             before_damage: Vec::new(),
             after_damage: BTreeMap::new(),
+            lost: BTreeSet::new(),
             random,
         }
     }

@@ -147,8 +147,8 @@ impl<D: Deployment> Hosts<D> {
                     disk.bulk.replace_vanished() || restored.is_some()
                 }
             }
-            Notice::PageDamaged { page, .. } => disk.bulk.is_damaged(Name::Page(*page)),
-            Notice::BodyLost { body, .. } => disk.bulk.is_damaged(Name::Body(*body)),
+            Notice::PageDamaged { page, .. } => disk.bulk.is_unsound(Name::Page(*page)),
+            Notice::BodyLost { body, .. } => disk.bulk.is_unsound(Name::Body(*body)),
             _ => true,
         };
         if !is_founded {

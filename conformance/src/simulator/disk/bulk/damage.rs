@@ -61,7 +61,17 @@ impl Bulk {
     pub(in crate::simulator::disk) fn lose_file(&mut self, random: &mut Random) -> bool {
         let sealed = self.files.iter().filter(|(_, entry)| entry.sealed);
         let names: Vec<Name> = sealed.map(|(name, _)| *name).collect();
-        !names.is_empty() && self.files.remove(&random.pick(&names)).is_some()
+        if names.is_empty() {
+            return false;
+        }
+        let name = random.pick(&names);
+        self.lost.insert(name);
+        self.files.remove(&name).is_some()
+    }
+
+    /// Whether a broker is right to report the file as damaged or missing.
+    pub fn is_unsound(&self, name: Name) -> bool {
+        self.is_damaged(name) || self.lost.contains(&name) && !self.files.contains_key(&name)
     }
 
     /// Puts an empty file in the place of each body that has vanished, as `hind data recover` does. Returns whether there

@@ -77,8 +77,15 @@ impl Case<'_> {
                 && !self.is_linked()
                 && self.sent.message.expires.is_none()
                 && !self.passed().iter().any(|it| {
-                    it.features
-                        .any(&[Redistribution, DeadLetters, Expiry, Move, Workers, Recreate])
+                    it.features.any(&[
+                        Redistribution,
+                        DeadLetters,
+                        Expiry,
+                        Move,
+                        Workers,
+                        Recreate,
+                        AutoCreate,
+                    ])
                 })
                 && !self.has_suffered(&[Failure::ScaleDown, Failure::ForgottenNode], until)
                 && !self.has_suffered(&Failure::OF_SITES, until)
