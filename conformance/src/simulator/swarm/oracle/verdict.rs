@@ -150,6 +150,10 @@ impl<'a> Verdict<'a> {
             if case.place.kind != Kind::Stream && !own.clone().any(|it| it.consumed_at.is_some()) {
                 surplus = surplus.saturating_sub(1);
             }
+            // Each node of the remote cluster has a collecting queue for that subscription.
+            if case.place.kind == Kind::FarWild && self.scenario.has(RemoteCluster) {
+                surplus = surplus.saturating_sub(1);
+            }
             self.counters
                 .add("check.promises_kept", case.is_owed().into());
             // The subscriptions of the remote site can share one queue at the main site.
