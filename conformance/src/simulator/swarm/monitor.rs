@@ -14,7 +14,7 @@ use super::inspection::{self, Content};
 use super::oracle::{Event, Failure, Listing, Oracle, Place};
 use super::scenario::Site;
 use crate::simulator::feature::Feature;
-use crate::simulator::hosts::Logged;
+use crate::simulator::hosts::{Logged, is_forwarding};
 
 #[derive(Debug, Default)]
 pub struct Monitor {
@@ -151,4 +151,19 @@ pub fn listings(hosts: &Hosts, site: Site) -> Vec<Listing> {
             })
         })
         .collect()
+}
+
+/// Updates [`Oracle::on_middle_node`]. Call it after every event, because that node may be down when its site is lost.
+pub fn list_middle_node(hosts: &Hosts, oracle: &mut Oracle) {
+    const MIDDLE: usize = 1;
+    let scenario = &hosts.layout.scenario;
+    if scenario.has(Feature::NodeChain)
+        && scenario.has(Feature::SyncMirror)
+        && !oracle.incidents.has_failed(0, &[Failure::SiteLoss])
+        && let Some(state) = inspection::state(hosts, MIDDLE)
+    {
+        let queues = state.queues.iter().filter(|it| is_forwarding(it.name()));
+        let uids = queues.flat_map(|it| Content::of(state, it.name()).uids);
+        oracle.on_middle_node = uids.collect();
+    }
 }

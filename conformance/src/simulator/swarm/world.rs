@@ -12,7 +12,7 @@ use super::connection::Connection;
 use super::consumer::{Consumer, Duty};
 use super::devices::Devices;
 use super::jobs::Jobs;
-use super::monitor::Monitor;
+use super::monitor::{self, Monitor};
 use super::oracle::{Finding, Kind, Oracle};
 use super::producer::Producer;
 use super::purposes;
@@ -285,6 +285,7 @@ impl World {
         self.pass_output()?;
         self.jobs
             .check(&self.hosts, &self.consumers, &mut self.oracle);
+        monitor::list_middle_node(&self.hosts, &mut self.oracle);
         Ok(())
     }
 

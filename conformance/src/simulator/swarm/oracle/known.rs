@@ -5,7 +5,7 @@
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
 use super::{Failure, Finding, Oracle};
-use crate::simulator::feature::Feature::{NodeChain, SyncMirror};
+use crate::simulator::feature::Feature::SyncMirror;
 use crate::simulator::swarm::scenario::Scenario;
 
 /// A fault of the broker that docs/reference/guarantees.md lists.
@@ -40,14 +40,10 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[KnownFault {
     seed: 1798979297229449683,
     checks: &["no_loss"],
     signature: |oracle, scenario, finding| {
-        let sent = finding.uid.map(|it| &oracle.sent[it]);
-        let mut losses = oracle
-            .incidents
-            .all
-            .iter()
-            .filter(|it| it.is(&[Failure::SiteLoss]));
         scenario.has(SyncMirror)
-            && scenario.has(NodeChain)
-            && sent.is_some_and(|sent| losses.any(|it| (it.settled..=it.from).contains(&sent.at)))
+            && oracle.incidents.has_failed(0, &[Failure::SiteLoss])
+            && finding
+                .uid
+                .is_some_and(|it| oracle.on_middle_node.contains(&it))
     },
 }];

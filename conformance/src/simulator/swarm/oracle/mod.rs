@@ -120,6 +120,8 @@ pub struct Oracle {
     pub incidents: Incidents,
     /// The time by which all messages of histories with retention are beyond their age limit.
     pub outlived_at: Option<u64>,
+    /// The uids that the middle node of a chain had yet to pass on when the main site was lost.
+    pub on_middle_node: Vec<usize>,
     /// What was wrong during the run, but did not end it.
     pub findings: Vec<Finding>,
     /// The features that have taken effect for all addresses, and for each.

@@ -3,7 +3,7 @@
 
 use super::case::{Case, Excuse};
 use super::guarantees::{COLUMNS, Guarantee, Way};
-use super::{Event, Failure, Incident, Kind, Oracle, Place};
+use super::{Delivery, Event, Failure, Incident, Kind, Oracle, Place};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::*;
 use crate::simulator::swarm::scenario::Scenario;
@@ -77,26 +77,19 @@ impl Case<'_> {
                 && !self.is_linked()
                 && self.sent.message.expires.is_none()
                 && !self.passed().iter().any(|it| {
-                    it.features.any(&[
-                        Redistribution,
-                        DeadLetters,
-                        Expiry,
-                        Move,
-                        Workers,
-                        Recreate,
-                        AutoCreate,
-                    ])
+                    it.features
+                        .any(&[Redistribution, DeadLetters, Expiry, Move, Workers, Recreate])
                 })
                 && !self.has_suffered(&[Failure::ScaleDown, Failure::ForgottenNode], until)
                 && !self.has_suffered(&Failure::OF_SITES, until)
         };
-        is_repeated
-            && !(stays()
-                && self
-                    .copy
-                    .deliveries
-                    .windows(2)
-                    .all(|it| self.visit(&it[0]).node == self.visit(&it[1]).node))
+        // Between two consumers, a node can auto-delete a queue and create another with its name.
+        let is_same_queue = |it: &[Delivery]| match self.is_first() && self.address.has(AutoCreate)
+        {
+            true => it[0].visit == it[1].visit,
+            false => self.visit(&it[0]).node == self.visit(&it[1]).node,
+        };
+        is_repeated && !(stays() && self.copy.deliveries.windows(2).all(is_same_queue))
     }
 
     /// A stream's consumer resumes at its first unread message. At another site, that can be ahead of one that it has read: the
