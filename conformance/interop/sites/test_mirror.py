@@ -69,11 +69,12 @@ def test_messages_of_any_size_and_protocol_arrive_unchanged_and_their_acknowledg
     target.await_count(queue, 4)
     with target.consumer(queue) as consumer:
         frames = [consumer.message() for _ in range(4)]
+        # Artemis acknowledges after it has sent a message, and keeps the message if the consumer has left by then.
+        source.await_count(queue, 0)
     read = [(text(it), it.headers["colour"], it.headers["priority"]) for it in frames]
     assert read == [("small", "red", "7"), (LARGE, "red", "7"), ("amqp", "blue", "4"), (LARGE, "blue", "4")]
     # Artemis shows them to STOMP clients.
     assert not Path(target.broker.program).samefile(hind) or not [name for it in frames for name in it.headers if "x-opt-amq" in name]
-    source.await_count(queue, 0)
 
 
 def test_acknowledgements_remove_paged_messages_at_the_target(way):
