@@ -13,6 +13,7 @@ mod known;
 mod losses;
 mod order;
 mod place;
+mod purges;
 mod repetitions;
 mod verdict;
 

@@ -68,6 +68,26 @@ impl Case<'_> {
             })
     }
 
+    /// The reason for which its expiry queue may get a copy from each site. The lost site had not mirrored its copy, or has made it
+    /// before it learned of the takeover, and has returned with its data.
+    pub fn excuse_second_expiry(self, end: u64) -> Option<Excuse> {
+        let incidents = || self.incidents(end);
+        let loss = incidents().find(|it| it.is(&[Failure::SiteOutage, Failure::SiteLoss]))?;
+        let back = incidents().find(|it| it.event == Event::SiteReturn)?;
+        // A site of a dual mirror expires no old message until it has caught up.
+        let acts_until = match self.scenario.has(DualMirror) {
+            true => loss.from,
+            false => back.until,
+        };
+        (self.address.has(Expiry)
+            && !self.scenario.has(LoseSource)
+            && self.sent.at <= loss.from
+            && self.consumed_at() > loss.from
+            && self.copy.missed_at.is_none_or(|it| it > loss.from)
+            && self.may_have_expired(acts_until.min(end)))
+        .then_some("excuse.repeated.expired_at_both_sites")
+    }
+
     /// Whether a send that was repeated on another node may have reached the queues of two nodes. Only one queue can recognise both copies.
     fn may_be_on_two_nodes(self, until: u64) -> bool {
         let is_repeated = self.scenario.has(Cluster)

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::case::{Case, Excuse};
+use super::purges::Purges;
 use super::{Event, Failure, Kind, Oracle, Visit, known};
 use crate::simulator::check::Violation;
 use crate::simulator::counters::Counters;
@@ -24,8 +25,7 @@ struct Verdict<'a> {
     scenario: &'a Scenario,
     counters: &'a mut Counters,
     findings: Vec<Finding>,
-    /// How many losses each purge has explained, by the number of its incident.
-    purged: BTreeMap<usize, u64>,
+    purges: Purges,
 }
 
 /// Returns the first violation that is no known fault, and counts the known ones. Losses show only if the queues were drained.
@@ -40,7 +40,7 @@ pub fn judge(
         scenario,
         counters,
         findings: oracle.findings.clone(),
-        purged: BTreeMap::new(),
+        purges: Purges::default(),
     };
     let cases = Vec::from_iter(
         oracle
@@ -184,7 +184,8 @@ impl<'a> Verdict<'a> {
                 substitutes -= 1;
                 continue;
             }
-            let excuse = excuse.or_else(|| self.purge_of(case));
+            let excuse =
+                excuse.or_else(|| self.purges.explain(case).then_some("excuse.lost.purge"));
             if !self.accept(excuse) {
                 self.report(
                     case,
@@ -204,7 +205,10 @@ impl<'a> Verdict<'a> {
         if surplus > 0
             && !self.accept(
                 queues
-                    .find_map(|it| it.excuse_repetition(it.consumed_at(), end))
+                    .find_map(|it| {
+                        it.excuse_repetition(it.consumed_at(), end)
+                            .or_else(|| it.excuse_second_expiry(end))
+                    })
                     .or(is_restored.then_some("excuse.repeated.restore")),
             )
         {
@@ -216,24 +220,6 @@ impl<'a> Verdict<'a> {
                 "was given up more often than it was queued",
             );
         }
-    }
-
-    /// A purge explains as many losses as it has reported.
-    fn purge_of(&mut self, case: Case<'_>) -> Option<Excuse> {
-        let (number, _) = self
-            .oracle
-            .incidents
-            .all
-            .iter()
-            .enumerate()
-            .find(|(number, it)| {
-                it.event == Event::Operation(Purge, case.place)
-                    && case.has_vanished_in(it)
-                    && case.may_have_reached(it)
-                    && self.purged.get(number).copied().unwrap_or(0) < it.count.unwrap_or(u64::MAX)
-            })?;
-        *self.purged.entry(number).or_default() += 1;
-        Some("excuse.lost.purge")
     }
 
     /// Each delivery with its visit and its time.
