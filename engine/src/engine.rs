@@ -45,6 +45,7 @@ mod facts;
 mod mirror;
 mod mqtt;
 mod outgoing;
+mod pending_closes;
 mod query;
 mod reload;
 mod rights;

@@ -9,6 +9,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
+use super::pending_closes::{PendingCloses, Scope};
 use crate::clients::Clients;
 use crate::store::Store;
 use crate::turn::Turn;
@@ -22,7 +23,7 @@ const THROTTLE_BYTES: u64 = 256 << 10;
 #[derive(Debug, Default)]
 pub(super) struct Deferred {
     by_client: OrderedMap<ConnectionId, Backlog>,
-    /// Those of them that are not known to wait for a job.
+    /// Those of them that are not known to wait for a job, or that have consumers to stop.
     ready: OrderedSet<ConnectionId>,
     /// The sum of the budgets since the last turn without deferred input.
     paid: u64,
@@ -36,6 +37,7 @@ pub(super) struct Deferred {
 /// The deferred input of one connection, in the order of its fields.
 #[derive(Debug, Default)]
 struct Backlog {
+    closes: PendingCloses,
     /// Its last command has exceeded the budget. It waits until [`Deferred::paid`] reaches this, and so until the tasks have caught up
     /// with what it caused.
     debt_until: u64,
@@ -98,6 +100,9 @@ impl Deferred {
     }
 
     pub fn push(&mut self, client: ConnectionId, command: Command) {
+        if let Some(scope) = Scope::of(&command) {
+            self.add_close(client, scope);
+        }
         let size = command_size(&command);
         self.bytes += size;
         let backlog = self.backlog(client);
@@ -117,6 +122,12 @@ impl Deferred {
 
     pub fn push_disconnection(&mut self, client: ConnectionId) {
         self.backlog(client).has_disconnected = true;
+        self.add_close(client, Scope::Connection);
+    }
+
+    fn add_close(&mut self, client: ConnectionId, scope: Scope) {
+        self.backlog(client).closes.add(scope);
+        self.ready.insert(client);
     }
 
     pub fn continue_closing(&mut self, client: ConnectionId, session: ClosingSession) {
@@ -151,6 +162,7 @@ impl Deferred {
     fn pop(&mut self, client: ConnectionId) -> Option<Command> {
         let backlog = self.by_client.get_mut(&client)?;
         let command = backlog.commands.pop_front()?;
+        backlog.closes.note_next(&command);
         let size = command_size(&command);
         self.bytes -= size;
         backlog.bytes -= size;
@@ -205,7 +217,13 @@ impl Engine {
             let (left, before) = (self.store.work_mut().allow(share), self.store.work().done());
             self.deferred.next = ConnectionId(client.0.wrapping_add(1));
             self.continue_input_of(client, turn);
-            if self.clients.jobs_of(client) > 0 {
+            if self.clients.jobs_of(client) > 0
+                && self
+                    .deferred
+                    .by_client
+                    .get(&client)
+                    .is_none_or(|it| !it.closes.is_due())
+            {
                 self.deferred.ready.remove(&client);
             }
             let units = left.saturating_sub(self.store.work().done() - before);
@@ -215,12 +233,16 @@ impl Engine {
 
     fn continue_input_of(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         while let Some(backlog) = self.deferred.by_client.get_mut(&client)
-            && backlog.debt_until <= self.deferred.paid
-            && self.clients.jobs_of(client) == 0
             && !self.store.is_exhausted()
         {
             let has_disconnected = backlog.has_disconnected;
-            if let Some(session) = backlog.closing_session.take() {
+            if backlog.closes.is_due() {
+                backlog
+                    .closes
+                    .stop_consumers(&mut self.store, &self.clients, client);
+            } else if backlog.debt_until > self.deferred.paid || self.clients.jobs_of(client) > 0 {
+                return;
+            } else if let Some(session) = backlog.closing_session.take() {
                 self.close_session_for_client(client, session, turn);
             } else if let Some(command) = self.deferred.pop(client) {
                 self.execute(client, command, turn);

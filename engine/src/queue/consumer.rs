@@ -61,6 +61,8 @@ pub struct Consumer {
     pub stalled: bool,
     /// Whether the session is stopped, which suspends delivery.
     pub stopped: bool,
+    /// Whether its close waits behind other input of its connection. Unlike `stopped`, no command undoes that.
+    pub(crate) is_closing: bool,
     /// Whether the client has been notified that the consumer is open. Nothing is delivered before that.
     pub active: bool,
     /// The unsettled deliveries.
@@ -110,6 +112,7 @@ impl Consumer {
             subscription: None,
             stalled: false,
             stopped: false,
+            is_closing: false,
             active: false,
             unsettled: Unsettled::default(),
             resumed: VecDeque::new(),
@@ -128,7 +131,7 @@ impl Consumer {
 
     /// Whether the consumer can take a delivery now.
     pub fn can_receive(&self) -> bool {
-        self.active && !self.stalled && !self.stopped && self.credit.is_left()
+        self.active && !self.stalled && !self.stopped && !self.is_closing && self.credit.is_left()
     }
 
     /// Whether the consumer accepts every message, so that its next one is always the head of the queue.

@@ -7,9 +7,12 @@ use bytes::Bytes;
 use hind_engine::journal::request::Segment;
 use hind_ha::ClusteredSettings as Settings;
 use hind_ha::effect::HostCommand;
+use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Anycast;
-use hind_model::command::{CreateQueue, TransactionCommand};
-use hind_model::id::{Ticket, TransactionId};
+use hind_model::command::{
+    Command, ConsumerCommand, CreateQueue, SessionCommand, Settling, TransactionCommand,
+};
+use hind_model::id::{ConnectionId, ConsumerId, Ticket, TransactionId};
 use hind_model::message::properties::{GROUP_ID, Value};
 use hind_model::message::{Message, Properties, PropertiesBuilder};
 use hind_model::outgoing::Request;
@@ -110,6 +113,75 @@ fn a_waiting_send_holds_up_only_its_own_connection_and_is_not_overtaken() {
     nodes.exchange();
     assert_eq!(nodes[1].held_on("q"), "other first second");
     assert_eq!(nodes[1].told(2).len(), 2);
+}
+
+/// Node 1, on which client 2 has a pre-settled consumer of each queue, and a send that waits for the `LOCAL` handler.
+fn waiting_with_consumers(queues: &[&str]) -> Nodes {
+    let mut nodes = Nodes::with(2, |node, settings| add_handler(settings, node == 0, None));
+    nodes[1].connect(2, "a");
+    for (id, queue) in (1..).zip(queues) {
+        consume_settled(&mut nodes[1], id, queue);
+    }
+    send(&mut nodes, 1, "first");
+    nodes
+}
+
+fn consume_settled(broker: &mut Broker, id: u64, queue: &str) {
+    broker.consume_with(2, id, queue, Some(Anycast), |it| {
+        it.settling = Settling::BySending
+    });
+}
+
+const CLOSE: Command = Command::Consumer(ConsumerId(1), ConsumerCommand::Close(None));
+
+#[test]
+fn a_consumer_whose_close_waits_behind_a_send_takes_no_more_messages() {
+    let of_session = |command| Some(Command::Session(SESSION, command));
+    for (close, other) in [
+        (Some(CLOSE), ""),
+        (of_session(SessionCommand::Close(None)), "late"),
+        (of_session(SessionCommand::Lose), "late"),
+        (None, "late"),
+    ] {
+        let mut nodes = waiting_with_consumers(&["one", "two"]);
+        match close {
+            Some(command) => nodes[1].ask(2, command),
+            None => nodes[1].input(Input::Disconnected(ConnectionId(2))),
+        }
+        for queue in ["one", "two"] {
+            nodes[1].send(CLIENT, message(queue, "late"), Some(Anycast));
+        }
+        nodes.exchange();
+        assert_eq!(
+            ["one", "two", "q"].map(|it| nodes[1].held_on(it)),
+            ["late", other, "first"]
+        );
+    }
+}
+
+#[test]
+fn a_consumer_that_opens_between_the_waiting_sends_of_a_closed_connection_takes_no_message() {
+    let mut nodes = waiting_with_consumers(&[]);
+    nodes[1].send(CLIENT, message("one", "kept"), Some(Anycast));
+    consume_settled(&mut nodes[1], 1, "one");
+    send(&mut nodes, 1, "second");
+    nodes[1].input(Input::Disconnected(ConnectionId(2)));
+    nodes.exchange();
+    assert_eq!(
+        ["one", "q"].map(|it| nodes[1].held_on(it)),
+        ["kept", "first second"]
+    );
+}
+
+#[test]
+fn a_consumer_that_reuses_the_id_of_a_waiting_close_gets_messages() {
+    let mut nodes = waiting_with_consumers(&["one"]);
+    nodes[1].ask(2, CLOSE);
+    consume_settled(&mut nodes[1], 1, "one");
+    nodes[1].send(CLIENT, message("one", "late"), Some(Anycast));
+    assert_eq!(nodes[1].held_on("one"), "late");
+    nodes.exchange();
+    assert_eq!(nodes[1].held_on("one"), "");
 }
 
 #[test]
