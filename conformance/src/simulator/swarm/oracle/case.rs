@@ -96,6 +96,12 @@ impl<'a> Case<'a> {
         self.place.is_linked(self.scenario)
     }
 
+    /// Whether its producer has repeated the send at another site.
+    pub fn is_sent_to_both_sites(self) -> bool {
+        let site = |node: usize| self.scenario.nodes[node].site;
+        (self.sent.repeated_on).is_some_and(|it| site(it) != site(self.sent.node))
+    }
+
     /// The addresses that it has passed, its own included.
     pub fn passed(self) -> &'a [Address] {
         &self.scenario.addresses[self.sent.address..=self.place.address]

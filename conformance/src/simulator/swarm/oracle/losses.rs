@@ -264,9 +264,10 @@ impl Case<'_> {
 
     fn is_replaced_value(self) -> bool {
         let key = self.sent.message.key;
-        // A value that was sent before a site was lost must not replace one that was sent afterwards, unless an operator retries it.
+        // A value that was sent before a site was lost must not replace one that was sent afterwards, unless it is retried or sent again.
         let is_stale = |other: Self| {
             !self.has_undergone(Retry, OPEN)
+                && !other.is_sent_to_both_sites()
                 && other.incidents(self.sent.at).any(|it| {
                     it.is(&Failure::OF_SITES)
                         && other.sent.confirmed_at <= it.from

@@ -50,10 +50,8 @@ impl Case<'_> {
                         .then_some(COLUMNS[failure as usize].1)
                 }
                 Event::SiteReturn
-                    if self.sent.repeated_on.is_some_and(|it| {
-                        self.scenario.nodes[it].site != self.scenario.nodes[self.sent.node].site
-                    }) && (self.place.kind == Kind::Stream
-                        || !self.scenario.has(DualMirror)) =>
+                    if self.is_sent_to_both_sites()
+                        && (self.place.kind == Kind::Stream || !self.scenario.has(DualMirror)) =>
                 {
                     Some("excuse.repeated.sent_to_both_sites")
                 }
