@@ -53,7 +53,8 @@ def amqp_producer(broker: Broker) -> Iterator[str]:
 
 def mqtt_producer(broker: Broker) -> Iterator[str]:
     with raw_mqtt.RawMqtt(broker.port("mqtt")) as client:
-        assert client.connect("producer", will=("state/producer", "offline")).reason == 0
+        # `drain` sends beside the load's producer, and with one client id they would disconnect each other.
+        assert client.connect(f"producer-{threading.get_native_id()}", will=("state/producer", "offline")).reason == 0
         for name in new_ids():
             client.publish("mqtt", name)
             assert client.expect(raw_mqtt.PUBACK).reason == 0
