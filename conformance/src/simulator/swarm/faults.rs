@@ -197,6 +197,14 @@ pub fn switch_on(hosts: &mut Hosts, machines: &[usize]) {
     }
 }
 
+/// Puts the broker with the most records first, which an operator would force to serve.
+pub fn sort_by_records(hosts: &Hosts, machines: &mut [usize]) {
+    machines.sort_by_key(|it| {
+        let process = hosts.machines[*it].process.as_ref();
+        Reverse(process.map(|it| it.node().storage().appended()))
+    });
+}
+
 /// A broker serves alone and dies. The operator forces its outdated backup to serve, and later starts the first broker again.
 fn force(world: &mut World) -> Result<(), Violation> {
     let Some(active) = world.hosts.active(0) else {
@@ -204,15 +212,7 @@ fn force(world: &mut World) -> Result<(), Violation> {
     };
     let all = world.hosts.machines_of(0);
     let mut others = Vec::from_iter(all.iter().copied().filter(|it| *it != active));
-    // The operator chooses the broker with the most records.
-    others.sort_by_key(|it| {
-        Reverse(
-            world.hosts.machines[*it]
-                .process
-                .as_ref()
-                .map(|it| it.node().storage().appended()),
-        )
-    });
+    sort_by_records(&world.hosts, &mut others);
     switch_off(&mut world.hosts, &others, Crash::Kill);
     traffic::burst(world)?;
     switch_off(&mut world.hosts, &[active], Crash::Kill);
