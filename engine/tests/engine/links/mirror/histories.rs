@@ -185,6 +185,27 @@ fn a_wiped_or_restored_site_gets_the_history_and_the_offset_back() {
 }
 
 #[test]
+fn the_replacement_of_a_lost_file_does_not_return_to_its_source() {
+    let (mut one, mut other) = dual(ON, ON);
+    publish(&mut one, 0..30);
+    settle(&mut one, &mut other);
+    other.compare_with(&mut one);
+    other.restart();
+    let oldest = *other.pages.keys().min().expect("a file");
+    other.pages.remove(&oldest);
+    other.restart();
+    assert!(history(&mut other).len() < 30);
+    one.restart();
+    link_both(&mut one, &mut other);
+    settle(&mut one, &mut other);
+    assert_eq!(history(&mut one), numbered(0..30));
+    let (mut repaired, mut all) = (history(&mut other), numbered(0..30));
+    repaired.sort();
+    all.sort();
+    assert_eq!(repaired, all);
+}
+
+#[test]
 fn with_different_limits_nothing_returns_and_the_offset_follows() {
     for (of_one, of_other) in [(ON, SHORT), (SHORT, ON)] {
         let (mut one, mut other) = dual(of_one, of_other);

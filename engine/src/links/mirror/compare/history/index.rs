@@ -39,6 +39,8 @@ pub(super) struct Index {
     blocks: OrderedMap<u64, Block>,
     /// The blocks that have their keys, oldest first.
     loaded: VecDeque<u64>,
+    /// The highest id that was read of each origin.
+    newest: OrderedMap<u64, u64>,
     /// An unfinished search: its key, its offset, and whether it has begun again at the oldest message.
     search: Option<(Key, u64, bool)>,
     /// The hashes of this node and of its other sources. The source has their messages up to the id `delivered`.
@@ -55,6 +57,7 @@ impl Index {
             cursor: Cursor::of_mirror(history),
             blocks: OrderedMap::new(),
             loaded: VecDeque::new(),
+            newest: OrderedMap::new(),
             search: None,
             others: other_origins(store, source),
             delivered: back.map_or(0, |it| match store.message_count(it.queue) {
@@ -71,6 +74,16 @@ impl Index {
 
     pub fn complete(&mut self, read: Read<'_>) {
         end_read(&mut self.cursor, read);
+    }
+
+    /// Whether a message was sent to this node or to another of its sources.
+    pub fn has_other_origin(&self, (origin, _): Key) -> bool {
+        self.others.contains(&origin)
+    }
+
+    /// Whether a message is newer than all of its origin that were read.
+    pub fn is_newer_than_all(&self, (origin, id): Key) -> bool {
+        self.newest.get(&origin).is_none_or(|it| *it < id)
     }
 
     /// Searches behind the last match, where the message usually is, and then from the oldest message to the newest.
@@ -169,6 +182,8 @@ impl Index {
             let key @ (origin, id) = key_of(message, own);
             let ids = block.ids.entry(origin).or_insert((id, id));
             *ids = (ids.0.min(id), ids.1.max(id));
+            let newest = self.newest.entry(origin).or_default();
+            *newest = id.max(*newest);
             block.keys.get_or_insert_default().insert((key, *offset));
             if message.id.0 > self.delivered && self.others.contains(&origin) {
                 self.undelivered = self.undelivered.min(*offset);

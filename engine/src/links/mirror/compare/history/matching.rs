@@ -8,8 +8,9 @@ use hind_model::time::Now;
 
 use super::alignment::STRETCHES_MAX;
 use super::index::{Index, Search};
+use super::matched::MatchedMessages;
 use super::message::Reply;
-use super::{Parts, origin_hash};
+use super::{Parts, Read, origin_hash};
 use crate::address::histories::History;
 use crate::journal::record::{Alignment, HistoryId};
 use crate::paging::history::history_settings;
@@ -20,7 +21,8 @@ use crate::turn::Turn;
 #[derive(Debug)]
 pub(super) struct Matching {
     pub history: HistoryId,
-    pub index: Index,
+    index: Index,
+    matched: MatchedMessages,
     /// The messages that are still to be searched.
     pub listed: VecDeque<Listed>,
     /// The source waits for a reply.
@@ -33,10 +35,11 @@ pub(super) struct Matching {
 }
 
 impl Matching {
-    pub fn new(store: &Store, history: HistoryId, source: &str) -> Self {
+    pub fn new(store: &Store, history: HistoryId, source: &str, alignment: &Alignment) -> Self {
         Self {
             history,
             index: Index::new(store, history, source),
+            matched: MatchedMessages::new(Index::new(store, history, source), alignment.end()),
             listed: VecDeque::new(),
             is_asked: false,
             until: None,
@@ -46,7 +49,17 @@ impl Matching {
     }
 
     pub fn is_ready(&self) -> bool {
-        self.is_asked && !self.index.is_waiting()
+        self.is_asked && !self.is_waiting()
+    }
+
+    /// Whether a read of a page is in progress.
+    pub fn is_waiting(&self) -> bool {
+        self.index.is_waiting() || self.matched.index.is_waiting()
+    }
+
+    pub fn end_read(&mut self, read: Read<'_>) {
+        self.index.complete(read);
+        self.matched.index.complete(read);
     }
 
     /// Searches the next listed message. Returns the reply after the last.
@@ -91,7 +104,12 @@ impl Matching {
             Search::At(offset) => Some(offset),
             Search::Absent => match to.store.histories().get(self.history) {
                 Some(it) if !is_beyond_retention(to.store, it, alignment, listed, turn.now) => {
-                    return Some(true);
+                    let may_be_from_here =
+                        listed.is_returned || self.index.has_other_origin(listed.key);
+                    if !may_be_from_here || !self.matched.contains(listed.key, to, turn)? {
+                        return Some(true);
+                    }
+                    None
                 }
                 _ => None,
             },

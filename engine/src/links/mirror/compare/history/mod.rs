@@ -17,6 +17,7 @@
 
 mod alignment;
 mod index;
+mod matched;
 mod matching;
 mod message;
 mod offsets;

@@ -86,9 +86,7 @@ impl Receiver {
     }
 
     pub fn complete(&mut self, read: Read<'_>) {
-        self.passes
-            .values_mut()
-            .for_each(|it| it.index.complete(read));
+        self.passes.values_mut().for_each(|it| it.end_read(read));
     }
 
     /// Whether [`Receiver::advance`] would make progress.
@@ -98,7 +96,7 @@ impl Receiver {
 
     /// Whether a read of a page is in progress.
     pub fn is_waiting(&self) -> bool {
-        self.passes.values().any(|it| it.index.is_waiting())
+        self.passes.values().any(Matching::is_waiting)
     }
 
     pub fn advance(&mut self, to: &mut Parts<'_>, clients: &mut Clients, turn: &mut Turn<'_>) {
@@ -218,7 +216,7 @@ impl Receiver {
             return Reply::Declined;
         };
         let Alignment { next, last_id, .. } = copy.alignment;
-        let mut pass = Matching::new(router.store, id, source);
+        let mut pass = Matching::new(router.store, id, source, &copy.alignment);
         let earlier = self
             .passes
             .iter()
