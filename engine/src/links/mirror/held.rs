@@ -111,6 +111,7 @@ impl HeldEvents {
         if store.queues().named(HELD_EVENTS).is_some() {
             self.ensure_queue(store, turn);
             self.index(store, turn);
+            self.abandon_replaced(store, turn.now.monotonic);
         }
     }
 
@@ -304,6 +305,15 @@ impl HeldEvents {
             .filter(|it| *it.source == *node)
         {
             transaction.expires = now;
+        }
+    }
+
+    /// Gives up the unfinished transactions of the nodes that a dual mirror's other site has replaced.
+    pub(super) fn abandon_replaced(&mut self, store: &Store, now: Instant) {
+        for it in &mut self.transactions {
+            if store.peer_site(&it.source).is_some_and(|it| it.is_replaced) {
+                it.expires = now;
+            }
         }
     }
 

@@ -227,6 +227,7 @@ impl Mirrors {
             }
             self.jobs[index].attached(store, index, connection, target, dialect, turn);
             self.meetings.attached(store, index, former.as_ref(), turn);
+            self.held.abandon_replaced(store, turn.now.monotonic);
         }
     }
 
@@ -246,6 +247,7 @@ impl Mirrors {
                 .is_some_and(|it| it.may_meet(router.store, router.clients, from));
         self.meetings
             .received(router, from, node, status, may_meet, turn);
+        self.held.abandon_replaced(router.store, turn.now.monotonic);
     }
 
     /// Handles the reply of a target to a step of a comparison.
