@@ -141,6 +141,7 @@ impl Pair {
         &self,
         successor: BrokerId,
         common: Position,
+        active: &Hello,
         view: &View<'_>,
     ) -> bool {
         let both = [successor, view.state.broker_id];
@@ -148,7 +149,14 @@ impl Pair {
         let shared = history.rfind(|entry| both.iter().all(|it| entry.in_sync.contains(it)));
         shared.is_some_and(|entry| {
             let PeerSynced { epoch, position } = self.peer_synced;
-            common < entry.first || epoch == entry.branch.epoch && common < position
+            // A replica can sync a record that the active broker then loses in a power failure.
+            let mut theirs = active
+                .history
+                .iter()
+                .skip_while(|it| it.branch != entry.branch);
+            let has_position =
+                position <= common || theirs.nth(1).is_some_and(|next| position < next.first);
+            common < entry.first || epoch == entry.branch.epoch && !has_position
         })
     }
 

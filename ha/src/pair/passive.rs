@@ -124,7 +124,7 @@ impl Pair {
     ) {
         let last = view.state.history.last();
         let successor = successor(view.state, common, active);
-        let has_lost = common < end && self.has_lost_records(successor, common, view);
+        let has_lost = common < end && self.has_lost_records(successor, common, active, view);
         if has_lost {
             view.orders
                 .push(Order::Tell(HaEvent::Integrity(Integrity::PeerLostRecords)));
