@@ -110,7 +110,7 @@ struct Socket {
     is_reattachable: bool,
     /// The link has ended, and the machine waits for a reattach.
     is_away: bool,
-    /// When the `handshake-timeout` ends; `None` once the handshake is complete.
+    /// When the `handshake-timeout` ends; `None` once the client has logged in or the machine has a deadline.
     handshake_deadline: Option<Instant>,
     /// The last delivery, for [`Planted::DeliversAfterHandOver`].
     delivered: Option<Box<Delivery>>,
@@ -447,7 +447,7 @@ impl Process {
             socket.is_reattachable |= !out.succession.is_empty();
             socket
                 .handshake_deadline
-                .take_if(|_| socket.machine.deadline().is_some());
+                .take_if(|_| out.login.is_some() || socket.machine.deadline().is_some());
             self.apply(now, id, out);
         }
     }

@@ -10,7 +10,7 @@ use crate::simulator::depth::plan::{FAULTS, OPERATIONS, PlannedFault};
 use crate::simulator::depth::stomp::{Stage, heart_beat};
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
-use crate::simulator::feature::Feature::{DiskErrors, Kill};
+use crate::simulator::feature::Feature::{DiskErrors, Kill, MinInSync};
 use crate::simulator::feature::Features;
 use crate::simulator::hosts::Machine;
 use crate::simulator::run::{self, Failure, Options, Report};
@@ -183,8 +183,9 @@ impl World {
         {
             self.step()?;
             let now_seen = came(self);
+            let awaits_replica = self.has(MinInSync) && !self.hosts.is_settled(NODE);
             // A hand-over with a slow arbiter leaves clients without a broker for a while.
-            if now_seen != seen || self.clients[CLIENTS].stage == Stage::Away {
+            if now_seen != seen || awaits_replica || self.clients[CLIENTS].stage == Stage::Away {
                 (seen, quiet_since) = (now_seen, self.hosts.now);
             }
         }
