@@ -163,7 +163,14 @@ pub fn list_middle_node(hosts: &Hosts, oracle: &mut Oracle) {
         && let Some(state) = inspection::state(hosts, MIDDLE)
     {
         let queues = state.queues.iter().filter(|it| is_forwarding(it.name()));
-        let uids = queues.flat_map(|it| Content::of(state, it.name()).uids);
-        oracle.on_middle_node = uids.collect();
+        let contents = Vec::from_iter(queues.map(|it| Content::of(state, it.name())));
+        // The pages can have any recent message of another node.
+        let since = oracle.incidents.settled_before(hosts.now);
+        let has_pages = contents.iter().any(Content::is_partial);
+        let paged = (oracle.sent.iter())
+            .filter(|it| has_pages && it.node != MIDDLE && it.at >= since)
+            .map(|it| it.message.uid);
+        let listed = contents.into_iter().flat_map(|it| it.uids);
+        oracle.on_middle_node = listed.chain(paged).collect();
     }
 }

@@ -9,7 +9,7 @@ use super::{Event, Failure, Incident, Kind, OPEN, Outcome};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::*;
 use crate::simulator::settings::FULL_FROM;
-use crate::simulator::swarm::scenario::{HISTORY_AGE, RING};
+use crate::simulator::swarm::scenario::{HISTORY_AGE, RING, Site};
 
 impl Case<'_> {
     /// Whether a consumer must get it, unless there is an excuse.
@@ -34,7 +34,19 @@ impl Case<'_> {
 
     /// Whether an incident falls into the time in which it has vanished.
     pub fn has_vanished_in(self, incident: &Incident) -> bool {
-        self.known_at() < incident.until && incident.from <= self.copy.missed_at.unwrap_or(OPEN)
+        (self.known_at() < incident.until || self.is_in_unread_history(incident))
+            && incident.from <= self.copy.missed_at.unwrap_or(OPEN)
+    }
+
+    /// Whether an incident has hit the standby site's history, and that site has not delivered the message since. Each site
+    /// deletes its own messages, so a delivery at the main site shows nothing.
+    fn is_in_unread_history(self, incident: &Incident) -> bool {
+        let mut visits = self.copy.deliveries.iter().map(|it| self.visit(it));
+        self.place.kind == Kind::Stream
+            && matches!(incident.event, Event::FullDisk | Event::DamagedHistory)
+            && self.scenario.nodes[incident.node].site == Site::Standby
+            && self.may_pass(incident.node)
+            && visits.all(|it| it.node != incident.node || it.from < incident.until)
     }
 
     /// Whether it can have been on the node of an operation.

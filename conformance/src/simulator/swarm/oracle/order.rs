@@ -45,9 +45,11 @@ impl Case<'_> {
                     .visits
                     .iter()
                     .filter(|it| it.place == self.place);
-                visits.any(|it| {
-                    it.node != gone.node && it.from <= gone.until && gone.from <= it.until
-                })
+                // A CONNECT waits while the node is down, and takes effect even if its client has left meanwhile.
+                let down = (self.oracle.incidents.during(gone.from, gone.from))
+                    .filter(|it| it.is(&[Failure::Restart]) && it.node == gone.node);
+                let since = down.last().map_or(gone.from, |it| it.from);
+                visits.any(|it| it.node != gone.node && it.from <= gone.until && since <= it.until)
             })
     }
 

@@ -58,6 +58,9 @@ impl Case<'_> {
                 Event::SiteReturn if self.may_have_moved_unconfirmed(incident) => {
                     Some("excuse.repeated.unconfirmed_move")
                 }
+                Event::SiteReturn if self.may_follow_resumed_move(incident) => {
+                    Some("excuse.repeated.unconfirmed_move")
+                }
                 // As in Artemis, a retry to a queue that is named like its address passes the diverts again.
                 Event::Operation(Retry, place) if self.is_behind_divert_of(place.address) => {
                     Some("excuse.repeated.retry_through_divert")
@@ -196,6 +199,25 @@ impl Case<'_> {
             .any(|it| (outage.settled..=outage.until).contains(&it.at) && it.consumed_at.is_none());
         let was_moving = self.oracle.incidents.during(outage.settled, outage.from).any(|it| it.count.is_none() && matches!(it.event, Event::Operation(Move | Retry, place) if place.address == self.place.address));
         was_moving || was_held && self.address.features.any(&[DeadLetters, Workers])
+    }
+
+    /// Whether its MQTT session may have been moving when the site was lost. The old node then passes on a message from the other
+    /// site before the acknowledgement arrives.
+    fn may_follow_resumed_move(self, back: &Incident) -> bool {
+        let mut incidents = self.oracle.incidents.during(0, back.from);
+        let outage = incidents.find(|it| it.is(&[Failure::SiteOutage]));
+        let visits = self
+            .oracle
+            .visits
+            .iter()
+            .filter(|it| it.place == self.place);
+        let mut steps = visits.clone().zip(visits.skip(1));
+        self.place.kind == Kind::Session
+            && outage.is_some_and(|outage| {
+                steps.any(|(old, new)| {
+                    old.node != new.node && (outage.settled..=outage.from).contains(&new.from)
+                })
+            })
     }
 
     pub fn is_behind_divert_of(self, address: usize) -> bool {

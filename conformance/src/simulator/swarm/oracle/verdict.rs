@@ -269,7 +269,11 @@ impl<'a> Verdict<'a> {
                 case.address.has(Exclusive),
                 case.sent.message.group,
             );
-            if is_exclusive || group.is_some() {
+            // The owner can be a federation's consumer, whose filter leaves a message to any other consumer.
+            let may_be_rejected = case.address.has(QueueFederation)
+                && !self.scenario.is_remote(visit.node)
+                && case.has_undergone(RemoteFilter, at);
+            if (is_exclusive || group.is_some()) && !may_be_rejected {
                 self.counters.hit("check.groups");
                 let owner = owners
                     .entry((case.place, visit.machine, group.filter(|_| !is_exclusive)))
