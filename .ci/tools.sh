@@ -108,7 +108,9 @@ build_release() {
     shared=$(realpath -m "${CARGO_TARGET_DIR:-target}")
     mkdir "$source"
     git archive "$1" | tar -xm -C "$source"
-    sed -i '/^hind-[a-z-]*\.opt-level/d' "$source/Cargo.toml"
+    # The release's own profiles may differ, which would build the dependencies again.
+    sed -i '/^\[profile\./,$d' "$source/Cargo.toml"
+    sed -n '/^hind-[a-z-]*\.opt-level/d; /^\[profile\.dev]/,$p' Cargo.toml >>"$source/Cargo.toml"
     (cd "$source" && CARGO_BUILD_BUILD_DIR=$shared CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 cargo build --quiet --locked --bin hind)
     cp "$source/target/debug/hind" "$2"
     rm -rf "$source"
