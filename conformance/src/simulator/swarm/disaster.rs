@@ -67,7 +67,7 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
             drain_restored_subscriptions(world);
         }
         if switches {
-            world.assign(traffic::QUOTA / 2, traffic::roaming);
+            world.assign(traffic::QUOTA / 2, traffic::during_switch);
             switch(world, Site::Main, false)?;
             world.assign(0, |_, _| Duty::Leave);
         }

@@ -9,7 +9,7 @@ use hind_model::message::Value;
 
 use super::broker_xml::AUDIT;
 use super::inspection::{self, Content};
-use super::oracle::{Event, Kind, OPEN, Outcome, Place};
+use super::oracle::{Event, Kind, OPEN, Outcome, Place, path};
 use super::scenario::{Address, RING};
 use super::world::World;
 use crate::simulator::check::Violation;
@@ -128,11 +128,11 @@ pub fn unused_queue(world: &World) -> Option<Violation> {
                 && !scenario.features.any(&[Mirror, Cluster, Disable, FullDisk])
         })
         .find_map(|(node, state, address, name)| {
-            let last = world
-                .oracle
-                .sent
-                .iter()
-                .rfind(|it| it.address == address.number)?;
+            // A send that is refused can create the queue again, also behind a divert.
+            let last = world.oracle.sent.iter().rfind(|it| {
+                let passed = path(scenario, it.address, &it.message);
+                passed.iter().any(|(number, _)| *number == address.number)
+            })?;
             let is_used = last.outcome == Outcome::Confirmed
                 && last.repeated_on.is_none()
                 && !address.has(ExclusiveDivert);

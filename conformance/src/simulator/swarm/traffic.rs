@@ -7,6 +7,7 @@ use super::scenario::Scenario;
 use super::world::{World, stuck};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
+use crate::simulator::feature::Feature::{Block, Selectors};
 
 /// The messages of each producer in a round.
 pub const QUOTA: usize = 12;
@@ -22,6 +23,16 @@ pub fn roaming(scenario: &Scenario, consumer: &Consumer) -> Duty {
         }
         kind if kind.is_side() => Duty::Leave,
         _ => Duty::Roam,
+    }
+}
+
+/// A planned switch waits for what a bridge has sent. Consumers with selectors could leave the bridge's target full for ever.
+pub fn during_switch(scenario: &Scenario, consumer: &Consumer) -> Duty {
+    let address = &scenario.addresses[consumer.place.address];
+    let may_block = address.is_bridged() && address.has(Block) && address.has(Selectors);
+    match roaming(scenario, consumer) {
+        Duty::Roam if may_block && scenario.is_remote(consumer.node) => Duty::Drain,
+        duty => duty,
     }
 }
 

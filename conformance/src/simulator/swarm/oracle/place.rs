@@ -129,7 +129,7 @@ impl Place {
 }
 
 /// The addresses that a message passes, each with whether it stays there.
-pub(super) fn path(scenario: &Scenario, first: usize, message: &Message) -> Vec<(usize, bool)> {
+pub fn path(scenario: &Scenario, first: usize, message: &Message) -> Vec<(usize, bool)> {
     let mut path = Vec::new();
     for address in &scenario.addresses[first..] {
         let is_taken = address.has(ExclusiveDivert) && message.colour == Some(DIVERTED);
