@@ -279,6 +279,7 @@ impl Case<'_> {
         // A value that was sent before a site was lost must not replace one that was sent afterwards, unless it is retried or sent again.
         let is_stale = |other: Self| {
             !self.has_undergone(Retry, OPEN)
+                && !self.may_be_linked_before_refill()
                 && !other.is_sent_to_both_sites()
                 && other.incidents(self.sent.at).any(|it| {
                     it.is(&Failure::OF_SITES)
@@ -293,6 +294,15 @@ impl Case<'_> {
             && self
                 .rivals()
                 .any(|it| it.sent.message.key == key && !is_stale(it))
+    }
+
+    /// Whether an early client has sent it to a site that had lost data. A link may then pass it on ahead of the older messages.
+    fn may_be_linked_before_refill(self) -> bool {
+        let mut incidents = self.oracle.incidents.during(self.sent.at, self.sent.at);
+        self.is_linked()
+            && self.scenario.has(LoseSource)
+            && self.scenario.has(EarlyClients)
+            && incidents.any(|it| it.event == Event::SiteReturn)
     }
 
     /// Whether it was older than its history's limit when the reader came to it.
