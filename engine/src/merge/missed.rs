@@ -10,7 +10,7 @@ use std::time::Duration;
 use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::id::{QueueId, SettingId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedSet;
+use hind_model::ordered::OrderedMap;
 
 use super::MergeTarget;
 use crate::bindings::{delete_address, delete_queue, ensure_address};
@@ -77,7 +77,8 @@ impl MergeTarget {
         }
     }
 
-    /// Adds the placements for a copy that the source has kept. A queue that this merge has created is younger than the copy.
+    /// Adds the placements for a copy that the source has kept. A queue that this merge has created is younger than the copy, but
+    /// its subscription may be older if another node has it too.
     pub(super) fn give_kept(
         &self,
         router: &mut Router<'_>,
@@ -85,14 +86,12 @@ impl MergeTarget {
         change: &mut Change<'_>,
         turn: &mut Turn<'_>,
     ) {
-        let was_here = |store: &Store, name: &str| {
-            store
-                .queues()
-                .named(name)
-                .is_none_or(|it| it.id().0 <= self.own_highest_id)
+        let may_be_older = |store: &Store, name: &str, is_remote: bool| {
+            let local = store.queues().named(name);
+            is_remote || local.is_some_and(|it| it.id().0 <= self.own_highest_id)
         };
         if !self.parks {
-            give(router, copy, was_here, change, turn);
+            give(router, copy, may_be_older, change, turn);
         }
     }
 }
@@ -145,7 +144,7 @@ pub(crate) fn follow_split(router: &mut Router<'_>, turn: &mut Turn<'_>) {
 
 fn give_portion(router: &mut Router<'_>, queue: QueueId, turn: &mut Turn<'_>) {
     let is_merged =
-        |store: &Store, name: &str| store.cluster_entries().row(RowKey::Merged(name)).is_some();
+        |store: &Store, name: &str, _| store.cluster_entries().row(RowKey::Merged(name)).is_some();
     if let Some(queue) = router
         .store
         .queue_mut(queue)
@@ -167,11 +166,12 @@ fn give_portion(router: &mut Router<'_>, queue: QueueId, turn: &mut Turn<'_>) {
     router.store.mark_to_depage(queue);
 }
 
-/// Adds a placement for each subscription that has missed the message of a copy, among those whose names `counts` selects.
+/// Adds a placement for each subscription that has missed the message of a copy, among those that `counts` selects by their name
+/// and by whether another node has them.
 fn give(
     router: &mut Router<'_>,
     copy: &Message,
-    counts: impl Fn(&Store, &str) -> bool,
+    counts: impl Fn(&Store, &str, bool) -> bool,
     change: &mut Change<'_>,
     turn: &mut Turn<'_>,
 ) {
@@ -180,11 +180,12 @@ fn give(
     };
     let queues = match recipients {
         Recipients::AllBut(known) => {
-            let mut all = subscriptions_of(router, &message.address, turn);
-            all.retain(|(_, name)| {
-                known.binary_search(&origin_hash(name)).is_err() && counts(router.store, name)
+            let all = subscriptions_of(router, &message.address, turn);
+            let missed = all.into_iter().filter(|((_, name), is_remote)| {
+                known.binary_search(&origin_hash(name)).is_err()
+                    && counts(router.store, name, *is_remote)
             });
-            let missed = all.into_iter().map(|(address, queue)| Destination {
+            let missed = missed.map(|((address, queue), _)| Destination {
                 queue,
                 address,
                 routing: Multicast,
@@ -214,12 +215,12 @@ fn give(
     }
 }
 
-/// The address and the name of each durable or shared subscription that a publication reaches, on any node.
+/// The address and the name of each durable or shared subscription that a publication reaches, and whether another node has it.
 fn subscriptions_of(
     router: &mut Router<'_>,
     address: &Arc<str>,
     turn: &mut Turn<'_>,
-) -> OrderedSet<(Arc<str>, Arc<str>)> {
+) -> OrderedMap<(Arc<str>, Arc<str>), bool> {
     // Only an existing address finds the wildcard subscriptions.
     let id = router.store.addresses().id(address);
     let id =
@@ -242,8 +243,9 @@ fn subscriptions_of(
                 .of(all)
                 .any(|it| it.announced.is_shared || !it.announced.is_volatile())
         })
-        .map(|(key, _)| key.clone());
-    let all = OrderedSet::from_iter(local.chain(remote));
+        .map(|(key, _)| (key.clone(), true));
+    let mut all = OrderedMap::from_iter(local.map(|key| (key, false)));
+    all.extend(remote);
     router.store.spend_each(reach.len() + all.len());
     all
 }
