@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the user of a mirror may do at its target, and what a client can make a mirror do."""
 
+import re
+
 import pytest
 from proton import Message, symbol
 
-from sites.linked import PLAIN_INSTANCE, Site, addresses, connected
+from sites.linked import PLAIN_INSTANCE, SECONDS, Site, addresses, connected
 from sites.mirror_link import LinkClosed, MirrorLink, command, long, message
 from support import qpid_proton
-from support.broker import Broker, changes, core_settings
+from support.broker import Broker, changes, core_settings, wait_until
 from support.oidc import WithLogins, properties_module
 from support.raw_amqp import plain, text
 
@@ -53,6 +55,38 @@ def test_a_setting_for_the_mirrors_address_allows_all(start_broker, change):
     with SendersLink(site.broker.port("amqp")) as link:
         link.attach().event(DELETION)
     site.await_queues("orders", 0)
+
+
+def diverting_sites(start_broker, roles):
+    """A source and a target that divert `inbox` to `orders`. At the target, only these roles may send to `inbox`."""
+    divert = "<divert name='d'><address>inbox</address><forwarding-address>orders</forwarding-address><exclusive>true</exclusive></divert>"
+    diverted = changes(addresses("inbox orders"), core_settings(diverts=divert))
+    rule = f'<security-setting match="inbox"><permission type="send" roles="{roles}"/></security-setting>'
+    far = Site(start_broker(WithLogins, logins=properties_module(), files=USERS, configure=changes(
+        diverted, lambda xml: xml.replace("<security-settings>", f"<security-settings>{rule}", 1))))
+    source = Site(start_broker(configure=connected(far.broker.port("amqp"), '<mirror queue-creation="false"/>', diverted)))
+    # The source knows the target's format level once an event has arrived.
+    source.send("orders", "first")
+    far.await_count("orders", 1)
+    return source, far
+
+
+def test_a_target_discards_the_repetition_of_a_diverted_send(start_broker):
+    source, far = diverting_sites(start_broker, "amq")
+    source.send("inbox", "once", _AMQ_DUPL_ID="same")
+    far.await_count("orders", 2)
+    source.broker.kill9()
+    far.send("inbox", "once", _AMQ_DUPL_ID="same")
+    far.send("inbox", "other", _AMQ_DUPL_ID="other")
+    with far.consumer("orders") as consumer:
+        assert consumer.bodies(3) == ["first", "once", "other"]
+
+
+def test_the_duplicate_id_of_a_diverted_send_needs_send_on_its_address(start_broker):
+    source, far = diverting_sites(start_broker, "senders")
+    source.send("inbox", "once", _AMQ_DUPL_ID="same")
+    wait_until(lambda: re.search("HIND5702.*SEND.*inbox", source.broker.log_text()), SECONDS, "the refusal")
+    assert far.count("orders") == 1
 
 
 @pytest.mark.parametrize("kind", ["hind", "artemis"])

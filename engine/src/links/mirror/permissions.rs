@@ -23,6 +23,7 @@ use crate::keys::SessionKey;
 use crate::queue::Queue;
 use crate::routing::Router;
 use crate::store::Store;
+use crate::store::mirrors::sent_to::SentTo;
 use crate::store::own_address::is_announced;
 
 /// The result of checking a link's address.
@@ -193,7 +194,12 @@ fn needs(
             .map(Arc::<str>::from)
     };
     match event.action {
-        Action::Send => for_missing_queues(store, event),
+        Action::Send => {
+            let original = SentTo::of(event).map(|it| (Permission::Send, it.address.into(), None));
+            let mut needs = for_missing_queues(store, event);
+            needs.extend(original);
+            needs
+        }
         Action::Session => {
             let names = queues_of(store, event, message)
                 .into_iter()

@@ -28,6 +28,7 @@ use crate::store::chosen::Named;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
 use crate::store::duplicate_id::is_duplicate;
+use crate::store::mirrors::sent_to::SentTo;
 use crate::store::own_address::is_announced;
 use crate::turn::{Turn, Unit};
 
@@ -261,6 +262,10 @@ impl Applied<'_> {
         let mut plan = self
             .router
             .plan_accepted(message.into(), arrival, given, turn);
+        if plan.duplicate.is_none() {
+            let copy = plan.first.message.id;
+            plan.duplicate = SentTo::of(event).and_then(|it| it.seen_with(self.router.store, copy));
+        }
         // A subscriber at this site must not keep a non-durable message out of a stream.
         if plan.first.history == InHistory::No
             && origin == Origin::Mirror

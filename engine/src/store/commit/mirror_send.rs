@@ -19,6 +19,7 @@ use crate::store::chosen::Named;
 use crate::store::duplicate_id::{SeenId, is_duplicate};
 use crate::store::mirrors::Source;
 use crate::store::mirrors::history::Recording;
+use crate::store::mirrors::sent_to::{SentTo, write_for_stored};
 use crate::store::mirrors::subscriptions::{Completeness, KnownSubscriptions};
 use crate::turn::Turn;
 use crate::wall_time::WallTime;
@@ -57,6 +58,24 @@ impl MirroredSend {
             traits: Traits::UNRECORDED.with(Traits::DUPLICATE_ID, true),
         }
     }
+
+    /// The traits of its events, if an event with the traits `arriving` has caused it.
+    fn traits_after(self, arriving: Traits) -> Traits {
+        let has_id = self.traits.has(Traits::DUPLICATE_ID) || arriving.has(Traits::DUPLICATE_ID);
+        let is_repeated = arriving.has(Traits::REPEATED) || arriving.has(Traits::REPAIRED);
+        self.traits
+            .with(Traits::DUPLICATE_ID, has_id)
+            .with(Traits::REPEATED, is_repeated)
+            .with(Traits::MOVED, arriving.has(Traits::MOVED))
+    }
+}
+
+/// The duplicate id of a message, or of the original of a divert's copy.
+#[derive(Clone, Copy, Debug)]
+struct OriginalId<'a> {
+    seen: &'a SeenId,
+    /// See [`MirroredSend::is_original`].
+    is_accepted: bool,
 }
 
 /// The queues that a message is sent to.
@@ -77,10 +96,9 @@ pub(crate) fn wrap_send(
     event: &MirrorEvent<'_>,
     recording: Option<Recording>,
 ) -> Message {
-    event.wrap_with(
-        Addendum(&addendum_of(store, source, message, recording)),
-        message,
-    )
+    let mut addendum = addendum_of(store, source, message, recording);
+    write_for_stored(store, source, message, &mut addendum);
+    event.wrap_with(Addendum(&addendum), message)
 }
 
 fn addendum_of(
@@ -196,10 +214,13 @@ pub(super) fn add_events(
     turn: &mut Turn<'_>,
 ) {
     let mut events = SmallVec::new();
-    let mut accepted = None;
+    let mut original = None;
     for placement in placements.iter() {
         if let Some(send) = placement.mirrored.filter(|it| !it.is_diverted) {
-            accepted = placement.duplicate.as_ref().filter(|_| send.is_original);
+            original = placement.duplicate.as_ref().map(|seen| OriginalId {
+                seen,
+                is_accepted: send.is_original,
+            });
         }
         if let Some(send) = placement.mirrored
             && (send.is_for_history
@@ -213,17 +234,17 @@ pub(super) fn add_events(
             } else {
                 cause
             };
-            mirror_message(store, placement, (send, accepted), cause, &mut events, turn);
+            mirror_message(store, placement, (send, original), cause, &mut events, turn);
         }
     }
     placements.append(&mut events);
 }
 
-/// Appends the events of a message for its queues on this node and for its history. `accepted` is its producer's duplicate id.
+/// Appends the events of a message for its queues on this node and for its history.
 fn mirror_message(
     store: &mut Store,
     placement: &Placement,
-    (send, accepted): (MirroredSend, Option<&SeenId>),
+    (send, original): (MirroredSend, Option<OriginalId<'_>>),
     cause: &Cause<'_>,
     events: &mut SmallVec<[Placement; 1]>,
     turn: &mut Turn<'_>,
@@ -239,16 +260,7 @@ fn mirror_message(
             && reach
                 .iter()
                 .any(|it| routing(it) == Some(RoutingType::Anycast));
-    let arriving = cause.traits;
-    let is_repeated = arriving.has(Traits::REPEATED) || arriving.has(Traits::REPAIRED);
-    let traits = send
-        .traits
-        .with(
-            Traits::DUPLICATE_ID,
-            send.traits.has(Traits::DUPLICATE_ID) || arriving.has(Traits::DUPLICATE_ID),
-        )
-        .with(Traits::REPEATED, is_repeated)
-        .with(Traits::MOVED, arriving.has(Traits::MOVED));
+    let traits = send.traits_after(cause.traits);
     for index in 0..store.mirrors().sources.len() {
         let source = &store.mirrors().sources[index];
         let is_copied_there = cause
@@ -273,10 +285,10 @@ fn mirror_message(
         if placement.queues.is_empty() && !send.is_for_history {
             continue;
         }
-        if let Some(seen) = accepted {
+        if let Some(OriginalId { seen, .. }) = original.filter(|it| it.is_accepted) {
             store.add_claim(index, &seen.record, message.id.0, &queues, turn);
         }
-        let number = if is_repeated || traits.has(Traits::MOVED) {
+        let number = if traits.has(Traits::REPEATED) || traits.has(Traits::MOVED) {
             store.new_id(turn)
         } else {
             0
@@ -306,6 +318,9 @@ fn mirror_message(
             recording(store, source, placement, send),
         );
         known.iter().for_each(|it| it.write(&mut addendum));
+        if let Some(original) = original {
+            SentTo::from(original.seen).write(source, message, &mut addendum);
+        }
         let event = describe_send(
             store,
             source,

@@ -20,6 +20,8 @@ pub enum Part {
     Claim = 5,
     /// The subscriptions that a source knew when it had not caught up with its target.
     Subscriptions = 6,
+    /// The address and the duplicate id with which the original of a divert's copy was sent.
+    SentTo = 7,
 }
 
 impl Part {

@@ -3,6 +3,7 @@
 
 use hind_model::message::properties::{DUPLICATE_ID, LAST_VALUE, Value};
 
+use super::repair::purge;
 use super::*;
 
 #[test]
@@ -86,4 +87,55 @@ fn a_send_that_is_repeated_at_the_target_is_a_duplicate() {
     send(&mut target, "m0");
     send(&mut target, "m1");
     assert_eq!(target.consume_all("orders"), numbered(0..2));
+}
+
+/// A site whose exclusive diverts lead through these addresses. Only the last one gets messages.
+fn diverting(number: u8, mirror: Option<Mirror>, addresses: &[&str]) -> Broker {
+    let mut site = site(number, &Default::default(), mirror);
+    for name in addresses {
+        site.create_queue_on(name, name, "ANYCAST");
+    }
+    for [from, to] in addresses.array_windows() {
+        let arguments = format!(r#"["to-{to}", "to-{to}", "{from}", "{to}", true, null, null]"#);
+        site.result("broker", "createDivert", &arguments);
+    }
+    site
+}
+
+fn send_with_id(site: &mut Broker, address: &str, body: &str) {
+    let message = with_property(message(address, body), DUPLICATE_ID, Value::Text(body));
+    site.send(1, message, Some(Anycast));
+}
+
+#[test]
+fn a_diverted_send_that_is_repeated_at_a_target_or_behind_it_is_a_duplicate() {
+    for addresses in [&["in", "out"][..], &["in", "between", "out"]] {
+        let [mut source, mut target] = [1, 2].map(|it| diverting(it, Some(mirror()), addresses));
+        let mut last = diverting(3, None, addresses);
+        source.meet(&mut target);
+        target.meet(&mut last);
+        send_with_id(&mut source, "in", "m0");
+        source.mirror_to(&mut target);
+        target.mirror_to(&mut last);
+        for site in [&mut target, &mut last] {
+            site.restart();
+            send_with_id(site, "in", "m0");
+            send_with_id(site, "in", "m1");
+            assert_eq!(site.consume_all("out"), numbered(0..2));
+        }
+    }
+}
+
+#[test]
+fn a_refilled_target_knows_the_duplicate_id_of_a_diverted_send() {
+    let mut source = diverting(1, Some(mirror()), &["in", "out"]);
+    source.meet(&mut diverting(2, None, &["in", "out"]));
+    send_with_id(&mut source, "in", "m0");
+    purge(&mut source, &queue_name("dr"));
+    source.restart();
+    let mut target = diverting(3, None, &["in", "out"]);
+    source.meet(&mut target);
+    assert_eq!(target.count("out"), 1);
+    send_with_id(&mut target, "in", "m0");
+    assert_eq!(target.consume_all("out"), ["m0"]);
 }
