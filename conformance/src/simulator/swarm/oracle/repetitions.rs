@@ -36,6 +36,9 @@ impl Case<'_> {
         if self.may_meet_new_upstream() {
             return Some("excuse.repeated.new_upstream");
         }
+        if self.may_precede_wildcard_link(again) {
+            return Some("excuse.repeated.federating_nodes_restarted");
+        }
         let ways = self.ways(again);
         self.incidents(again)
             .find_map(|incident| match incident.event {
@@ -170,6 +173,18 @@ impl Case<'_> {
         self.place.kind == Kind::FarWild
             && self.scenario.has(RemoteCluster)
             && recent.any(|it| it.is(&[Failure::SiteOutage, Failure::SiteLoss]))
+    }
+
+    /// When both federating nodes have restarted, the one that connects first does not know that the other federates too. So it gives
+    /// the backlog also to that node's wildcard subscription, whose own link repeats it.
+    fn may_precede_wildcard_link(self, again: u64) -> bool {
+        let incidents = &self.oracle.incidents;
+        let mut restarted = incidents
+            .during(incidents.settled_before(self.sent.at), again)
+            .filter(|it| it.is(&[Failure::Restart]) && self.scenario.is_remote(it.node))
+            .map(|it| it.node);
+        self.place.kind == Kind::FarWild
+            && (restarted.next()).is_some_and(|first| restarted.any(|it| it != first))
     }
 
     /// A message that federation brings back is routed again: into the history, and through diverts.
