@@ -151,7 +151,7 @@ pub(super) fn repeat_deletion(
     true
 }
 
-/// Repeats all deletions for a one-way target that has lost data. Unlike half of a dual mirror, it never offers what it has.
+/// Repeats all deletions for a one-way target that has lost data or missed events. Unlike half of a dual mirror, it never offers what it has.
 #[derive(Debug, Default)]
 pub(super) struct DeletionReplay {
     /// The last tombstone that was examined.

@@ -117,6 +117,7 @@ impl Jobs {
             awaits_level: false,
             has_lost_events: false,
             is_loss_logged: false,
+            owes_deletions: false,
             heard_at: turn.now.monotonic,
             comparisons: Comparisons::default(),
         });
@@ -258,13 +259,16 @@ pub(super) fn review_losses(store: &mut Store, turn: &mut Turn<'_>) {
         let first = store.new_id(turn);
         store.restart_runs(first, turn);
     }
-    for source in &mut store.mirrors_mut().sources {
+    let mirrors = store.mirrors_mut();
+    for source in &mut mirrors.sources {
         let has_lost_events = std::mem::take(&mut source.has_lost_events);
 
         if has_lost_events && !std::mem::replace(&mut source.is_loss_logged, true) {
             log(&source.name, MirrorNotice::EventsLost, turn);
         }
         source.comparisons.is_wanted |= has_lost_events || has_lost_message;
+        source.owes_deletions |= has_lost_events;
+        mirrors.has_news |= has_lost_events;
     }
 }
 

@@ -212,6 +212,13 @@ impl Meeting {
                 self.replay = Some(DeletionReplay::default());
             }
         }
+        if status.claim.trusted_from != BEHIND
+            && let Some(index) = store.mirrors().index_back_to(&peer.node)
+            && std::mem::take(&mut store.mirrors_mut().sources[index].owes_deletions)
+            && !peer.is_dual
+        {
+            self.replay = Some(DeletionReplay::default());
+        }
         self.replay
             .take_if(|it| it.advance(store, &peer.node, turn));
         store.mirrors_mut().has_news |= self.replay.is_some();

@@ -45,3 +45,17 @@ fn standing_by_after_a_takeover_brings_everything_back_once() {
     source.compare_with(&mut target);
     assert_eq!(target.count("orders"), 0);
 }
+
+#[test]
+fn a_one_way_target_gets_a_deletion_whose_event_was_purged() {
+    let (mut source, mut target) = one_way(&AddressSettingsOverrides::default());
+    source.create_queue_on("old", "old", "ANYCAST");
+    source.greet(&mut target);
+    source.exchange_with(&mut target);
+    source.result("broker", "destroyQueue", r#"["old"]"#);
+    purge(&mut source, &queue_name("dr"));
+    let has_queue = |site: &mut Broker| site.result("broker", "getQueueNames", "").contains("old");
+    assert!(has_queue(&mut target));
+    source.exchange_with(&mut target);
+    assert!(!has_queue(&mut target));
+}
