@@ -52,6 +52,7 @@ impl Cluster {
         let mqtt = &mut self.mqtt;
         if let Some(client) = clients.get_mut(id) {
             client.attached_at = mqtt.time_after_claims(turn.wall());
+            mqtt.latest_own_claim = mqtt.latest_own_claim.max(client.attached_at);
             if let Some(session) = client
                 .client_session
                 .and_then(|it| store.client_sessions_mut().get_mut(it))
@@ -144,8 +145,7 @@ impl Cluster {
             let user = decode_identity(&mut users);
             let kind = kinds.next().copied();
             store.spend(1);
-            let latest = &mut self.mqtt.latest_claim;
-            *latest = time.max(*latest);
+            self.mqtt.note_claim(time);
             let client = holder_of(store.state(), client_id).and_then(|it| clients.get(it));
             if client.is_none_or(|it| (it.attached_at, &**store.node_id()) < (time, node_id))
                 && clients.admits_remote(store, user.as_ref(), client_id, turn.now.monotonic)

@@ -21,6 +21,8 @@ pub(crate) struct SharedMqtt {
     pub attached: Vec<ConnectionId>,
     /// The latest time of connection that a member has reported, ms since 1970.
     pub latest_claim: u64,
+    /// The latest time of connection on this node, ms since 1970.
+    pub latest_own_claim: u64,
     /// The members' claims of client ids that have a persistent session here.
     pub superseded: Vec<SessionClaim>,
     /// The [precedence](super::precedence) of the local queues that have one, by name.
@@ -30,6 +32,11 @@ pub(crate) struct SharedMqtt {
 }
 
 impl SharedMqtt {
+    /// Notes a time that a member has reported.
+    pub fn note_claim(&mut self, time: u64) {
+        self.latest_claim = self.latest_claim.max(time);
+    }
+
     /// A time later than every claim that has arrived, whatever the clocks of the nodes.
     pub fn time_after_claims(&self, wall: WallTime) -> u64 {
         wall.stamp().max(self.latest_claim.saturating_add(1))

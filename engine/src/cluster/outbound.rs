@@ -19,7 +19,7 @@ use super::Cluster;
 use super::feed::{Feed, ListPosition};
 use super::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, CHECKS_OWNERS, COMPLETENESS, CONSUMER_CREATED,
-    Lifetime, MAY_BE_SPLIT, MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
+    LATEST_CLAIM, Lifetime, MAY_BE_SPLIT, MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::allows_moves;
 use super::reach::UPSTREAMS;
@@ -378,6 +378,10 @@ fn send_mark(
     }
     if cluster.split.is_keeping() {
         properties.push(MAY_BE_SPLIT, Value::Boolean(true));
+    }
+    // The member may have missed claims. If its clock is behind, its own claims would then lose against those older ones.
+    if let latest @ 1.. = cluster.mqtt.latest_claim.max(cluster.mqtt.latest_own_claim) {
+        properties.push(LATEST_CLAIM, Value::Long(latest.cast_signed()));
     }
     if allows_moves(store.settings()) {
         properties.push(UPSTREAMS, Value::Text(&cluster.upstreams.text()));

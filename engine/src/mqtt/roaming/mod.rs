@@ -96,6 +96,7 @@ impl Roaming {
         }));
         moves.sort_by_key(|(_, it, _)| it.time);
         for (client_id, stored, queues) in moves {
+            router.cluster.mqtt.note_claim(stored.time);
             let mut exchange = Exchange::new(router, &client_id, turn);
             let client = self.wake(&client_id, exchange.now());
             match stored.stage {
@@ -204,8 +205,7 @@ impl Roaming {
         unit: Unit,
         turn: &mut Turn<'_>,
     ) {
-        let latest = &mut router.cluster.mqtt.latest_claim;
-        *latest = envelope.time.max(*latest);
+        router.cluster.mqtt.note_claim(envelope.time);
         let is_unwanted = self.is_leaving && matches!(envelope.control, Control::Offer(_));
         let is_meant = envelope.to == *router.store.node_id() && !is_unwanted;
         let mut exchange = Exchange::new(router, &envelope.client_id, turn);

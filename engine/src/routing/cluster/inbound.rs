@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::id::QueueId;
-use hind_model::message::Properties;
+use hind_model::message::{Properties, Value};
 use hind_model::selector::Selector;
 
 use super::pass_on::{pass_on, pass_on_path_change};
@@ -16,7 +16,7 @@ use crate::cluster::grouping_handler::{PROPOSAL, PROPOSAL_RESPONSE, Proposal, UN
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CLUSTER_NAME, CONSUMER_CLOSED,
-    CONSUMER_CREATED, FILTER, RESET, RESET_COMPLETE, TYPE,
+    CONSUMER_CREATED, FILTER, LATEST_CLAIM, RESET, RESET_COMPLETE, TYPE,
 };
 use crate::cluster::outbound::is_announced;
 use crate::notice::Notice;
@@ -45,7 +45,12 @@ impl Router<'_> {
         };
         match properties.text(TYPE) {
             Some(kind) if member.is_listening => apply(self, id, kind, properties, turn),
-            None if properties.get(RESET).is_some() => member.begin_list(properties),
+            None if properties.get(RESET).is_some() => {
+                member.begin_list(properties);
+                if let Some(Value::Long(time @ 1..)) = properties.get(LATEST_CLAIM) {
+                    self.cluster.mqtt.note_claim(time.cast_unsigned());
+                }
+            }
             None if member.is_listening && properties.get(RESET_COMPLETE).is_some() => {
                 member.end_list(properties);
                 if member.confirmed < member.bindings {

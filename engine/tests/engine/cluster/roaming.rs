@@ -124,3 +124,32 @@ fn the_messages_of_a_forgotten_node_follow_a_session_that_has_moved_meanwhile() 
     (0..3).for_each(|it| nodes.rejoin(it));
     assert_eq!(nodes.held_on("device.t"), ["", "a", ""]);
 }
+
+/// A session on the first node, whose clock is an hour ahead. The second node was down while the client was connected.
+fn with_missed_claim() -> Nodes {
+    let mut nodes = Nodes::start(2);
+    nodes[0].now.wall += 3_600_000;
+    connect(&mut nodes, 0);
+    nodes[0].subscribe(DEVICE, 1, "device", "t", Qos::AtLeastOnce);
+    nodes[0].lose(DEVICE);
+    nodes.send(0, "t", Multicast, "a");
+    nodes.restart(1);
+    nodes.rejoin(1);
+    nodes
+}
+
+#[test]
+fn a_session_moves_to_a_restarted_node_whose_clock_is_behind() {
+    let mut nodes = with_missed_claim();
+    connect(&mut nodes, 1);
+    assert_eq!(nodes[1].told(DEVICE), ["attached 0 present [t] []"]);
+    assert_eq!(nodes.held_on("device.t"), ["", "a"]);
+}
+
+#[test]
+fn a_clean_start_at_a_restarted_node_whose_clock_is_behind_ends_the_session() {
+    let mut nodes = with_missed_claim();
+    nodes[1].attach(DEVICE, clean_start());
+    nodes.pass(1_000);
+    assert_eq!(nodes[0].queue_len("device.t"), None);
+}
