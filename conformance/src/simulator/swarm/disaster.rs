@@ -123,6 +123,10 @@ fn lose_site(world: &mut World, keeps_data: bool) -> Result<(), Violation> {
     let main = machines(world, Site::Main);
     faults::switch_off(&mut world.hosts, &main, Crash::PowerLoss);
     world.hosts.stop_faults();
+    // A scheduled message for another node would wait for a clock that is hours behind.
+    if world.scenario().has(Delay) {
+        faults::reset_clocks(world);
+    }
     world.assign(0, |_, _| Duty::Leave);
     // Prepared branches are not mirrored.
     for sent in world

@@ -218,14 +218,16 @@ impl Case<'_> {
     /// A reader that has not acknowledged the message behind a gap has not been told of the gap for certain.
     fn check_gap(self, number: usize, headers: &Headers) -> Checked {
         let earlier = &self.copy.deliveries[..number];
+        let own = &self.copy.deliveries[number];
+        let (node, nodes) = (self.visit(own).node, &self.scenario.nodes);
+        // Each node of a cluster has a history and offsets of its own.
         let had_gap = earlier
             .iter()
+            .filter(|it| nodes[self.visit(it).node].index == nodes[node].index)
             .flat_map(|it| &it.headers)
             .any(|it| it.properties.contains_key(GAP));
         // Another site's history can have the messages that a damaged one lacked.
         let is_filled = || {
-            let own = &self.copy.deliveries[number];
-            let node = self.visit(own).node;
             let mut older = self
                 .neighbours()
                 .filter(|it| it.uid < self.uid)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! When a confirmed message may be missing.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use super::case::{Case, Excuse, first_of};
 use super::guarantees::{COLUMNS, Guarantee, Way};
@@ -204,12 +204,15 @@ impl Case<'_> {
                     let own_place = |it: Self| {
                         (is_scaled_down || it.may_change_node(until)).then_some(it.place)
                     };
-                    let messages = BTreeSet::from_iter(
+                    // A merge can add the other broker's copy of a message.
+                    let count =
+                        |it: Self| 1 + u64::from(it.has_suffered(&[Failure::SplitBrain], until));
+                    let messages = BTreeMap::from_iter(
                         cases
                             .filter(|it| it.may_be_queued(self.sent.at, until))
-                            .map(|it| (it.uid, own_place(it))),
+                            .map(|it| ((it.uid, own_place(it)), count(it))),
                     );
-                    messages.len() as u64 >= FULL_FROM
+                    messages.values().sum::<u64>() >= FULL_FROM
                 })
     }
 
