@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What an MQTT session keeps when its client changes between nodes.
 
+use hind_ha::ClusteredSettings as Settings;
 use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::command::Subscription;
-use hind_model::message::Qos;
+use hind_model::message::{Qos, Value};
 
 use super::mqtt::{DEVICE, clean_start, separated};
 use super::nodes::*;
+use crate::harness::broker::Broker;
 use crate::harness::client::{attach, published};
 use crate::harness::history::ON;
 use crate::harness::management::{Ask, request};
@@ -152,4 +154,24 @@ fn a_clean_start_at_a_restarted_node_whose_clock_is_behind_ends_the_session() {
     nodes[1].attach(DEVICE, clean_start());
     nodes.pass(1_000);
     assert_eq!(nodes[0].queue_len("device.t"), None);
+}
+
+#[test]
+fn a_list_of_bindings_has_the_time_of_the_latest_claim() {
+    let mut broker = Broker::come_up(clustered(0, Settings::default()));
+    let first_of_list = |broker: &mut Broker, connection| {
+        broker.follow_bindings(connection, "");
+        broker.deliveries_to(connection).remove(0).message
+    };
+    let before = first_of_list(&mut broker, 50);
+    assert_eq!(before.properties.get("_HIND_LatestClaim"), None);
+    broker.now.wall = 1_900_000_000_000;
+    broker.attach(DEVICE, clean_start());
+    broker.lose(DEVICE);
+    broker.now.wall -= 3_600_000;
+    let after = first_of_list(&mut broker, 51);
+    assert_eq!(
+        after.properties.get("_HIND_LatestClaim"),
+        Some(Value::Long(1_900_000_000_000))
+    );
 }
