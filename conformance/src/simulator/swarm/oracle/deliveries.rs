@@ -20,10 +20,13 @@ fn forbid(is_wrong: bool, check: &'static str, what: &str) -> Checked {
 
 impl Case<'_> {
     /// A restored node routes by the stored filter of another node's queue, until that node announces the queue again.
-    fn may_meet_restored_filter(self) -> bool {
+    fn may_meet_restored_filter(self, delivered_at: u64) -> bool {
         let change = Event::Operation(ChangeFilter, self.place);
-        let mut restores =
-            (self.incidents(self.sent.confirmed_at)).filter(|it| it.is(&[Failure::Restore]));
+        // A producer can repeat a confirmed send after the restore.
+        let until = (self.sent.repeated_on).map_or(self.sent.confirmed_at, |_| delivered_at);
+        let mut restores = self
+            .incidents(until)
+            .filter(|it| it.is(&[Failure::Restore]));
         self.scenario.has(Cluster)
             && restores.any(|it| self.oracle.incidents.has(it.settled, change))
     }
@@ -39,7 +42,7 @@ impl Case<'_> {
         forbid(
             self.copy.is_filtered
                 && !self.has_undergone(ChangeFilter, delivery.at)
-                && !self.may_meet_restored_filter(),
+                && !self.may_meet_restored_filter(delivery.at),
             "routing",
             "passed a filter that rejects it",
         )?;
