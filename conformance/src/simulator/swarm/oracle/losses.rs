@@ -198,11 +198,14 @@ impl Case<'_> {
                     });
                     let cases =
                         copies.filter_map(|it| Self::of(self.oracle, self.scenario, it.0, it.1));
-                    // The queues of a node share one message, but a copy that has moved is a message of its own.
+                    // The queues of a node share one message, but a copy that was moved or retried is a message of its own.
                     let is_scaled_down =
                         self.incidents(until).any(|it| it.is(&[Failure::ScaleDown]));
                     let own_place = |it: Self| {
-                        (is_scaled_down || it.may_change_node(until)).then_some(it.place)
+                        (is_scaled_down
+                            || it.may_change_node(until)
+                            || it.has_undergone(Retry, until))
+                        .then_some(it.place)
                     };
                     // A merge can add the other broker's copy of a message.
                     let count =
