@@ -21,7 +21,8 @@ pub(crate) struct SharedMqtt {
     pub attached: Vec<ConnectionId>,
     /// The latest time of connection that a member has reported, ms since 1970.
     pub latest_claim: u64,
-    /// The latest time of connection on this node, ms since 1970.
+    /// The latest time of connection on this node, ms since 1970. In `latest_claim`, a burst of connections would drive the times ahead
+    /// of the clock.
     pub latest_own_claim: u64,
     /// The members' claims of client ids that have a persistent session here.
     pub superseded: Vec<SessionClaim>,
