@@ -122,7 +122,7 @@ summary() {
     head "$logs/steps.txt"
     if [[ -n $(steps_with skipped) ]]; then printf '\n=== skipped steps\n%s\n' "$(steps_with skipped)"; fi
     if grep -qs '^left-out ' "$choice"; then
-        printf '\n=== subjects that were left out for the budget: name, core-seconds, last pass\n'
+        printf '\n=== subjects that were left out for the budget: name, core-seconds, latest change\n'
         sed -n 's/^left-out //p' "$choice"
     fi
     if [[ -n $(steps_with unfinished) ]]; then printf '\n=== steps that were left out for the time limit\n%s\n' "$(steps_with unfinished)"; fi

@@ -1,27 +1,37 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Chooses the subjects that the gate runs, and records those that have passed. `.ci/run` calls it in the repository's root.
+"""Chooses the subjects that the gate runs, and writes the times of their steps. `.ci/run` calls it in the repository's root.
 
 The choice depends only on the files and their history, so a commit gets the same subjects on every machine.
 """
 
 import argparse
 import hashlib
-import re
 import subprocess
 import sys
 import tomllib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-SUBJECTS, PASSED, TIMES = (Path(".ci") / name for name in ["subjects.toml", "passed.txt", "times.txt"])
+SUBJECTS, TIMES = Path(".ci/subjects.toml"), Path(".ci/times.txt")
 INTEROP = Path("conformance/interop")
-# The budget is for a machine with so many cores.
+# The budgets are for a machine with so many cores.
 CORES = 2
 # `load_min` of schedule.sh, in cores.
 LOAD_MIN = 0.15
+# The changes of so many commits count as touched. Few submissions are longer.
+LATEST_COMMITS = 40
+
+
+@dataclass(frozen=True)
+class Budget:
+    """A run has one of `groups` equal shares of the budget's subjects, and touched subjects for `touched_seconds` more."""
+
+    name: str
+    groups: int
+    touched_seconds: int
 
 
 @dataclass(frozen=True)
@@ -43,22 +53,42 @@ class Step(NamedTuple):
         return max(self.cpu_seconds, round(LOAD_MIN * self.seconds))
 
 
-class Candidate(NamedTuple):
+class Choice(NamedTuple):
     name: str
-    cost: int
-    has_changed: bool
-    # `None` if this clone knows no commit on which the subject passed.
-    commits_waited: int | None
-
-    def reason(self) -> str:
-        if self.commits_waited is None:
-            return "has not passed on a commit of this clone"
-        commits = "1 commit" if self.commits_waited == 1 else f"{self.commits_waited} commits"
-        return f"passed {commits} ago" + "; its inputs have changed" * self.has_changed
+    runs: bool
+    reason: str
 
 
-def git(*words: str) -> str:
-    return subprocess.run(["git", *words], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+def git(*words: str, stdin: str = "") -> str:
+    return subprocess.run(["git", *words], input=stdin, stdout=subprocess.PIPE, text=True, errors="replace", check=True).stdout.strip()
+
+
+def latest_commits() -> list[str]:
+    """Newest first. A merge repeats other commits, and the first commit of a shallow clone would seem to add every file."""
+    return git("rev-list", "--date-order", "--min-parents=1", "--max-parents=1", f"--max-count={LATEST_COMMITS}", "HEAD", "--").split()
+
+
+def changes(commits: list[str], pathspecs: list[str]) -> Iterator[tuple[int, str]]:
+    """The age and the file of each change. The age is 0 for an uncommitted change, 1 for the first of `commits`, and so on."""
+    options = ["--name-only", "--no-renames", "-z"]
+    uncommitted = git("diff", *options, "HEAD", "--", *pathspecs)
+    committed = git("diff-tree", "--stdin", "-r", *options, "--", *pathspecs, stdin="".join(f"{commit}\n" for commit in commits))
+    age = 0
+    # diff-tree prints each commit's hash before its files.
+    for word in f"{uncommitted}\0{committed}".split("\0"):
+        if word in commits:
+            age = commits.index(word) + 1
+        elif word:
+            yield age, word
+
+
+def describe_age(age: int) -> str:
+    return {0: "touched by an uncommitted change", 1: "touched by the last commit"}.get(age, f"touched {age} commits ago")
+
+
+def draw(commit: str, name: str) -> int:
+    """A number that is fixed for the commit, and independent of the number for any other name."""
+    return int.from_bytes(hashlib.sha256(f"{commit} {name}".encode()).digest())
 
 
 def rows(file: Path, columns: int) -> list[list[str]]:
@@ -80,14 +110,13 @@ def is_below(name: str, parent: str) -> bool:
 
 
 class Table:
-    """The subjects, with the measured times of their steps and the commits on which they passed."""
+    """The subjects, with their budgets and the measured times of their steps."""
 
     def __init__(self) -> None:
         settings = tomllib.loads(SUBJECTS.read_text(encoding="utf-8"))
-        self.budget: int = settings["budget_seconds"]
+        self.budgets = {name: Budget(name, **values) for name, values in settings["budgets"].items()}
         self.subjects = {name: Subject(name, **values) for name, values in settings["subjects"].items()}
         self.steps = [Step(int(seconds), int(cpu), name) for seconds, cpu, name in rows(TIMES, 3)]
-        self.passed = {name: commit for commit, name in rows(PASSED, 2)}
 
     def subject_of(self, step: str) -> str | None:
         """The subject with the longest name that the step's name begins with."""
@@ -106,56 +135,71 @@ class Table:
             sys.exit(f'The step "{strays[0]}" belongs to no subject, so it would never run. Add one to {SUBJECTS}.')
         return [line for line, subject in subjects.items() if subject in names]
 
+    def budget_of(self, name: str) -> Budget:
+        return self.budgets["simulation" if is_below(name, "simulation") else "suites"]
+
     def cost(self, name: str) -> int:
-        """A subject that has not been measured gets the whole budget."""
+        """A subject that has not been measured counts for the most that a subject may cost."""
         costs = [step.cost() for step in self.steps if self.subject_of(step.name) == name]
-        return self.subjects[name].install_seconds + sum(costs) if costs else self.budget
+        return self.subjects[name].install_seconds + sum(costs) if costs else self.budget_of(name).touched_seconds
 
-    def changed_inputs(self, name: str, commit: str) -> list[str]:
-        """A file in a folder of the interop suite is an input of its subject, and a helper also of the test files beside it."""
-        files = git("diff", "--name-only", "--no-renames", "-z", commit, "--").split("\0")
-        suite = [file.removeprefix(f"{INTEROP}/") for file in files if file.startswith(f"{INTEROP}/")]
-        helpers = [file for file in suite if not Path(file).name.startswith("test_")]
-        own = [file for file in suite if self.subject_of(file) == name]
-        own += [file for file in helpers if is_below(name, str(Path(file).parent))]
-        inputs = self.subjects[name].inputs
-        return own + (git("diff", "--name-only", commit, "--", *inputs).splitlines() if inputs else [])
+    def groups(self, budget: Budget) -> list[list[str]]:
+        """Divides the budget's subjects into groups of about equal cost: the costliest first, each into the cheapest group."""
+        costs = {name: self.cost(name) for name in self.subjects if self.budget_of(name) == budget}
+        groups: list[list[str]] = [[] for _ in range(budget.groups)]
+        for name in sorted(costs, key=lambda name: (-costs[name], name)):
+            min(groups, key=lambda group: sum(costs[member] for member in group)).append(name)
+        return groups
 
-    def candidate(self, name: str) -> Candidate:
-        commit = self.passed.get(name, "")
-        is_known = re.fullmatch("[0-9a-f]+", commit) and subprocess.run(
-            ["git", "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True, check=False).returncode == 0
-        if not is_known:
-            return Candidate(name, self.cost(name), True, None)
-        return Candidate(name, self.cost(name), bool(self.changed_inputs(name, commit)), int(git("rev-list", "--count", f"{commit}..HEAD")))
+    def uses(self, name: str, file: str) -> bool:
+        """A file of the interop suite is an input of its subject, and a helper also of the test files beside it."""
+        path = Path(file).relative_to(INTEROP)
+        return self.subject_of(str(path)) == name or (not path.name.startswith("test_") and is_below(name, str(path.parent)))
 
-    def choose(self) -> list[tuple[Candidate, bool]]:
-        """Every subject in the order of its claim to the budget, and whether it runs."""
-        tree = git("rev-parse", "HEAD^{tree}")
+    def touched(self, commits: list[str]) -> dict[str, int]:
+        """The subjects whose inputs have changed in these commits or since, each with the age of its latest change."""
+        suite = list(changes(commits, [f"{INTEROP}/"]))
+        touched = {}
+        for name, subject in self.subjects.items():
+            ages = [age for age, file in suite if self.uses(name, file)]
+            ages += [age for age, _ in changes(commits, subject.inputs)] if subject.inputs else []
+            if ages:
+                touched[name] = min(ages)
+        return touched
 
-        def rank(it: Candidate) -> tuple[bool, int, bytes]:
-            waited = sys.maxsize if it.commits_waited is None else it.commits_waited
-            # Subjects that passed together take turns from commit to commit, although the gate records nothing.
-            return not it.has_changed, -waited, hashlib.sha256(f"{tree} {it.name}".encode()).digest()
+    def choose(self, budget: Budget, commit: str, touched: dict[str, int]) -> Iterator[Choice]:
+        """Every subject of the budget, in the order of its claim.
 
-        left, choice = self.budget, []
-        for candidate in sorted(map(self.candidate, self.subjects), key=rank):
-            fits = candidate.cost <= left
-            left -= candidate.cost * fits
-            choice.append((candidate, fits))
-        return choice
+        The hash chooses a whole group, because filling a budget in a random order would favour the cheap subjects.
+        """
+        groups = self.groups(budget)
+        drawn = draw(commit, budget.name) % len(groups)
+        for name in groups.pop(drawn):
+            yield Choice(name, True, f"in group {drawn + 1} of {budget.groups}, which the commit's hash chose")
+        others = [name for group in groups for name in group]
+        left = budget.touched_seconds
+        for name in sorted(touched.keys() & others, key=lambda name: (touched[name], draw(commit, name))):
+            fits = self.cost(name) <= left
+            left -= self.cost(name) * fits
+            yield Choice(name, fits, describe_age(touched[name]))
+        yield from (Choice(name, False, "not touched") for name in sorted(others) if name not in touched)
+
+    def plan(self) -> list[Choice]:
+        """The choice for the working tree. The subjects that run come first."""
+        commit, touched = git("rev-parse", "HEAD"), self.touched(latest_commits())
+        return sorted((it for budget in self.budgets.values() for it in self.choose(budget, commit, touched)), key=lambda it: not it.runs)
 
     def faults(self) -> list[str]:
-        """What would keep a test from ever running, or a change from being noticed."""
+        """What would keep a change from running the subject that it touches."""
         found = []
         for name, subject in self.subjects.items():
             found += [f"{SUBJECTS}: the input {path} of {name} matches no tracked file" for path in subject.inputs if not git("ls-files", path)]
-            if self.cost(name) > self.budget:
-                found.append(f"{name} costs {self.cost(name)} core-seconds, so it never fits the budget of {self.budget}; split it in {SUBJECTS}")
+            if (cost := self.cost(name)) > (limit := self.budget_of(name).touched_seconds):
+                found.append(f"{name} costs {cost} core-seconds, so it never fits the {limit} for touched subjects; split it in {SUBJECTS}")
         return found
 
-    def record(self, commit: str, results: Path, names: list[str]) -> list[str]:
-        """Records those of the subjects whose steps have all passed, and returns them."""
+    def write_times(self, results: Path, names: list[str]) -> list[str]:
+        """Replaces the times of those of the subjects whose steps have all passed, and returns those subjects."""
         finished = [(result, Step(int(seconds), int(cpu), name)) for result, seconds, cpu, name in rows(results, 4)]
         passed = [name for name in names if {result for result, step in finished if self.subject_of(step.name) == name} == {"passed"}]
         # A step of every run has no subject, but the schedule needs its time too.
@@ -163,9 +207,7 @@ class Table:
                     and (self.subject_of(step.name) in passed or is_below(step.name, "smoke"))]
         kept = [step for step in self.steps if self.subject_of(step.name) not in passed]
         self.steps = sorted({step.name: step for step in kept + measured}.values(), key=lambda step: step.name)
-        self.passed |= dict.fromkeys(passed, commit)
         rewrite(TIMES, (" ".join(map(str, step)) for step in self.steps))
-        rewrite(PASSED, (f"{self.passed[name]} {name}" for name in sorted(self.subjects) if name in self.passed))
         return passed
 
 
@@ -176,14 +218,13 @@ def main() -> None:
     commands.add_parser("check", help=f"checks {SUBJECTS} against the repository")
     commands.add_parser("name", help="prints the subjects that the words name").add_argument("words", nargs="+")
     commands.add_parser("select", help="filters pytest's list of steps by these subjects").add_argument("subjects", nargs="+")
-    record = commands.add_parser("record", help=f"writes {PASSED} and {TIMES}")
-    record.add_argument("commit")
-    record.add_argument("results", type=Path, help="a line for each step: result, seconds, CPU seconds, name")
-    record.add_argument("subjects", nargs="*")
+    times = commands.add_parser("write-times", help=f"writes the times of these subjects to {TIMES}")
+    times.add_argument("results", type=Path, help="a line for each step: result, seconds, CPU seconds, name")
+    times.add_argument("subjects", nargs="*")
     options = parser.parse_args()
     table = Table()
     if options.command == "choose":
-        print("\n".join(f"{'run' if runs else 'left-out':8} {it.name:28} {it.cost:5} {it.reason()}" for it, runs in table.choose()))
+        print("\n".join(f"{'run' if it.runs else 'left-out':8} {it.name:36} {table.cost(it.name):4} {it.reason}" for it in table.plan()))
     elif options.command == "check":
         sys.exit("\n".join(table.faults()) or None)
     elif options.command == "name":
@@ -191,8 +232,8 @@ def main() -> None:
     elif options.command == "select":
         sys.stdout.writelines(f"{line}\n" for line in table.select(sys.stdin.read().splitlines(), options.subjects))
     else:
-        passed = table.record(options.commit, options.results, options.subjects)
-        print(f"recorded in {PASSED.resolve()}: {' '.join(passed) or 'no subject'}")
+        measured = table.write_times(options.results, options.subjects)
+        print(f"new times in {TIMES.resolve()}: {' '.join(measured) or 'no subject'}")
 
 
 if __name__ == "__main__":

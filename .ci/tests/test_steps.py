@@ -17,13 +17,13 @@ def run(tmp_path, script):
 
 @pytest.mark.parametrize("limit", ["within 1000", "at_idle_priority"])
 def test_the_deadline_leaves_out_the_steps_of_subjects_but_not_those_of_every_run(tmp_path, limit):
-    done = run(tmp_path, f"""echo 'left-out web 60 passed 1 commit ago' >"$choice"
+    done = run(tmp_path, f"""echo 'left-out web 60 not touched' >"$choice"
         deadline=$((SECONDS + 2)) plan slow {limit} sleep 1000
         run_planned
         deadline=1 step late false
         step smoke true""")
     assert "left out for the time limit\nslow\nlate\n" in done.stdout
-    assert "last pass\nweb 60 passed 1 commit ago\n" in done.stdout
+    assert "latest change\nweb 60 not touched\n" in done.stdout
     assert done.stdout.endswith("steps: 2 passed, 0 failed, 0 skipped\n") and done.returncode == 0
 
 
