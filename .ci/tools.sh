@@ -7,9 +7,9 @@
 # shellcheck source=.ci/steps.sh
 source .ci/steps.sh
 
-# The releases that the current program must pair with, and whose data and Rust items it must share: 0.1.0 to 0.4.0.
+# The releases that the current program must pair with, and whose data and Rust items it must share: 0.1.0 to 0.5.0.
 # shellcheck disable=SC2034 # `run` and `long` read it
-releases=(e7fb4b4 f18f6152 ca94e426 af398302)
+releases=(e7fb4b4 f18f6152 ca94e426 af398302 54498535)
 python="$cache/venv/bin/python"
 # The command inside which pytest runs.
 wrapper=()
