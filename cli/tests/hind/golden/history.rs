@@ -69,6 +69,15 @@ fn the_histories_of_a_killed_broker_have_their_messages_and_offsets() {
 }
 
 #[test]
+fn the_histories_of_release_0_5_have_their_messages_and_offsets() {
+    let release = golden().join("release-0.5.0");
+    let place = instance(&release.join("history"), "", 0);
+    keep_histories(&place);
+    let broker = Running::start(&place, &[]);
+    check(&release.join("history.json"), &place, broker.port);
+}
+
+#[test]
 fn print_lists_histories_and_an_export_warns_that_it_lacks_them() {
     let place = with_histories();
     let all = listing(&place, &[]);

@@ -31,19 +31,25 @@ fn golden() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../conformance/golden")
 }
 
-/// The folder of every level that has a single broker and a pair. The package `hind-conformance` tests that none is missing.
+/// The folder of every level and release that has a single broker and a pair. The package `hind-conformance` tests that no level is missing.
 fn levels() -> Vec<PathBuf> {
     let folders = (1..).map(|level| golden().join(format!("level-{level}")));
-    let folders: Vec<_> = folders
+    let mut folders: Vec<_> = folders
         .take_while(|folder| folder.join("single").is_dir())
         .collect();
     assert!(!folders.is_empty(), "no golden data");
+    folders.push(golden().join("release-0.5.0"));
     folders
 }
 
 /// The folders with the brokers of level 4: from its first builds, and from the release.
 fn level_4() -> [PathBuf; 2] {
     ["level-4", "release-0.4.0"].map(|name| golden().join(name))
+}
+
+/// The folders with the brokers of level 5: from its first builds, and from the release.
+fn level_5() -> [PathBuf; 2] {
+    ["level-5", "release-0.5.0"].map(|name| golden().join(name))
 }
 
 fn read(file: &Path) -> String {
@@ -207,31 +213,36 @@ fn a_mirror_of_level_4_applies_the_events_that_were_waiting() {
 
 #[test]
 fn the_owner_of_a_session_of_level_5_is_known_and_reaches_a_mirror() {
-    let (level, [source_port, target_port]) = (golden().join("level-5"), free_ports());
-    let target = instance(&golden().join("level-4/owner"), "", target_port);
-    let _target = Running::start(&target, &[]);
-    let mirror =
-        read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &target_port.to_string());
-    let source = instance(&level.join("owners"), &mirror, source_port);
-    let _source = Running::start(&source, &[]);
-    check(&level.join("owners.json"), &source, source_port);
-    check(&level.join("caught-up.json"), &target, target_port);
+    for level in level_5() {
+        let [source_port, target_port] = free_ports();
+        let target = instance(&golden().join("level-4/owner"), "", target_port);
+        let _target = Running::start(&target, &[]);
+        let mirror =
+            read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &target_port.to_string());
+        let source = instance(&level.join("owners"), &mirror, source_port);
+        let _source = Running::start(&source, &[]);
+        check(&level.join("owners.json"), &source, source_port);
+        check(&level.join("caught-up.json"), &target, target_port);
+    }
 }
 
 #[test]
 fn the_sites_of_level_5_keep_their_term_and_exchange_the_events_that_were_waiting() {
-    let (level, [main_port, spare_port]) = (golden().join("level-5"), free_ports());
-    let site = |name, port, other: u16| {
-        let xml = read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &other.to_string());
-        instance(&level.join(name), &xml, port)
-    };
-    let (main, spare) = (
-        site("site-main", main_port, spare_port),
-        site("site-spare", spare_port, main_port),
-    );
-    let _running = [Running::start(&spare, &[]), Running::start(&main, &[])];
-    check(&level.join("site-main.json"), &main, main_port);
-    check(&level.join("site-spare.json"), &spare, spare_port);
+    for level in level_5() {
+        let [main_port, spare_port] = free_ports();
+        let site = |name, port, other: u16| {
+            let xml =
+                read(&golden().join("mirror.xml")).replace("@TARGET_PORT@", &other.to_string());
+            instance(&level.join(name), &xml, port)
+        };
+        let (main, spare) = (
+            site("site-main", main_port, spare_port),
+            site("site-spare", spare_port, main_port),
+        );
+        let _running = [Running::start(&spare, &[]), Running::start(&main, &[])];
+        check(&level.join("site-main.json"), &main, main_port);
+        check(&level.join("site-spare.json"), &spare, spare_port);
+    }
 }
 
 #[test]

@@ -375,16 +375,19 @@ fn golden(name: &str) -> Broker {
 
 #[test]
 fn the_golden_data_of_preserved_counts_keeps_its_meaning() {
-    let mut broker = golden("level-5/counts");
-    broker.connect(1, "a");
-    broker.consume(1, 1, "replies", Some(Anycast));
-    broker.told(1);
-    let found = ["kept.a", "kept.not", "unset", "removed"].map(|it| {
-        let settings = broker.result("broker", "getAddressSettingsAsJSON", &format!("[{it:?}]"));
-        let (_, value) = settings.split_once(r#"OnRedistribution\":"#)?;
-        Some(value.starts_with("true"))
-    });
-    assert_eq!(found, [Some(true), Some(false), None, None]);
+    for name in ["level-5/counts", "release-0.5.0/counts"] {
+        let mut broker = golden(name);
+        broker.connect(1, "a");
+        broker.consume(1, 1, "replies", Some(Anycast));
+        broker.told(1);
+        let found = ["kept.a", "kept.not", "unset", "removed"].map(|it| {
+            let settings =
+                broker.result("broker", "getAddressSettingsAsJSON", &format!("[{it:?}]"));
+            let (_, value) = settings.split_once(r#"OnRedistribution\":"#)?;
+            Some(value.starts_with("true"))
+        });
+        assert_eq!(found, [Some(true), Some(false), None, None]);
+    }
 }
 
 #[test]

@@ -165,37 +165,41 @@ fn a_drained_queue_is_read_before_its_removal() {
 
 #[test]
 fn an_owner_is_read_before_its_session_or_branch() {
-    let records = records("level-5", "owners");
-    let owned = records.iter().enumerate().filter_map(|(at, it)| {
-        let Record::Owner(owner) = it else {
-            return None;
-        };
-        records[at..].iter().find_map(|it| match it {
-            Record::ClientSession(it) if it.id.0 == owner.of => Some(("session", &*owner.user)),
-            Record::Prepared(it) if it.id.0 == owner.of => Some(("branch", &*owner.user)),
-            _ => None,
-        })
-    });
-    assert_eq!(
-        Vec::from_iter(owned),
-        [
-            ("session", "a"),
-            ("session", "second user"),
-            ("branch", "a")
-        ]
-    );
+    for level in ["level-5", "release-0.5.0"] {
+        let records = records(level, "owners");
+        let owned = records.iter().enumerate().filter_map(|(at, it)| {
+            let Record::Owner(owner) = it else {
+                return None;
+            };
+            records[at..].iter().find_map(|it| match it {
+                Record::ClientSession(it) if it.id.0 == owner.of => Some(("session", &*owner.user)),
+                Record::Prepared(it) if it.id.0 == owner.of => Some(("branch", &*owner.user)),
+                _ => None,
+            })
+        });
+        assert_eq!(
+            Vec::from_iter(owned),
+            [
+                ("session", "a"),
+                ("session", "second user"),
+                ("branch", "a")
+            ]
+        );
+    }
 }
 
 #[test]
 fn a_stand_in_names_its_queue() {
-    let records = records("level-5", "stand-in");
-    let queue = records.iter().find_map(|it| match it {
-        Record::Queue(it) if &*it.name == "away.news" => Some(it.id.to_string()),
-        _ => None,
-    });
-    let marked = records.iter().filter_map(|it| match it {
-        Record::ClusterEntry(it) if it.table() == Table::StandIns => Some(it.texts().0),
-        _ => None,
-    });
-    assert_eq!(Vec::from_iter(marked), [queue.expect("the queue")]);
+    for level in ["level-5", "release-0.5.0"] {
+        let records = records(level, "stand-in");
+        let queue = records.iter().find_map(|it| match it {
+            Record::Queue(it) if &*it.name == "away.news" => Some(it.id.to_string()),
+            _ => None,
+        });
+        let marked = records.iter().filter_map(|it| match it {
+            Record::ClusterEntry(it) if it.table() == Table::StandIns => Some(it.texts().0),
+            _ => None,
+        });
+        assert_eq!(Vec::from_iter(marked), [queue.expect("the queue")]);
+    }
 }
