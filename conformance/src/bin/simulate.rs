@@ -7,22 +7,26 @@ use std::time::Instant;
 use hind_conformance::simulator::counters::Counters;
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::run::{self, Options};
+use hind_conformance::simulator::scenarios;
 use hind_conformance::simulator::seeds::{self, Seeds};
 
 const USAGE: &str = "usage: simulate (--seed N | --seeds A..B | --survey A..B | --count N) [--features A,B] [--planted BUG]
-       simulate --planted BUG A..B [--features A,B]";
+       simulate --planted BUG A..B [--features A,B]
+       simulate --list FILE";
 
 /// What to do with the seeds.
 type Task = fn(Seeds) -> ExitCode;
 
 fn main() -> ExitCode {
-    match parse(std::env::args().skip(1)) {
-        Ok((task, seeds)) => task(seeds),
-        Err(why) => {
-            eprintln!("{why}\n{USAGE}");
-            ExitCode::FAILURE
-        }
-    }
+    let arguments = Vec::from_iter(std::env::args().skip(1));
+    let status = match &arguments[..] {
+        [option, file] if option == "--list" => list(file),
+        _ => parse(arguments.into_iter()).map(|(task, seeds)| task(seeds)),
+    };
+    status.unwrap_or_else(|why| {
+        eprintln!("{why}\n{USAGE}");
+        ExitCode::FAILURE
+    })
 }
 
 fn parse(mut arguments: impl Iterator<Item = String>) -> Result<(Task, Seeds), String> {
@@ -69,16 +73,28 @@ fn bug(name: &str) -> Result<Planted, String> {
     found.ok_or(format!("{name} is none of the bugs {all:?}"))
 }
 
-/// Prints one line for each seed that fails, without shrinking, and then the counters of the others.
-#[allow(clippy::print_stdout)]
+/// Surveys the runs of a file such as `failing.txt`.
+fn list(file: &str) -> Result<ExitCode, String> {
+    let text = std::fs::read_to_string(file).map_err(|why| format!("cannot read {file}: {why}"))?;
+    let runs = scenarios::read(&text).map_err(|why| format!("{file}: {why}"))?;
+    Ok(survey_runs(runs.into_iter().map(|it| it.0)))
+}
+
 fn survey(seeds: Seeds) -> ExitCode {
+    survey_runs((seeds.first..seeds.end).map(|it| seeds.options(it)))
+}
+
+/// Prints one line for each run that fails, without shrinking, and then the counters of the others.
+#[allow(clippy::print_stdout)]
+fn survey_runs(runs: impl Iterator<Item = Options>) -> ExitCode {
     let (mut status, mut counters) = (ExitCode::SUCCESS, Counters::default());
-    for seed in seeds.first..seeds.end {
-        match run::run(&seeds.options(seed)) {
+    for options in runs {
+        match run::run(&options) {
             Ok(report) => counters.merge(&report.counters),
             Err(failure) => {
                 println!(
-                    "{seed} {:?} {}",
+                    "{} {:?} {}",
+                    failure.seed,
                     failure.features.unwrap_or_default(),
                     failure.violation
                 );

@@ -23,6 +23,7 @@ pub mod network;
 pub mod planted;
 pub mod random;
 pub mod run;
+pub mod scenarios;
 pub mod seeds;
 pub mod settings;
 pub mod swarm;

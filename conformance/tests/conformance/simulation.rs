@@ -17,6 +17,7 @@ use hind_conformance::simulator::disk::loss::Loss;
 use hind_conformance::simulator::growth;
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::run::{self, Options};
+use hind_conformance::simulator::scenarios;
 use hind_conformance::simulator::seeds::{self, Seeds};
 
 use crate::is_long;
@@ -253,15 +254,12 @@ const EXERCISED: [&str; 182] = [
     "check.transactions_in_doubt",
 ];
 
-/// The lines of a list that begin with a seed: the seed, and the rest.
-fn listed(list: &str) -> impl Iterator<Item = (u64, &str)> {
-    let lines = list
-        .lines()
-        .filter(|line| !line.starts_with('#') && !line.trim().is_empty());
-    lines.map(|line| {
-        let (seed, rest) = line.split_once(' ').expect("a seed and a text");
-        (seed.parse().expect("a seed is a number"), rest)
-    })
+/// The runs of a list with their remarks, the newest first. The short run takes only every `step`th.
+fn listed(list: &str, step: usize) -> impl Iterator<Item = (Options, &str)> {
+    let runs = scenarios::read(list).unwrap_or_else(|why| panic!("{why}"));
+    runs.into_iter()
+        .rev()
+        .step_by(if is_long() { 1 } else { step })
 }
 
 /// So many seeds from that one on break no promise, with these features or else those that they draw.
@@ -438,16 +436,30 @@ fn nothing_acknowledged_is_lost_when_space_or_descriptors_run_out_at_any_request
 
 #[test]
 fn a_past_failure_does_not_return_for_all_seeds() {
-    let list: Vec<_> = listed(include_str!("../../src/simulator/depth/scenarios.txt")).collect();
+    let list = Vec::from_iter(listed(
+        include_str!("../../src/simulator/depth/scenarios.txt"),
+        10,
+    ));
     assert!(!list.is_empty(), "the list is read");
-    // The short run takes a sample, which begins with the newest.
-    let step = if is_long() { 1 } else { 10 };
-    for (seed, rest) in list.into_iter().rev().step_by(step) {
-        let (features, why) = rest.split_once(' ').expect("a cause");
-        if let Err(failure) = run::run(&options(seed, features)) {
+    for (options, why) in list {
+        if let Err(failure) = run::run(&options) {
             panic!("{failure}\nit failed before: {why}");
         }
     }
+}
+
+#[test]
+fn a_past_failure_that_is_not_mended_still_fails_for_all_seeds() {
+    let changed = listed(scenarios::FAILING, 10).filter_map(|(options, kind)| {
+        let found = run::run(&options).map_or_else(|it| it.violation.kind(), |_| "nothing".into());
+        (found != kind).then(|| format!("seed {} shows {found}, and not {kind}", options.seed))
+    });
+    let changed = Vec::from_iter(changed).join("\n");
+    assert!(
+        changed.is_empty(),
+        "{changed}\nIf a fault is mended, move its line from failing.txt to scenarios.txt. If only the timing of the run has \
+         changed, find another seed with `simulate --survey A..B --features …`."
+    );
 }
 
 #[test]

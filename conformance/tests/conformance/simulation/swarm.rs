@@ -22,24 +22,18 @@ fn drawn_deployments_keep_their_promises_for_all_seeds() {
 
 #[test]
 fn the_scenario_of_a_past_failure_passes_for_all_seeds() {
-    let list = Vec::from_iter(listed(include_str!(
-        "../../../src/simulator/swarm/scenarios.txt"
-    )));
+    let list = include_str!("../../../src/simulator/swarm/scenarios.txt");
+    let list = Vec::from_iter(listed(list, 5));
     assert!(!list.is_empty(), "the list is read");
-    for (seed, rest) in list
-        .into_iter()
-        .rev()
-        .step_by(if is_long() { 1 } else { 5 })
-    {
-        let (features, why) = rest.split_once(' ').expect("a cause");
+    for (options, why) in list {
         // The old failure may resemble a known fault, so a run that shows one proves nothing.
-        let is_clean = |seed| match run::run(&options(seed, features)) {
+        let is_clean = |seed| match run::run(&Options { seed, ..options }) {
             Ok(report) => report.counters.known.is_empty(),
             Err(failure) => panic!("{failure}\nit failed before: {why}"),
         };
         assert!(
-            (seed..seed + 30).any(is_clean),
-            "every run shows a known fault: {rest}"
+            (options.seed..options.seed + 30).any(is_clean),
+            "every run shows a known fault: {why}"
         );
     }
 }
