@@ -34,8 +34,9 @@ macro_rules! features {
     };
 }
 
+// The number of a feature seeds its choices, so add a new one at the end. Otherwise the listed scenarios become other runs.
 features! {
-    Pair: Deployment, [], "replicated pairs";
+    Pair: Deployment, [], "pairs";
     Spare: Deployment, [Pair], "a second backup";
     Cluster: Deployment, [], "a cluster";
     RemoteCluster: Deployment, [], "a cluster at the other end of the links";
@@ -139,6 +140,8 @@ features! {
     ClosedPorts: Depth, [Pair], "ports that a passive broker closes";
     MinInSync: Depth, [Pair], "min-in-sync 2";
     BitRot: Depth, [], "damage to the only copy of a journal file, page or large body";
+    SharedStore: Deployment, [Pair], "a shared store in place of replication";
+    AllPaired: Deployment, [Pair], "a backup for every node";
 }
 
 /// Features that have an effect mostly beside others. A run with any of the first, or each run if there are none, gets one of the
@@ -182,6 +185,7 @@ const CONFLICTS: &[(Feature, &[Feature])] = {
             ],
         ),
         (Witness, &[SplitBrain, Force]),
+        (SharedStore, &[Witness, SplitBrain, Force, WipeBackup]),
     ]
 };
 

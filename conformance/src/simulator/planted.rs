@@ -84,11 +84,13 @@ pub enum Planted {
     DeadLettersLate,
     /// broker.xml limits an address to two messages. The same as `DROP` at an address that has space.
     DropsBeforeFull,
+    /// The writes of a broker that has lost the lock of its shared store count as stored. The same as a store without a fence.
+    ConfirmsWithoutLock,
 }
 
 impl Planted {
     /// Each bug, with the features of the runs that find it.
-    const TABLE: [(Self, &str); 31] = [
+    const TABLE: [(Self, &str); 32] = [
         (
             Self::AcknowledgesBeforeSync,
             "StompInDepth,PowerLoss,DiskErrors",
@@ -138,6 +140,7 @@ impl Planted {
         (Self::DeadLettersEarly, "DeadLetters"),
         (Self::DeadLettersLate, "DeadLetters"),
         (Self::DropsBeforeFull, "Drop"),
+        (Self::ConfirmsWithoutLock, "SharedStore,Partition"),
     ];
 
     /// All of them.

@@ -537,6 +537,7 @@ fn reveals(planted: Planted, violation: &Violation) -> bool {
         Planted::AcknowledgesBeforeConfirmation
         | Planted::DropsMovedMessages
         | Planted::MovesSessionWithoutMessages
+        | Planted::ConfirmsWithoutLock
         | Planted::DropsBeforeFull => violation.check == "no_loss",
         Planted::ChangesDuplicateIdAtFailover => violation.check == "duplicates",
         Planted::ConfirmsBeforeStoring | Planted::MirrorSkipsAcknowledgements => {

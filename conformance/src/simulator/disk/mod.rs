@@ -16,6 +16,7 @@ pub mod exhaustion;
 pub mod fault;
 pub mod file;
 pub mod journal;
+pub mod late;
 pub mod loss;
 mod manifest;
 mod power_loss;

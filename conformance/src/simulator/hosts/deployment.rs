@@ -90,6 +90,11 @@ pub(in crate::simulator) trait Deployment: Sized {
         false
     }
 
+    /// Whether the brokers of each node share a store, instead of replicating.
+    fn shares_stores(&self) -> bool {
+        false
+    }
+
     /// All brokers, by node.
     fn brokers(&self) -> impl Iterator<Item = Broker> {
         let nodes = self.sizes().into_iter().enumerate();

@@ -6,7 +6,7 @@ use hind_engine::journal::request::{
 };
 
 use super::damage::Damage;
-use super::{Call, Deployment, HostEvent, Hosts, Incarnation, Observed};
+use super::{Call, Deployment, HostEvent, Hosts, Incarnation, Observed, planted};
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::bulk::Name;
 use crate::simulator::disk::fault::Fault;
@@ -33,14 +33,24 @@ impl<D: Deployment> Hosts<D> {
             disk.crash(Crash::Kill);
             disk
         };
-        self.machines_of(node).into_iter().map(copy).collect()
+        self.machines_with_data(node)
+            .into_iter()
+            .map(copy)
+            .collect()
+    }
+
+    /// The machines whose disks have the data of a node.
+    pub fn machines_with_data(&self, node: usize) -> Vec<usize> {
+        let shared = self.machine_with_store(node);
+        shared.map_or_else(|| self.machines_of(node), |it| vec![it])
     }
 
     /// Kills the brokers of a node, and gives them these disks, or else empty ones.
     pub fn replace_disks(&mut self, node: usize, disks: Vec<Disk>) {
         self.kill_node(node);
+        self.reset_store(node);
         let mut disks = disks.into_iter();
-        for at in self.machines_of(node) {
+        for at in self.machines_with_data(node) {
             self.replace_disk(at, disks.next());
         }
     }
@@ -79,6 +89,9 @@ impl<D: Deployment> Hosts<D> {
     }
 
     pub(super) fn submit_to_disk(&mut self, at: usize, request: Request) {
+        if self.is_fenced(at) {
+            return planted::store_without_lock(self, at, &request);
+        }
         match &request {
             Request::Page(
                 PageRequest::Append { page, offset, .. } | PageRequest::Patch { page, offset, .. },
@@ -130,7 +143,7 @@ impl<D: Deployment> Hosts<D> {
         of: Incarnation,
         finish: fn(&mut Disk) -> Vec<Completion>,
     ) {
-        if self.process(of).is_none() {
+        if self.process(of).is_none() || self.is_fenced(of.machine) {
             return;
         }
         let at = of.machine;

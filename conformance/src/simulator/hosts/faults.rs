@@ -46,6 +46,9 @@ impl<D: Deployment> Hosts<D> {
                         self.hold(from, to, until);
                     }
                 }
+                if self.layout.shares_stores() && self.random.chance(70) {
+                    self.cut_from_store(at, until);
+                }
             }
             Witness => self.disturb_voter(node, until),
             SlowDisk => self.arm(at, Fault::Slow),

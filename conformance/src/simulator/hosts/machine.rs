@@ -192,6 +192,7 @@ impl<D: Deployment> Hosts<D> {
             machine.clock_offset = -20;
         }
         self.provide_arbiter(at);
+        self.join_store(at);
         self.observe(at, Observed::Started);
         self.note(at, format_args!("starts with a work budget of {budget}"));
         self.input(self.incarnation(at), Input::Start);
@@ -255,6 +256,7 @@ impl<D: Deployment> Hosts<D> {
         self.cut_links_of(at);
         self.end_links(ended, crash);
         self.leave_peer(at, crash);
+        self.leave_store(at, crash, downtime);
         self.start_after(at, downtime);
     }
 
@@ -379,6 +381,7 @@ impl<D: Deployment> Hosts<D> {
             Action::Host(command) => self.command(of, command),
             Action::Peer(request) => self.ask_peer(of, request),
             Action::Arbiter(asked) => self.ask_arbiter(of, asked),
+            Action::Store(request) => self.ask_store(of, request),
             Action::Notice(notice) => {
                 self.notice(at, &notice);
                 self.log.push_back((at, Logged::Notice(notice)));

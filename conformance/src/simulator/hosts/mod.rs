@@ -17,6 +17,8 @@ mod observed;
 mod planted;
 mod process;
 mod replication;
+mod shared_store;
+mod store_lock;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -38,6 +40,7 @@ pub(super) use self::machine::Machine;
 pub(super) use self::observed::Observed;
 pub use self::process::{Action, Call, Closure, Process, Setup};
 use self::replication::PeerNetwork;
+use self::shared_store::{ServerEvent, SharedStore};
 use crate::simulator::check::Violation;
 use crate::simulator::check::topology::Published;
 use crate::simulator::counters::Counters;
@@ -92,6 +95,8 @@ enum HostEvent {
     Question(Box<(Step, Ask)>),
     /// A voter's reply reaches the machine that has asked.
     Reply(Box<(Step, Reply)>),
+    /// An event at the file server of a shared store.
+    Server(ServerEvent),
 }
 
 /// What an operator can see of a broker.
@@ -141,6 +146,8 @@ pub(super) struct Hosts<D> {
     links: Links,
     /// By node.
     arbiters: BTreeMap<usize, Arbiter>,
+    /// By node.
+    stores: BTreeMap<usize, SharedStore>,
     /// What the brokers of each replicated node have published.
     published: BTreeMap<usize, Published>,
     /// The first violation that has not been reported.
@@ -176,6 +183,7 @@ impl<D: Deployment> Hosts<D> {
             client_links: BTreeMap::new(),
             links: Links::default(),
             arbiters: BTreeMap::new(),
+            stores: BTreeMap::new(),
             published: BTreeMap::new(),
             violation: None,
             peer_network: PeerNetwork::default(),
@@ -184,7 +192,7 @@ impl<D: Deployment> Hosts<D> {
             layout,
         };
         for (node, size) in hosts.layout.sizes().into_iter().enumerate() {
-            if size > 1 {
+            if size > 1 && !hosts.layout.shares_stores() {
                 hosts.later(0, HostEvent::Pair(node));
             }
         }
@@ -206,6 +214,11 @@ impl<D: Deployment> Hosts<D> {
         self.now = time;
         match event {
             HostEvent::Start(machine) => self.start(machine),
+            HostEvent::Disk(of) | HostEvent::Bulk(of)
+                if let Some(time) = self.store_returns_at(of.machine) =>
+            {
+                self.at(time, event)
+            }
             HostEvent::Disk(of) => self.disk_finished(of, Disk::finish),
             HostEvent::Bulk(of) => self.disk_finished(of, Disk::finish_bulk),
             HostEvent::Wake(of) => self.wake(of),
@@ -225,6 +238,7 @@ impl<D: Deployment> Hosts<D> {
             HostEvent::Pair(node) => self.connect_pair(node),
             HostEvent::Question(it) => self.arbitrate(it.0, it.1),
             HostEvent::Reply(it) => self.voted(it.0, it.1),
+            HostEvent::Server(event) => self.server_event(event),
         }
         self.check().map(|()| true)
     }
@@ -267,7 +281,7 @@ impl<D: Deployment> Hosts<D> {
 
     /// Whether any traffic is held.
     pub fn is_partitioned(&self) -> bool {
-        self.held_until.values().any(|it| *it > self.now)
+        self.held_until.values().any(|it| *it > self.now) || self.has_cut_store()
     }
 
     /// When something that is sent now leaves for its target.

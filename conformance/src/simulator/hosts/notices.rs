@@ -87,6 +87,7 @@ fn counter(notice: &Notice) -> &'static str {
         Notice::Recovered { torn: 1.., .. } => "notice.recovered_torn",
         Notice::Recovered { .. } => "notice.recovered",
         Notice::Damaged(_) => "notice.damaged",
+        Notice::LateTail { .. } => "notice.late_tail",
         Notice::StorageFailed(_) => "notice.storage_failed",
         Notice::PagingStarted { .. } => "notice.paging_started",
         Notice::PagingStopped { .. } => "notice.paging_stopped",

@@ -17,7 +17,7 @@ use hind_model::message::properties::ROUTE_TO;
 use hind_model::outgoing::{Dial, Task};
 use hind_model::site::mirror::MirrorEvent;
 
-use super::{Broker, Machine};
+use super::{Broker, Call, Deployment, HostEvent, Hosts, Machine};
 use crate::simulator::disk::bulk::Name;
 use crate::simulator::planted::Planted;
 use crate::simulator::settings::FULL_FROM;
@@ -150,6 +150,18 @@ pub(super) fn delete_pages(planted: Option<Planted>, machine: &mut Machine) {
         {
             machine.disk.serve(Request::Page(PageRequest::Delete(page)));
         }
+    }
+}
+
+/// Applies [`Planted::ConfirmsWithoutLock`] to a request of a broker that has lost its shared store.
+pub(super) fn store_without_lock<D: Deployment>(
+    hosts: &mut Hosts<D>,
+    at: usize,
+    request: &Request,
+) {
+    if let (Some(Planted::ConfirmsWithoutLock), Request::Batch(batch)) = (hosts.planted, request) {
+        let stored = Call::Disk(vec![Completion::Stored(batch.end)]);
+        hosts.later(0, HostEvent::Call(hosts.incarnation(at), stored));
     }
 }
 

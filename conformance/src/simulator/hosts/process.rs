@@ -19,6 +19,7 @@ use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::{DiskUsage, Input};
 use hind_ha::pair::{HaEvent, PairOptions};
 use hind_ha::peer::PeerRequest;
+use hind_ha::shared_store::StoreRequest;
 use hind_ha::{Node, Seed};
 use hind_model::event::{Delivery, Event};
 use hind_model::id::ConnectionId;
@@ -87,6 +88,7 @@ pub enum Action {
     /// The node has violated a guarantee.
     Breach(Violation),
     Arbiter(Asked),
+    Store(StoreRequest),
     /// Passes an event to a client.
     Client(ConnectionId, Event),
     Answer(Answered),
@@ -527,6 +529,8 @@ impl Process {
         self.actions.extend(notices.chain(ha_events).chain(peers));
         self.actions
             .extend(effects.arbiter.into_iter().map(Action::Arbiter));
+        self.actions
+            .extend(effects.store.into_iter().map(Action::Store));
         if let Some(topology) = effects.topology.map(Arc::new) {
             let breach = topology::has_node_id(&topology).err();
             self.actions.extend(breach.map(Action::Breach));

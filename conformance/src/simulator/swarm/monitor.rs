@@ -78,7 +78,7 @@ impl Monitor {
                 })) => self.awaits_enabled_queue |= reason.contains("is disabled"),
                 Logged::Notice(Notice::History(event))
                     if matches!(*event, HistoryEvent::Damaged { .. })
-                        && hosts.machines_of(node).len() == 1 =>
+                        && hosts.machines_with_data(node).len() == 1 =>
                 {
                     incidents.begin(now, node, Event::DamagedHistory).until = now
                 }

@@ -340,6 +340,8 @@ fn count_meetings(world: &mut World) {
     oracle.effective |= Features::of(&[
         Pair,
         Spare,
+        SharedStore,
+        AllPaired,
         Mirror,
         DualMirror,
         SyncMirror,

@@ -238,6 +238,7 @@ impl Scenario {
                     _ if !self.has(Pair) => 1,
                     0 => 2 + usize::from(self.has(Spare)),
                     1 if self.features.any(&[ScaleDown, ForgetNode]) => 1,
+                    _ if self.has(AllPaired) => 2,
                     _ => random.pick(&[1, 1, 2]),
                 };
                 nodes.push(Node {

@@ -90,6 +90,26 @@ fn faults_hit_clusters_while_messages_move_for_all_seeds() {
 }
 
 #[test]
+fn a_shared_store_fails_over_and_skips_the_late_writes_of_its_former_holder_for_all_seeds() {
+    let faults = "SharedStore,Kill,PowerLoss,Stop,Partition,DiskErrors,Paging,Large";
+    let mut counters = pass(0, seed_count(4, 20), Some(faults));
+    counters.merge(&pass(
+        0,
+        seed_count(1, 10),
+        Some(&format!("{faults},Spare,Cluster")),
+    ));
+    assert_met(
+        &counters,
+        &[
+            "store.failover",
+            "store.lock_lost",
+            "store.late_write",
+            "notice.late_tail",
+        ],
+    );
+}
+
+#[test]
 fn a_run_without_faults_needs_no_excuse() {
     let counters = pass(
         0,

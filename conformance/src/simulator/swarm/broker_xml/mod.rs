@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use hind_model::ha::policy::IsolationPolicy;
+use hind_model::ha::StoreSettings;
+use hind_model::ha::policy::{IsolationPolicy, Standby};
 use hind_model::settings::Clustered;
 
 use super::scenario::{Address, Scenario, Site};
@@ -67,6 +68,17 @@ impl Deployment for Instances {
         let settings = &mut configuration.node.base;
         if node.brokers == 1 {
             settings.address = Some(broker.address().into());
+        } else if scenario.has(SharedStore) {
+            let mut random = scenario.choices(SharedStore);
+            settings.store = Some(StoreSettings {
+                primary: broker.rank == 0,
+                address: Some(broker.address().into()),
+                failover_on_shutdown: random.chance(50),
+                standby: Standby {
+                    allow_failback: random.chance(50),
+                    restart_backup: random.chance(75),
+                },
+            });
         } else {
             let pair = settings
                 .pair
@@ -82,6 +94,10 @@ impl Deployment for Instances {
 
     fn has_small_budgets(&self) -> bool {
         self.scenario.has(SmallBudget)
+    }
+
+    fn shares_stores(&self) -> bool {
+        self.scenario.has(SharedStore)
     }
 }
 
