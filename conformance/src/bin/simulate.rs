@@ -5,12 +5,15 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use hind_conformance::simulator::counters::Counters;
+use hind_conformance::simulator::draw::{Draw, Setup};
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::run::{self, Options};
 use hind_conformance::simulator::scenarios;
 use hind_conformance::simulator::seeds::{self, Seeds};
 
-const USAGE: &str = "usage: simulate (--seed N | --seeds A..B | --survey A..B | --count N) [--features A,B] [--planted BUG]
+const USAGE: &str =
+    "usage: simulate (--seed N | --brief N | --seeds A..B | --survey A..B | --count N)
+                [--features A,B | --draw both|ordinary|full|SET-UP] [--planted BUG]
        simulate --planted BUG A..B [--features A,B]
        simulate --list FILE";
 
@@ -31,10 +34,13 @@ fn main() -> ExitCode {
 
 fn parse(mut arguments: impl Iterator<Item = String>) -> Result<(Task, Seeds), String> {
     let (mut task, mut features, mut planted) = (None::<(Task, _)>, None, None);
+    let mut draw = Draw::default();
     while let Some(argument) = arguments.next() {
         let mut value = || arguments.next().ok_or(format!("{argument} needs a value"));
         match argument.as_str() {
             "--seed" => task = Some((one, number(&value()?).map(|it| (it, it))?)),
+            "--brief" => task = Some((brief, number(&value()?).map(|it| (it, it))?)),
+            "--draw" => draw = value()?.parse()?,
             "--seeds" => task = Some((many, range(&value()?)?)),
             "--survey" => task = Some((survey, range(&value()?)?)),
             "--count" => task = Some((many, (0, number(&value()?)?))),
@@ -54,6 +60,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<(Task, Seeds), S
             end,
             planted,
             features,
+            draw,
         },
     ))
 }
@@ -104,6 +111,32 @@ fn survey_runs(runs: impl Iterator<Item = Options>) -> ExitCode {
     }
     print!("{counters}");
     status
+}
+
+/// Prints the result of the first seed for `.ci/search`. The set-up and the command come first, because the run may crash.
+#[allow(clippy::print_stdout)]
+fn brief(seeds: Seeds) -> ExitCode {
+    let options = seeds.options(seeds.first);
+    let features = options.features();
+    println!("set-up: {}", Setup::of(features));
+    println!(
+        "replay: {}",
+        run::replay_command(options.seed, Some(features))
+    );
+    match run::run(&options) {
+        Ok(report) => {
+            report
+                .counters
+                .known
+                .keys()
+                .for_each(|it| println!("known: {it}"));
+            ExitCode::SUCCESS
+        }
+        Err(failure) => {
+            println!("kind: {}\n{}", failure.violation.kind(), failure.violation);
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// Prints every event of the first seed.

@@ -217,14 +217,14 @@ impl Features {
         }
     }
 
-    /// Mostly a few, because a feature can hide the faults of others.
-    pub(super) fn drawn(random: &mut Random) -> Self {
-        let all = Vec::from_iter(Self::ALL.iter().filter(|it| it.scope() != Scope::Depth));
+    /// With some of the `allowed` features, which must not rule these out. Mostly a few, because a feature can hide the faults of others.
+    pub(super) fn with_drawn(self, allowed: Self, random: &mut Random) -> Self {
+        let all = Vec::from_iter(allowed.iter().filter(|it| it.scope() != Scope::Depth));
         let count = random.pick(&[3, 5, 7, 10, 14, 18]);
-        let mut drawn = Self::from_iter((0..count).map(|_| random.pick(&all))).completed();
+        let mut drawn = (self | Self::from_iter((0..count).map(|_| random.pick(&all)))).completed();
         for (condition, percent, choices) in COMPANIONS {
             if (condition.is_empty() || drawn.any(condition)) && random.chance(*percent) {
-                drawn = (drawn | random.pick(choices)).completed();
+                drawn = (drawn | Self::from(random.pick(choices)) & allowed).completed();
             }
         }
         while let Some(both) = drawn.conflict() {

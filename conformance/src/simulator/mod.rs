@@ -16,6 +16,7 @@ pub mod clock;
 pub mod counters;
 pub mod depth;
 pub mod disk;
+pub mod draw;
 pub mod feature;
 pub mod growth;
 pub mod hosts;

@@ -6,15 +6,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::check::Violation;
 use super::counters::Counters;
+use super::draw::Draw;
 use super::feature::Feature::StompInDepth;
 use super::feature::{Features, Scope};
 use super::planted::Planted;
-use super::random::Random;
 use super::trace::Trace;
 use super::{depth, swarm};
 
-/// How many of a hundred seeds draw a depth run.
-const DEPTH_PERCENT: u64 = 25;
 /// With how many seeds shrinking tries a smaller set of features.
 const SHRINKING_SEEDS: u64 = 4;
 
@@ -34,19 +32,15 @@ pub struct Options {
     pub planted: Option<Planted>,
     /// Run with these, instead of those that the seed draws.
     pub features: Option<Features>,
+    /// The set-ups from which the seed draws.
+    pub draw: Draw,
 }
 
 impl Options {
     /// The features that were named, or else those that the seed draws.
     pub fn features(&self) -> Features {
-        self.features.unwrap_or_else(|| {
-            let mut random = Random::new(self.seed);
-            let mut of_features = random.fork();
-            match random.fork().chance(DEPTH_PERCENT) {
-                true => depth::draw(&mut of_features),
-                false => Features::drawn(&mut of_features),
-            }
-        })
+        self.features
+            .unwrap_or_else(|| self.draw.features(self.seed))
     }
 
     pub(super) fn trace(&self) -> Trace {
@@ -97,7 +91,7 @@ impl fmt::Display for Failure {
 
 /// The one command that shows a seed again, event by event.
 pub fn replay_command(seed: u64, features: Option<Features>) -> String {
-    // A failed debug assertion reproduces only in a debug build.
+    // A failed debug assertion reproduces only in a build that has those: `dev` or `search`.
     let profile = if cfg!(debug_assertions) {
         ""
     } else {

@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::counters::Counters;
+use super::draw::Draw;
 use super::feature::Features;
 use super::planted::Planted;
 use super::run::{self, Options};
@@ -32,6 +33,8 @@ pub struct Seeds {
     pub planted: Option<Planted>,
     /// Run them with these, instead of those that each seed draws.
     pub features: Option<Features>,
+    /// The set-ups from which they draw.
+    pub draw: Draw,
 }
 
 impl Seeds {
@@ -42,6 +45,7 @@ impl Seeds {
             quiet: true,
             planted: self.planted,
             features: self.features,
+            draw: self.draw,
             ..Options::default()
         }
     }

@@ -14,6 +14,7 @@ use hind_conformance::simulator::disk::exhaustion::RequestKind;
 use hind_conformance::simulator::disk::fault::Fault;
 use hind_conformance::simulator::disk::journal;
 use hind_conformance::simulator::disk::loss::Loss;
+use hind_conformance::simulator::draw::Draw;
 use hind_conformance::simulator::growth;
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::run::{self, Options};
@@ -262,14 +263,20 @@ fn listed(list: &str, step: usize) -> impl Iterator<Item = (Options, &str)> {
         .step_by(if is_long() { 1 } else { step })
 }
 
-/// So many seeds from that one on break no promise, with these features or else those that they draw.
-fn pass(first: u64, count: u64, features: Option<&str>) -> Counters {
+/// So many seeds from that one on break no promise with these features.
+fn pass(first: u64, count: u64, features: &str) -> Counters {
+    pass_drawn(first, count, Some(features), Draw::default())
+}
+
+/// The same with these features, or else with those that the seeds draw.
+fn pass_drawn(first: u64, count: u64, features: Option<&str>, draw: Draw) -> Counters {
     let features = features.map(|it| it.parse().expect("known features"));
     let outcome = seeds::run(Seeds {
         first,
         end: first + count,
         planted: None,
         features,
+        draw,
     });
     if let Some((_, text)) = outcome.failure {
         panic!("{text}");
@@ -297,7 +304,7 @@ fn pass_kinds(kinds: &[(&str, u64)], expected: &[&str]) -> Counters {
         // With the same seeds, all kinds would draw the same settings.
         for ((features, count), first) in kinds.iter().zip((done..).step_by(1_000)) {
             let count = count.saturating_sub(done).min(step);
-            counters.merge(&pass(first, count, Some(&format!("{COMMON},{features}"))));
+            counters.merge(&pass(first, count, &format!("{COMMON},{features}")));
         }
         if missing(&counters, expected).is_empty() {
             break;
@@ -359,7 +366,7 @@ fn single_brokers_pass_and_cover_every_counter_for_all_seeds() {
         if !is_long() || counters.get("event.broken_off") > 0 {
             break;
         }
-        counters.merge(&pass(seed, 1, Some("StompInDepth,Paging,BitRot")));
+        counters.merge(&pass(seed, 1, "StompInDepth,Paging,BitRot"));
     }
     assert_met(&counters, &expected);
 }
@@ -477,25 +484,6 @@ fn the_same_seed_is_the_same_run() {
         assert_eq!(first, run(11));
         assert_ne!(first, run(12));
     }
-}
-
-#[test]
-fn a_quarter_of_the_seeds_draw_a_depth_run_and_all_draw_features_that_fit() {
-    let drawn = Vec::from_iter((0..1_000).map(|seed| {
-        Options {
-            seed,
-            ..Options::default()
-        }
-        .features()
-    }));
-    assert_eq!(
-        drawn.iter().copied().try_for_each(run::check_features),
-        Ok(())
-    );
-    let in_depth = drawn
-        .iter()
-        .filter(|it| format!("{it:?}").contains("InDepth"));
-    assert!((200..300).contains(&in_depth.count()));
 }
 
 #[test]

@@ -1,23 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The simulation in which all features meet.
 
+use hind_conformance::simulator::draw::Draw;
 use hind_conformance::simulator::feature::Features;
 use hind_conformance::simulator::planted::Planted;
 use hind_conformance::simulator::run::{self, Options};
 use hind_conformance::simulator::swarm::{self, KNOWN_FAULTS};
 
-use super::{assert_met, listed, options, pass};
+use super::{assert_met, listed, options, pass, pass_drawn};
 use crate::{is_long, seed_count};
 
 #[test]
 fn drawn_deployments_keep_their_promises_for_all_seeds() {
     let seeds = seed_count(6, 150);
-    let counters = pass(0, seeds, None);
+    let counters = pass_drawn(0, seeds, None, Draw::Full);
     assert!(counters.get("check.promises_kept") >= 50 * seeds);
     assert!(counters.get("check.diagnoses") >= 2 * seeds);
     if is_long() {
         assert_eq!(counters.meetings.unused(), Features::default());
     }
+}
+
+#[test]
+fn drawn_deployments_of_each_ordinary_set_up_keep_their_promises_for_all_seeds() {
+    let seeds = seed_count(11, 55);
+    let counters = pass_drawn(0, seeds, None, Draw::Ordinary);
+    assert!(counters.get("check.promises_kept") >= 50 * seeds);
 }
 
 #[test]
@@ -62,9 +70,9 @@ fn faults_hit_clusters_while_messages_move_for_all_seeds() {
     let mut counters = pass(
         0,
         seeds,
-        Some("Pair,Devices,ScaleDown,Redistribution,Kill,PowerLoss,Reset,Partition"),
+        "Pair,Devices,ScaleDown,Redistribution,Kill,PowerLoss,Reset,Partition",
     );
-    counters.merge(&pass(0, seeds, Some("ForgetNode,Mqtt,Paging,Block,Kill")));
+    counters.merge(&pass(0, seeds, "ForgetNode,Mqtt,Paging,Block,Kill"));
     assert_met(
         &counters,
         &[
@@ -75,7 +83,7 @@ fn faults_hit_clusters_while_messages_move_for_all_seeds() {
     );
     if is_long() {
         // A scale-down waits for the other nodes' messages, so they redirect only those that a fault has held up.
-        counters.merge(&pass(0, seeds, Some("ScaleDown,Topic,FullDisk,Reset")));
+        counters.merge(&pass(0, seeds, "ScaleDown,Topic,FullDisk,Reset"));
         assert_met(
             &counters,
             &[
@@ -92,11 +100,11 @@ fn faults_hit_clusters_while_messages_move_for_all_seeds() {
 #[test]
 fn a_shared_store_fails_over_and_skips_the_late_writes_of_its_former_holder_for_all_seeds() {
     let faults = "SharedStore,Kill,PowerLoss,Stop,Partition,DiskErrors,Paging,Large";
-    let mut counters = pass(0, seed_count(4, 20), Some(faults));
+    let mut counters = pass(0, seed_count(4, 20), faults);
     counters.merge(&pass(
         0,
         seed_count(1, 10),
-        Some(&format!("{faults},Spare,Cluster")),
+        &format!("{faults},Spare,Cluster"),
     ));
     assert_met(
         &counters,
@@ -111,11 +119,7 @@ fn a_shared_store_fails_over_and_skips_the_late_writes_of_its_former_holder_for_
 
 #[test]
 fn a_run_without_faults_needs_no_excuse() {
-    let counters = pass(
-        0,
-        3,
-        Some("Cluster,Mirror,Topic,NonDurable,Transactions,Amqp"),
-    );
+    let counters = pass(0, 3, "Cluster,Mirror,Topic,NonDurable,Transactions,Amqp");
     assert!(counters.get("check.promises_kept") > 300);
     assert_eq!(counters.group("excuse"), 0, "{counters}");
 }
