@@ -189,14 +189,18 @@ def test_pairs_keep_the_stateful_sets_that_their_claims_are_named_after(release:
     assert release.helm("template", "hind", str(CHART), values=pairs).count("kind: StatefulSet") == 1
 
 
-@pytest.mark.parametrize("is_new", [True, False])
-def test_an_upgrade_changes_the_passive_ports_only_on_request(release: Release, is_new: bool) -> None:
+@pytest.mark.parametrize(
+    ("chart", "was_closed"),
+    [(CHART, True), (EARLIER_CHARTS / "54498535.tgz", True), (EARLIER_CHARTS / "af398302.tgz", False)],
+    ids=["present", "54498535", "af398302"],
+)
+def test_an_upgrade_changes_the_passive_ports_only_on_request(release: Release, chart: Path, was_closed: bool) -> None:
     def closed(manifest: str) -> set[str]:
         return set(re.findall(r'<acceptor name="(\w+)">[^<]*whilePassive=closed', manifest))
 
     pair, expected = {"replicated": True}, {True: {"artemis", "mqtt", "stomp"}, False: {"artemis"}}
-    release.deploy(pair, CHART if is_new else EARLIER_CHARTS / "af398302.tgz")
-    for values, closes in [({}, is_new), ({}, is_new), ({"closePassivePorts": not is_new}, not is_new), ({}, not is_new)]:
+    release.deploy(pair, chart)
+    for values, closes in [({}, was_closed), ({}, was_closed), ({"closePassivePorts": not was_closed}, not was_closed), ({}, not was_closed)]:
         release.deploy(pair | values)
         assert closed(release.helm("get", "manifest", "hind")) == expected[closes]
     assert closed(release.helm("template", "hind", str(CHART), values=pair)) == expected[False]

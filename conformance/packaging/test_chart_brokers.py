@@ -30,7 +30,7 @@ BROKEN = {"broker": {"xml": "<id-cache-size>many</id-cache-size"}}
 ONE_WORKER = {"nodeSelector": {"kubernetes.io/hostname": WORKERS[0]}}
 RELEASED_CHART, UNRELEASED_CHART = EARLIER_CHARTS / "f18f6152.tgz", EARLIER_CHARTS / "cde6c9d9.tgz"
 # These have a StatefulSet for each pair.
-LATER_CHARTS = [EARLIER_CHARTS / "ca94e426.tgz", EARLIER_CHARTS / "af398302.tgz"]
+LATER_CHARTS = [EARLIER_CHARTS / f"{commit}.tgz" for commit in ["ca94e426", "af398302", "54498535"]]
 
 
 @pytest.fixture(scope="module")
