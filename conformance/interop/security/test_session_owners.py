@@ -16,6 +16,7 @@ from support.broker import Broker, address_setting, changes, core_settings, wait
 from support.loopback_cluster import SINGLE, LoopbackCluster
 from support.paho import Mqtt, Refused, Will
 from support.replicated_pair import ReplicatedPair, use_program
+from upgrade.journal import format_level
 
 pytestmark = pytest.mark.hind_only
 
@@ -236,14 +237,36 @@ def test_a_session_of_the_earlier_release_goes_to_the_first_user_who_may_consume
 
 
 @pytest.mark.given("--previous-hind")
-@pytest.mark.previous_level(4)
+@pytest.mark.previous_level(5, or_later=True)
+def test_a_session_keeps_its_owner_through_an_upgrade_and_going_back(stack, previous, hind):
+    pair = ReplicatedPair(stack, previous, RULES)
+    leave_message(pair.primary)
+    pair.end(pair.backup, kill=False)
+    use_program(pair.backup, hind)
+    pair.rejoin(pair.backup)
+    pair.fail_over(kill=True)
+    assert_refused(pair.backup)
+    assert_waiting(pair.backup)
+    assert Site(pair.backup).manage("broker", "setMqttSessionOwner", "unit", "d2")
+    pair.rejoin(pair.primary)
+    assert_refused(pair.primary, "d1")
+    assert_waiting(pair.primary, "d2")
+
+
+@pytest.mark.given("--previous-hind")
+@pytest.mark.previous_level(4, or_later=True)
 def test_a_session_with_an_owner_moves_and_is_mirrored_to_the_earlier_release(stack, previous, hind, start_broker):
     old, new = cluster(stack, hind, "ab", first=previous)
     leave_message(new)
+    has_owners = format_level(str(previous)) >= 5
     for node in (old, new):
         assert_waiting(node)
+        if has_owners:
+            assert_refused(old)
     assert_refused(new)
     target = stack.enter_context(Broker(previous, configure=RULES))
     leave_message(start_broker(configure=connected(target.port("amqp"), "<mirror/>", RULES)))
     wait_until(lambda: "unit" in owners(target) and Site(target).count("unit.plant.x") == 1, 30, "the mirrored session")
+    if has_owners:
+        assert_refused(target)
     assert_waiting(target)

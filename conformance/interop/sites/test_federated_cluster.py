@@ -15,6 +15,7 @@ from clustering.members import MEMBER, queues
 from sites.federated_load import SECONDS, TOPIC, Load
 from sites.linked import PLAIN_INSTANCE, Site, addresses, connected
 from support.broker import DEFAULT_PORTS, PASSWORD, USER, Broker, address_setting, changes, free_offsets, wait_until
+from upgrade.journal import format_level
 
 pytestmark = [pytest.mark.hind_only, pytest.mark.timeout(3600)]
 POLICY = 'name="p" max-hops="1"><include address-match="news.#"/>'
@@ -57,8 +58,10 @@ def test_each_subscription_gets_each_message_through_kills_and_rolling_restarts(
 
 
 def check_kills_and_rolling_restarts(hind, third, protocol, tmp_path, request, setting):
-    rate, has_volatile, is_mixed = setting("rate", 100.0), setting("volatile", 0), third != "hind"
+    rate, has_volatile = setting("rate", 100.0), setting("volatile", 0)
     other = request.config.getoption("--previous-hind") if third == "previous" else request.getfixturevalue(third)
+    # From 0.5.0 on, a release must give the same guarantees as the program under test.
+    is_mixed = third == "artemis" or format_level(str(other)) < 5
     with ExitStack() as stack:
         upstream = stack.enter_context(Broker(hind, PLAIN_INSTANCE, configure=addresses(multicast=TOPIC)))
         nodes = start_cluster(stack, [hind, hind, other], federation(protocol, upstream))
@@ -71,7 +74,7 @@ def check_kills_and_rolling_restarts(hind, third, protocol, tmp_path, request, s
             if has_volatile and not is_mixed:
                 load.subscribe(f"guest{index}", "volatile", f"$share/volatile/{TOPIC}", node, is_durable=False)
         load.subscribe("wildcard", "wildcard", "news.#", nodes[1])
-        # Artemis moves no session, and an earlier release leaves a gap in the links of one that moves.
+        # Artemis moves no session, and a release before 0.5.0 leaves a gap in the links of one that moves.
         moving = {} if is_mixed else {"moving": TOPIC, "moving-wildcard": "news.+"}
         for client, topic in moving.items():
             load.subscribe(client, client, topic, nodes[0])

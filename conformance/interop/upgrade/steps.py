@@ -7,6 +7,7 @@ from pathlib import Path
 
 from support.broker import Broker
 from support.replicated_pair import ReplicatedPair, use_program
+from upgrade.journal import format_level
 from upgrade.load import Load
 
 
@@ -33,8 +34,13 @@ def replace(pair: ReplicatedPair, load: Load, broker: Broker, program: Path, kil
     load.make_progress()
 
 
-def keep_level(broker: Broker, is_upgraded: bool) -> None:
-    """Sets `ownership-policy` to `none` for the program under test, so that the data stays readable, or removes that for an earlier one."""
+def keep_level(broker: Broker, previous: Path, is_upgraded: bool) -> None:
+    """Sets `ownership-policy` to `none` for the program under test, so that the data stays readable, or removes that for `previous`.
+
+    A program of level 5 reads the owners, so going back to it must work with the configuration as it is.
+    """
+    if format_level(str(previous)) >= 5:
+        return
     file, setting = broker.instance / "etc" / "broker.xml", "<ownership-policy>none</ownership-policy>"
     file.write_text(file.read_text().replace(setting, "").replace("</core>", setting * is_upgraded + "</core>"))
 

@@ -133,7 +133,7 @@ def test_the_data_of_a_killed_cluster_node_opens_and_after_the_rise_is_refused_u
     stored = Stored("old", node, member)
     node.kill9()
     use_program(node, hind)
-    keep_level(node, is_upgraded=True)
+    keep_level(node, previous, is_upgraded=True)
     node.start()
     assert_level(data(node), 2)
     stored.check(node, member)
@@ -147,13 +147,13 @@ def test_the_data_of_a_killed_cluster_node_opens_and_after_the_rise_is_refused_u
 
     before = files()
     use_program(node, previous)
-    keep_level(node, is_upgraded=False)
+    keep_level(node, previous, is_upgraded=False)
     mark = node.launch()
     assert node.process.wait(SECONDS) != 0
     assert "the data has format level 3, and this version of Hind reads up to level 2" in node.log_text(mark)
     assert files() == before
     use_program(node, hind)
-    keep_level(node, is_upgraded=True)
+    keep_level(node, previous, is_upgraded=True)
     node.start()
     stored.check(node, member)
 

@@ -8,7 +8,7 @@ from support.broker import DEFAULT_PORTS, PASSWORD, USER, Broker, changes, core_
 from support.replicated_pair import use_program
 from upgrade.journal import stated_level
 
-pytestmark = [pytest.mark.given("--previous-hind"), pytest.mark.previous_level(4)]
+pytestmark = [pytest.mark.given("--previous-hind"), pytest.mark.previous_level(4, or_later=True)]
 
 OTHER = "<retry-interval>100</retry-interval>{}<static-connectors><connector-ref>other</connector-ref></static-connectors>"
 LOGIN = f"<user>{USER}</user><password>{PASSWORD}</password>"
@@ -28,7 +28,8 @@ def bridge(protocol, offset):
 
 @pytest.mark.parametrize("protocol", ["core", "amqp"])
 @pytest.mark.parametrize("first", ["source", "target"])
-def test_a_bridge_repeats_nothing_and_raises_the_level_only_when_both_ends_are_upgraded(stack, previous, hind, protocol, first):
+def test_a_bridge_repeats_nothing_and_raises_the_level_only_when_both_ends_support_it(stack, previous, hind, protocol, first):
+    """An earlier program of level 4 would refuse to start in the second step if the level had risen in the first."""
     def start(offset, *more):
         return Site(stack.enter_context(Broker(previous, PLAIN_INSTANCE, offset=offset, configure=changes(addresses("orders"), *more))))
 

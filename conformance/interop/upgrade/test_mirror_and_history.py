@@ -8,6 +8,7 @@ from sites.linked import addresses, connected
 from support.broker import Broker, changes, free_offsets, wait_until
 from support.replicated_pair import ReplicatedPair
 from upgrade.clients import SECONDS, Stomp
+from upgrade.journal import format_level
 from upgrade.load import CONFIGURE, PADDING
 from upgrade.steps import replace, start_load, use_program
 
@@ -101,7 +102,7 @@ def test_a_mixed_pair_that_is_mirrored_to_fails_over_both_ways(stack, previous, 
     assert_mirrored_and_kept(load, source, pair.backup)
 
 
-@pytest.mark.previous_level(4)
+@pytest.mark.previous_level(4, or_later=True)
 def test_a_dual_mirror_is_upgraded_one_site_at_a_time_and_can_then_switch(stack, previous, hind):
     offsets = free_offsets(2)
     new, old = (start_on(stack, program, "127.0.0.1", own, mirror_to(other, is_sync=True), addresses("orders dead"))
@@ -110,7 +111,12 @@ def test_a_dual_mirror_is_upgraded_one_site_at_a_time_and_can_then_switch(stack,
         with Stomp(broker.port("stomp")) as client:
             client.put("orders", body)
             assert client.manage("queue.orders", "moveMessages", "", "dead") == 1
-    assert "0.5.0" in site(new, "switch").stderr
+    if format_level(str(previous)) < 5:
+        assert "0.5.0" in site(new, "switch").stderr
+    else:
+        for broker in [old, new]:
+            await_agreement(new, old)
+            switch(broker)
     old.stop()
     use_program(old, hind)
     old.program = hind

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A pair of 0.2.0 is upgraded under load, and then uses what that release lacks: a further backup, and `whilePassive=closed`."""
+"""A pair of 0.2.0 is upgraded under load, and then uses what that release lacks: a further backup, and `whilePassive=closed`.
+
+A later release creates a pair with closed ports, so only the test of the further backup runs with it.
+"""
 
 import re
 
@@ -29,6 +32,7 @@ def open_ports(broker):
     return [name for name in DEFAULT_PORTS if broker.accepts(name)]
 
 
+@pytest.mark.previous_level(2, or_later=True)
 def test_an_upgraded_pair_gains_a_spare_and_survives_two_failures(stack, previous, hind):
     pair = ReplicatedPair(stack, previous, CONFIGURE)
     load = start_load(stack, pair.primary, pair.backup)

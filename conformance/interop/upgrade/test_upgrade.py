@@ -55,10 +55,10 @@ def test_one_broker_of_an_upgraded_pair_goes_back_and_is_upgraded_again(stack, p
     pair = ReplicatedPair(stack, previous, CONFIGURE)
     load = start_load(stack, pair.primary, pair.backup)
     for broker in [pair.backup, pair.primary]:
-        replace(pair, load, broker, hind, while_down=partial(keep_level, is_upgraded=True))
+        replace(pair, load, broker, hind, while_down=partial(keep_level, previous=previous, is_upgraded=True))
     for program in [previous, hind]:
         known = files_of(getattr(pair, role))
-        replace(pair, load, getattr(pair, role), program, while_down=partial(keep_level, is_upgraded=program == hind))
+        replace(pair, load, getattr(pair, role), program, while_down=partial(keep_level, previous=previous, is_upgraded=program == hind))
         load.drain(pair.primary)
         wait_for_deletions(known)
         # The backup serves for a while, so the earlier program writes the journal in either role.
@@ -75,7 +75,7 @@ def test_a_single_broker_is_upgraded_goes_back_and_is_upgraded_again(stack, prev
         load.stop()
         known = files_of(broker)
         use_program(broker, program)
-        keep_level(broker, program == hind)
+        keep_level(broker, previous, program == hind)
         broker.start()
         assert_nothing_lost(load, broker)
         load = start_load(stack, broker)
