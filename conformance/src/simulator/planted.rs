@@ -86,11 +86,23 @@ pub enum Planted {
     DropsBeforeFull,
     /// The writes of a broker that has lost the lock of its shared store count as stored. The same as a store without a fence.
     ConfirmsWithoutLock,
+    /// A confirmed message disappears just before its queue is disabled.
+    LosesBeforeDisabling,
+    /// A message disappears from a ring queue, and the ring has not replaced it.
+    LosesFromShortRing,
+    /// A message disappears from a last-value queue, and no newer value has replaced it.
+    LosesUnreplacedValue,
+    /// A non-durable message disappears from one node while another is killed.
+    LosesBesideRestart,
+    /// A message disappears just before a purge, whose broker dies without an answer.
+    LosesBeforeUnansweredPurge,
+    /// A message goes to the end of a queue that may redistribute, and stays on its node.
+    ReordersWithoutRedistribution,
 }
 
 impl Planted {
     /// Each bug, with the features of the runs that find it.
-    const TABLE: [(Self, &str); 32] = [
+    const TABLE: [(Self, &str); 38] = [
         (
             Self::AcknowledgesBeforeSync,
             "StompInDepth,PowerLoss,DiskErrors",
@@ -141,6 +153,12 @@ impl Planted {
         (Self::DeadLettersLate, "DeadLetters"),
         (Self::DropsBeforeFull, "Drop"),
         (Self::ConfirmsWithoutLock, "SharedStore,Partition"),
+        (Self::LosesBeforeDisabling, "Cluster,Disable"),
+        (Self::LosesFromShortRing, "Ring"),
+        (Self::LosesUnreplacedValue, "LastValue"),
+        (Self::LosesBesideRestart, "Cluster,NonDurable,Kill"),
+        (Self::LosesBeforeUnansweredPurge, "Purge"),
+        (Self::ReordersWithoutRedistribution, "Redistribution"),
     ];
 
     /// All of them.

@@ -526,11 +526,17 @@ fn reveals(planted: Planted, violation: &Violation) -> bool {
         | Planted::DropsMovedMessages
         | Planted::MovesSessionWithoutMessages
         | Planted::ConfirmsWithoutLock
+        | Planted::LosesBeforeDisabling
+        | Planted::LosesFromShortRing
+        | Planted::LosesUnreplacedValue
+        | Planted::LosesBesideRestart
+        | Planted::LosesBeforeUnansweredPurge
         | Planted::DropsBeforeFull => violation.check == "no_loss",
         Planted::ChangesDuplicateIdAtFailover => violation.check == "duplicates",
         Planted::ConfirmsBeforeStoring | Planted::MirrorSkipsAcknowledgements => {
             violation.check == "mirror"
         }
+        Planted::ReordersWithoutRedistribution => violation.check == "order",
         Planted::IgnoresRingSize => violation.check == "ring",
         Planted::IgnoresLastValueKey => violation.check == "last_value",
         Planted::SplitsGroups => violation.check == "groups",

@@ -173,7 +173,8 @@ impl Queue {
     }
 
     /// The message counters since the broker started.
-    pub(crate) fn counters(&self) -> &Counters {
+    #[doc(hidden)]
+    pub fn counters(&self) -> &Counters {
         &self.counters
     }
 

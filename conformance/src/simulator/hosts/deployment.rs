@@ -95,6 +95,11 @@ pub(in crate::simulator) trait Deployment: Sized {
         false
     }
 
+    /// Whether the hosts log each change of a queue.
+    fn watches_queues(&self) -> bool {
+        false
+    }
+
     /// All brokers, by node.
     fn brokers(&self) -> impl Iterator<Item = Broker> {
         let nodes = self.sizes().into_iter().enumerate();

@@ -14,6 +14,7 @@ use hind_model::time::Now;
 use super::damage::Damage;
 use super::inspection::Inspection;
 use super::process::{Action, Call, Process, Setup};
+use super::queues::WatchedQueues;
 use super::{Broker, Deployment, HostEvent, Hosts, Incarnation, Logged, Observed, planted};
 use crate::simulator::check::{Violation, turn_work};
 use crate::simulator::clock::{self, MILLISECOND};
@@ -54,6 +55,7 @@ pub(in crate::simulator) struct Machine {
     pub(super) settings: Option<ClusteredSettings>,
     pub(super) damage: Damage,
     pub(super) inspection: Inspection,
+    pub(super) watched: WatchedQueues,
     /// Since when the broker accepts connections.
     pub(super) open_since: Option<u64>,
     /// The time from which the operating system answers, with or without a broker.
@@ -84,6 +86,7 @@ impl Machine {
             settings: None,
             damage: Damage::default(),
             inspection: Inspection::default(),
+            watched: Vec::new(),
             open_since: None,
             answers_from: 0,
             node_id: None,
@@ -252,6 +255,7 @@ impl<D: Deployment> Hosts<D> {
         let clients = self.clients.extract_if(.., |_, machine| *machine == at);
         self.inbox.extend(clients.map(|(id, _)| (id, None)));
         self.observe(at, Observed::Ended(crash, Box::new(process)));
+        self.watch_queues(at);
         self.damage_after_end(at);
         self.cut_links_of(at);
         self.end_links(ended, crash);
@@ -282,6 +286,7 @@ impl<D: Deployment> Hosts<D> {
         if let Some(process) = self.process(of) {
             process.handle(now, call);
             self.inspect(of.machine);
+            self.watch_queues(of.machine);
             self.observe(of.machine, Observed::Called);
             self.execute_actions(of);
         }

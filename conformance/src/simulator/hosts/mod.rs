@@ -16,6 +16,7 @@ mod notices;
 mod observed;
 mod planted;
 mod process;
+mod queues;
 mod replication;
 mod shared_store;
 mod store_lock;
@@ -29,7 +30,7 @@ use hind_engine::notice::Notice;
 use hind_ha::Node;
 use hind_ha::quorum::voter::{Ask, Reply};
 use hind_model::event::Event;
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, QueueId};
 
 use self::arbiter::{Arbiter, Step};
 use self::client_links::{ClientLink, LinkEvent};
@@ -39,6 +40,7 @@ use self::links::{Links, Side};
 pub(super) use self::machine::Machine;
 pub(super) use self::observed::Observed;
 pub use self::process::{Action, Call, Closure, Process, Setup};
+pub(super) use self::queues::QueueView;
 use self::replication::PeerNetwork;
 use self::shared_store::{ServerEvent, SharedStore};
 use crate::simulator::check::Violation;
@@ -106,9 +108,16 @@ pub(super) enum Logged {
     Serves,
     /// The broker has closed its acceptors, or its process has ended while they were open.
     StopsServing,
+    /// The file server has released the lock of the broker's shared store. The broker does not know that yet.
+    LostLock,
     /// The broker's link to or from this other machine has ended.
     LinkEnded(usize),
     Notice(Notice),
+    /// A queue is new or has changed, if the deployment [watches them](Deployment::watches_queues).
+    QueueChanged(QueueView),
+    QueueDeleted(QueueId),
+    /// The broker is no longer active, so it has no queues.
+    QueuesClosed,
 }
 
 /// All machines. Clients call it directly, and find the brokers' events in [`Hosts::inbox`].
@@ -155,7 +164,7 @@ pub(super) struct Hosts<D> {
     peer_network: PeerNetwork,
     /// For each two machines, the time until which traffic from the first to the second is held.
     held_until: BTreeMap<(usize, usize), u64>,
-    planted: Option<Planted>,
+    pub planted: Option<Planted>,
 }
 
 impl<D: Deployment> Hosts<D> {

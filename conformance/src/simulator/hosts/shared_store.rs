@@ -10,7 +10,7 @@ use hind_ha::input::Input;
 use hind_ha::shared_store::{FailoverIntent, StoreEvent, StoreRequest};
 
 use super::store_lock::StoreLock;
-use super::{Deployment, HostEvent, Hosts, Incarnation};
+use super::{Deployment, HostEvent, Hosts, Incarnation, Logged};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -198,6 +198,7 @@ impl<D: Deployment> Hosts<D> {
         if runs {
             store.clients.entry(at).or_default().is_fenced = true;
             self.count_fault(at, "store.lock_lost");
+            self.log.push_back((at, Logged::LostLock));
             let late = self.machines[at].disk.fence();
             let event = HostEvent::Server(ServerEvent::Returns(of, late));
             self.at(returns_at.unwrap_or(self.now), event);

@@ -8,7 +8,7 @@ use hind_engine::management::facts::Backup;
 use hind_engine::queue::{Entry, Queue};
 use hind_engine::state::State;
 use hind_model::id::MessageId;
-use hind_model::message::Value;
+use hind_model::message::{Message, Value};
 use hind_model::site::mirror::{MirrorId, is_mirror_queue};
 
 use super::Hosts;
@@ -65,7 +65,7 @@ pub fn unhealthy(hosts: &Hosts) -> Option<Violation> {
         hosts.is_partitioned()
             || machines().any(|it| it.process.is_none())
             || machines().filter(|it| it.serves()).count() != 1
-            || pair.is_some_and(|it| it.replica != Backup::InSync)
+            || pair.is_some_and(|it| !matches!(it.replica, Backup::InSync | Backup::Waiting))
     });
     unhealthy.map(|node| stuck(format!("node {node} has not recovered")))
 }
@@ -118,6 +118,14 @@ pub fn backlog(hosts: &Hosts, selects: impl Fn(usize, &str) -> bool) -> Option<V
     })
 }
 
+/// The uid of a message in a broker. A large message from MQTT shows none.
+pub fn uid_of_message(message: &Message) -> Option<usize> {
+    match message.carries("uid") {
+        Some(Value::Text(uid)) => uid.parse().ok(),
+        _ => uid_of(message.body.inline()?),
+    }
+}
+
 /// The number of a queue's messages, and the sorted uids of those in memory.
 #[derive(PartialEq, Eq, Debug, Default)]
 pub struct Content {
@@ -138,10 +146,7 @@ impl Content {
         let uids = queue
             .entries()
             .filter(|(_, it)| selects(it))
-            .filter_map(|(_, it)| match it.message.carries("uid") {
-                Some(Value::Text(uid)) => uid.parse().ok(),
-                _ => uid_of(it.message.body.inline()?),
-            });
+            .filter_map(|(_, it)| uid_of_message(&it.message));
         let mut uids = Vec::from_iter(uids);
         uids.sort_unstable();
         Self {

@@ -20,7 +20,9 @@ mod drain;
 mod faults;
 mod jobs;
 mod monitor;
+mod planted;
 mod purposes;
+mod tracker;
 mod traffic;
 
 mod inspection;

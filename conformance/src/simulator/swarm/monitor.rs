@@ -13,6 +13,7 @@ use super::Hosts;
 use super::inspection::{self, Content};
 use super::oracle::{Event, Failure, Listing, Oracle, Place};
 use super::scenario::Site;
+use super::tracker::Tracker;
 use crate::simulator::feature::Feature;
 use crate::simulator::hosts::{Logged, is_forwarding};
 
@@ -23,6 +24,7 @@ pub struct Monitor {
     /// The machines whose acceptors are open.
     serving: BTreeSet<usize>,
     merges: u64,
+    tracker: Tracker,
     /// A node has logged that the target of a scale-down takes no message until the operator enables a queue.
     pub awaits_enabled_queue: bool,
 }
@@ -30,6 +32,7 @@ pub struct Monitor {
 impl Monitor {
     pub fn read_log(&mut self, hosts: &mut Hosts, oracle: &mut Oracle) {
         let (now, incidents) = (hosts.now, &mut oracle.incidents);
+        let (tracker, whereabouts) = (&mut self.tracker, &mut oracle.whereabouts);
         while let Some((machine, logged)) = hosts.log.pop_front() {
             let node_of = |machine: usize| hosts.machines[machine].broker.node;
             let node = node_of(machine);
@@ -57,7 +60,11 @@ impl Monitor {
                 }
                 Logged::StopsServing => {
                     self.serving.remove(&machine);
+                    incidents.end(now, |it| it.event == Event::LostLock(machine));
                     incidents.begin(now, node, Event::Failure(Failure::Restart));
+                }
+                Logged::LostLock if self.serving.contains(&machine) => {
+                    incidents.begin(now, node, Event::LostLock(machine));
                 }
                 // The nodes of the main site come first, so the later node tells what kind of link it was.
                 Logged::LinkEnded(other) => {
@@ -82,7 +89,10 @@ impl Monitor {
                 {
                     incidents.begin(now, node, Event::DamagedHistory).until = now
                 }
-                _ => {}
+                Logged::LostLock | Logged::Notice(_) => {}
+                Logged::QueueChanged(view) => tracker.update(machine, &view, hosts, whereabouts),
+                Logged::QueueDeleted(id) => tracker.close(machine, Some(id), now, whereabouts),
+                Logged::QueuesClosed => tracker.close(machine, None, now, whereabouts),
             }
         }
     }
@@ -137,9 +147,7 @@ pub fn listings(hosts: &Hosts, site: Site) -> Vec<Listing> {
             nodes.clone().filter_map(move |node| {
                 let content = Content::of(
                     inspection::state(hosts, node)?,
-                    &place
-                        .queue(node, scenario)
-                        .or_else(|| place.mqtt_queue(scenario))?,
+                    &place.any_queue(node, scenario)?,
                 );
                 Some(Listing {
                     place,

@@ -9,7 +9,7 @@ use super::oracle::{self, Event, Failure, Kind, OPEN, Outcome, Place};
 use super::traffic::{QUOTA, busy_consumer, roaming, send_until};
 use super::wire::{Login, Purpose, Unit};
 use super::world::{World, stuck};
-use super::{diagnosis, disaster, drain, purposes};
+use super::{diagnosis, disaster, drain, planted, purposes};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::{self, *};
@@ -211,14 +211,21 @@ fn disturbed_traffic(
         world.oracle.effective |= WipeBackup;
     }
     world.assign(QUOTA, roaming);
+    planted::in_round(world)?;
     for (sent, feature) in planned {
         send_until(world, sent, 2_000)?;
         let delay = world.hosts.random.below(2 * MILLISECOND);
         world.run_for(delay)?;
         match feature {
             TakeOver => return disaster::strike(world, operator),
-            _ if FAULTS.contains(&feature) => faults::inject(feature, world)?,
-            _ => operator.act(feature, world),
+            _ if FAULTS.contains(&feature) => {
+                faults::inject(feature, world)?;
+                planted::after_fault(world);
+            }
+            _ => {
+                planted::before_operation(feature, world)?;
+                operator.act(feature, world);
+            }
         }
     }
     send_until(world, usize::MAX, 4_000)

@@ -137,6 +137,38 @@ fn a_bridge_that_confirms_before_storing_loses_a_message() {
 }
 
 #[test]
+fn no_excuse_hides_a_loss_that_its_event_has_not_caused_for_all_seeds() {
+    for planted in [
+        Planted::LosesBeforeDisabling,
+        Planted::LosesFromShortRing,
+        Planted::LosesUnreplacedValue,
+        Planted::LosesBesideRestart,
+        Planted::LosesBeforeUnansweredPurge,
+    ] {
+        let is_found = |seed: &u64| {
+            let result = run::run(&Options {
+                seed: *seed,
+                quiet: true,
+                planted: Some(planted),
+                features: Some(planted.features()),
+                ..Options::default()
+            });
+            match &result {
+                Ok(it) => assert_eq!(it.counters.group("planted"), 0, "{planted:?}, seed {seed}"),
+                Err(it) => assert_eq!(it.violation.check, "no_loss", "{planted:?}: {it}"),
+            }
+            result.is_err()
+        };
+        let wanted = seed_count(2, 10) as usize;
+        assert_eq!(
+            (0..200).filter(is_found).take(wanted).count(),
+            wanted,
+            "{planted:?}"
+        );
+    }
+}
+
+#[test]
 fn the_manual_has_the_table_by_which_the_oracle_judges() {
     let table = swarm::guarantees();
     assert!(

@@ -96,6 +96,11 @@ impl Deployment for Instances {
         self.scenario.has(SmallBudget)
     }
 
+    fn watches_queues(&self) -> bool {
+        let has_excuse = [Disable, LastValue, NonDurable, Purge, Redistribution, Ring];
+        self.scenario.features.any(&has_excuse)
+    }
+
     fn shares_stores(&self) -> bool {
         self.scenario.has(SharedStore)
     }

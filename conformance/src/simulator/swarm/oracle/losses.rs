@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::case::{Case, Excuse, first_of};
 use super::guarantees::{COLUMNS, Guarantee, Way};
-use super::{Event, Failure, Incident, Kind, OPEN, Outcome};
+use super::{Event, Failure, Incident, Kind, OPEN, Outcome, Removal};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::*;
 use crate::simulator::settings::FULL_FROM;
@@ -67,7 +67,7 @@ impl Case<'_> {
         moves || self.copy.seen_on.is_none_or(|it| it == operation.node)
     }
 
-    /// The reason for which it may be missing at the time `end`. The caller knows how many messages each purge can explain.
+    /// The reason for which it may be missing at the time `end`. Purges and replacements are in `removals.rs`.
     pub fn excuse_loss(self, end: u64) -> Option<Excuse> {
         let end = self.copy.missed_at.unwrap_or(end);
         let by_setting = first_of([
@@ -75,10 +75,9 @@ impl Case<'_> {
                 !self.address.has(Expiry) && self.may_have_expired(end),
                 "excuse.lost.expired_without_address",
             ),
-            (self.is_replaced_value(), "excuse.lost.last_value"),
             (
-                self.is_first() && self.address.has(Ring) && self.rivals().count() >= RING,
-                "excuse.lost.ring",
+                self.is_outdated_on_arrival(end),
+                "excuse.lost.moved_last_value",
             ),
             (self.may_be_dropped(), "excuse.lost.dropped_at_full_address"),
             (self.is_beyond_retention(end), "excuse.lost.retention"),
@@ -88,6 +87,29 @@ impl Case<'_> {
                 .filter(|it| self.has_vanished_in(it))
                 .find_map(|it| self.loss_by(it))
         })
+    }
+
+    /// The reason for which it can be among the messages that its queue has replaced.
+    pub fn excuse_replacement(self, removal: &Removal) -> Option<Excuse> {
+        let is_possible = removal.replaced > 0
+            && self.is_first()
+            && self.may_pass(removal.location.node)
+            && self.may_be_in(removal)
+            && removal.at <= self.copy.missed_at.unwrap_or(OPEN);
+        if !is_possible {
+            return None;
+        }
+        let is_full = self.address.has(Ring) && removal.length > RING as u64;
+        first_of([
+            (
+                self.newer_values(removal.at).next().is_some(),
+                "excuse.lost.last_value",
+            ),
+            (
+                is_full && self.rivals(removal.at).count() >= RING,
+                "excuse.lost.ring",
+            ),
+        ])
     }
 
     fn loss_by(self, incident: &Incident) -> Option<Excuse> {
@@ -102,13 +124,19 @@ impl Case<'_> {
             }
             Event::Failure(failure) if self.may_pass(incident.node) => {
                 // A mirror has all that was sent before the sites last agreed, unless that has since moved to another node.
-                let touches = |way| {
-                    way != Way::Mirror
-                        || incident.settled <= self.sent.at
+                let is_unmirrored = || {
+                    incident.settled <= self.sent.at
                         || self.may_change_node(incident.until)
                         || (self.oracle.incidents)
                             .during(incident.settled, incident.until)
                             .any(|it| it.is(&[Failure::ScaleDown]))
+                };
+                let touches = |way| match (way, failure) {
+                    (Way::Mirror, _) => is_unmirrored(),
+                    (Way::NonDurable, Failure::Restart | Failure::ScaleDown) => {
+                        self.may_be_held_in(incident)
+                    }
+                    _ => true,
                 };
                 self.ways(incident.until)
                     .any(|it| it.under(failure) == Guarantee::CanBeLost && touches(it))
@@ -132,7 +160,9 @@ impl Case<'_> {
                 if place == self.place
                     && is_new
                     && !self.scenario.is_remote(incident.node)
-                    && (is_being_sent || self.scenario.has(Cluster)) =>
+                    && !self.was_queued_beside(incident.node)
+                    && (is_being_sent
+                        || self.scenario.has(Cluster) && self.may_be_in_transit(incident)) =>
             {
                 Some("excuse.lost.disabled_queue")
             }
@@ -236,9 +266,8 @@ impl Case<'_> {
                 || self.excuse_repetition(consumed_at, OPEN).is_some())
     }
 
-    /// The messages that can have reached its queue behind it.
-    fn rivals(self) -> impl Iterator<Item = Self> {
-        let until = self.copy.missed_at.unwrap_or(OPEN);
+    /// The messages that can have reached its queue behind it by a time.
+    fn rivals(self, until: u64) -> impl Iterator<Item = Self> {
         // As in Artemis, a ring gives up the highest priority first.
         self.neighbours().filter(move |it| {
             it.sent.outcome != Outcome::Refused
@@ -280,10 +309,11 @@ impl Case<'_> {
             })
     }
 
-    fn is_replaced_value(self) -> bool {
+    /// The messages that can have replaced it on a last-value queue by a time.
+    fn newer_values(self, until: u64) -> impl Iterator<Item = Self> {
         let key = self.sent.message.key;
         // A value that was sent before a site was lost must not replace one that was sent afterwards, unless it is retried or sent again.
-        let is_stale = |other: Self| {
+        let is_stale = move |other: Self| {
             !self.has_undergone(Retry, OPEN)
                 && !self.may_be_linked_before_refill()
                 && !other.is_sent_to_both_sites()
@@ -294,12 +324,19 @@ impl Case<'_> {
                         && other.sent.message.due.is_none()
                 })
         };
-        self.is_first()
-            && self.address.has(LastValue)
-            && key.is_some()
+        let has_key = self.is_first() && self.address.has(LastValue) && key.is_some();
+        let rivals = has_key.then(|| self.rivals(until)).into_iter().flatten();
+        rivals.filter(move |it| it.sent.message.key == key && !is_stale(*it))
+    }
+
+    /// Whether a node can have discarded it on arrival from another, because it had a newer value. No counter shows that.
+    fn is_outdated_on_arrival(self, end: u64) -> bool {
+        let moves = self.address.has(Redistribution)
+            || self.has_suffered(&[Failure::ScaleDown, Failure::ForgottenNode], end);
+        moves
             && self
-                .rivals()
-                .any(|it| it.sent.message.key == key && !is_stale(it))
+                .newer_values(end)
+                .any(|it| self.may_have_arrived_beside(it))
     }
 
     /// Whether an early client has sent it to a site that had lost data. A link may then pass it on ahead of the older messages.

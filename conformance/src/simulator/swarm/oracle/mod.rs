@@ -13,9 +13,10 @@ mod known;
 mod losses;
 mod order;
 mod place;
-mod purges;
+mod removals;
 mod repetitions;
 mod verdict;
+mod whereabouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +25,7 @@ pub use self::incident::{Event, Incident, Incidents, OPEN};
 pub use self::known::{KNOWN_FAULTS, KnownFault};
 pub use self::place::{Kind, Place, destinations, path};
 pub use self::verdict::{Finding, judge};
+pub use self::whereabouts::{Location, Removal, Whereabouts};
 use super::meetings::Meetings;
 use super::message::{Headers, Message, Received, uid_of};
 use super::scenario::Scenario;
@@ -118,6 +120,7 @@ pub struct Oracle {
     pub sent: Vec<Sent>,
     pub visits: Vec<Visit>,
     pub incidents: Incidents,
+    pub whereabouts: Whereabouts,
     /// The time by which all messages of histories with retention are beyond their age limit.
     pub outlived_at: Option<u64>,
     /// The uids that the middle node of a chain had yet to pass on when the main site was lost.

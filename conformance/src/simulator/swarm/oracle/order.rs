@@ -53,6 +53,14 @@ impl Case<'_> {
             })
     }
 
+    /// A message that redistribution has moved by a time can have overtaken others, or be overtaken.
+    pub fn excuse_redistribution(self, until: u64) -> Option<Excuse> {
+        (self.place.kind != Kind::Stream
+            && self.address.has(Redistribution)
+            && self.may_have_moved(until))
+        .then_some("excuse.overtaken.redistribution")
+    }
+
     /// The reason for which later messages may have overtaken it by a time.
     pub fn excuse_overtaking(self, until: u64) -> Option<Excuse> {
         let (scenario, features, is_queue) = (
@@ -77,11 +85,7 @@ impl Case<'_> {
                 .incidents
                 .during(0, until)
                 .any(|it| it.is(&Failure::OF_SITES) || it.is(&[Failure::SplitBrain]));
-        first_of([
-            (
-                is_queue && features.has(Redistribution),
-                "excuse.overtaken.redistribution",
-            ),
+        self.excuse_redistribution(until).or(first_of([
             (
                 self.may_be_routed_again(),
                 "excuse.overtaken.returned_by_federation",
@@ -128,6 +132,6 @@ impl Case<'_> {
                         .any(|it| it.is(&Failure::OF_SITES) || it.event == Event::SiteReturn),
                 "excuse.overtaken.lost_site",
             ),
-        ])
+        ]))
     }
 }

@@ -102,6 +102,12 @@ impl Place {
         Some(format!("{}.{}", address.part(owner), address.name()))
     }
 
+    /// Its queue on a node, also if that belongs to an MQTT subscription.
+    pub fn any_queue(self, node: usize, scenario: &Scenario) -> Option<String> {
+        self.queue(node, scenario)
+            .or_else(|| self.mqtt_queue(scenario))
+    }
+
     /// Its queue on a node.
     pub fn queue(self, node: usize, scenario: &Scenario) -> Option<String> {
         let (address, node) = (&scenario.addresses[self.address], scenario.nodes[node]);

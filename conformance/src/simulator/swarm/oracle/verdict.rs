@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::case::{Case, Excuse};
-use super::purges::Purges;
+use super::removals::Removals;
 use super::{Event, Failure, Kind, Oracle, Visit, known};
 use crate::simulator::check::Violation;
 use crate::simulator::counters::Counters;
@@ -25,7 +25,7 @@ struct Verdict<'a> {
     scenario: &'a Scenario,
     counters: &'a mut Counters,
     findings: Vec<Finding>,
-    purges: Purges,
+    removals: Removals,
 }
 
 /// Returns the first violation that is no known fault, and counts the known ones. Losses show only if the queues were drained.
@@ -40,7 +40,7 @@ pub fn judge(
         scenario,
         counters,
         findings: oracle.findings.clone(),
-        purges: Purges::default(),
+        removals: Removals::default(),
     };
     let cases = Vec::from_iter(
         oracle
@@ -160,7 +160,7 @@ impl<'a> Verdict<'a> {
             let is_replaced =
                 case.is_first() && of_first > 0 || case.place.kind.is_far() && has_substitute;
             if case.is_owed() && !is_replaced && !own.any(|it| it.is_acknowledged) {
-                missing.push((case, case.excuse_loss(end)));
+                missing.push((case, case.excuse_loss(end), case.causes()));
             }
         }
         // The substitutes go first to the copies whose loss nothing else could explain.
@@ -172,20 +172,15 @@ impl<'a> Verdict<'a> {
             )
             .is_some()
         };
-        missing.sort_by_cached_key(|(case, excuse)| {
-            (
-                excuse.is_some(),
-                case.is_first() && case.has_undergone(Purge, end),
-                is_known(*case),
-            )
+        missing.sort_by_cached_key(|(case, excuse, causes)| {
+            (excuse.is_some(), !causes.is_empty(), is_known(*case))
         });
-        for (case, excuse) in missing {
+        for (case, excuse, causes) in missing {
             if case.place.kind != Kind::Stream && substitutes > 0 {
                 substitutes -= 1;
                 continue;
             }
-            let excuse =
-                excuse.or_else(|| self.purges.explain(case).then_some("excuse.lost.purge"));
+            let excuse = excuse.or_else(|| self.removals.explain(&causes));
             if !self.accept(excuse) {
                 self.report(
                     case,
@@ -247,7 +242,10 @@ impl<'a> Verdict<'a> {
                 .sequence()
                 .and_then(|it| last.insert((case.place, node, it), case.uid));
             if let Some(before) = before.filter(|it| *it > case.uid)
-                && !self.accept(case.excuse_overtaking(at))
+                && !self.accept(case.excuse_overtaking(at).or_else(|| {
+                    Case::of(self.oracle, self.scenario, before, case.place)?
+                        .excuse_redistribution(at)
+                }))
             {
                 self.report(
                     case,
