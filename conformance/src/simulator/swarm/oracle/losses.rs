@@ -38,6 +38,15 @@ impl Case<'_> {
             && incident.from <= self.copy.missed_at.unwrap_or(OPEN)
     }
 
+    /// Whether a link's target can have lost it in a restart, and kept its receipt. The source then has it until the target refuses
+    /// the repetition.
+    fn is_lost_at_target_in(self, incident: &Incident) -> bool {
+        !self.sent.message.is_durable
+            && incident.is(&[Failure::Restart])
+            && self.scenario.is_remote(incident.node)
+            && self.may_be_held_in(incident)
+    }
+
     /// Whether an incident has hit the standby site's history, and that site has not delivered the message since. Each site
     /// deletes its own messages, so a delivery at the main site shows nothing.
     fn is_in_unread_history(self, incident: &Incident) -> bool {
@@ -84,7 +93,7 @@ impl Case<'_> {
         ]);
         by_setting.or_else(|| {
             self.incidents(end)
-                .filter(|it| self.has_vanished_in(it))
+                .filter(|it| self.has_vanished_in(it) || self.is_lost_at_target_in(it))
                 .find_map(|it| self.loss_by(it))
         })
     }

@@ -125,7 +125,7 @@ impl<'a> Case<'a> {
 
     /// Whether the node of a failure can have held it, or was receiving it from its producer.
     pub fn may_be_held_in(self, failure: &Incident) -> bool {
-        let is_being_sent = failure.from <= self.sent.confirmed_at
+        let is_being_sent = (self.sent.at..=self.sent.confirmed_at).contains(&failure.from)
             && [Some(self.sent.node), self.sent.repeated_on].contains(&Some(failure.node));
         let holds = |place: Place| {
             place == self.place || place.address == self.place.address && place.kind.is_side()
