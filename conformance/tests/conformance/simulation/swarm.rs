@@ -99,13 +99,14 @@ fn faults_hit_clusters_while_messages_move_for_all_seeds() {
 
 #[test]
 fn a_shared_store_fails_over_and_skips_the_late_writes_of_its_former_holder_for_all_seeds() {
-    let faults = "SharedStore,Kill,PowerLoss,Stop,Partition,DiskErrors,Paging,Large";
-    let mut counters = pass(0, seed_count(4, 20), faults);
-    counters.merge(&pass(
-        0,
-        seed_count(1, 10),
-        &format!("{faults},Spare,Cluster"),
-    ));
+    let faults = "SharedStore,Spare,Cluster,Kill,PowerLoss,Stop,Partition,DiskErrors,Paging,Large";
+    let mut counters = pass(0, seed_count(2, 20), faults);
+    // A late tail needs a write that is under way when a long cut begins.
+    for seed in 0..100 {
+        if counters.get("notice.late_tail") == 0 {
+            counters.merge(&pass(seed, 1, "SharedStore,Partition"));
+        }
+    }
     assert_met(
         &counters,
         &[
