@@ -109,10 +109,19 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// Whether it has been on its queue at the site of a node since its confirmation. A crash can undo an earlier commit.
+    /// Whether it has been on its queue at the site of a node. A crash can undo an arrival that its producer or the sending node has not
+    /// seen confirmed.
     pub fn was_queued_beside(self, node: usize) -> bool {
+        let is_resent = |stay: &Stay| {
+            let mut others = self.possible_stays(stay.until, stay.until);
+            others.any(|it| {
+                it.location.place.is_none()
+                    && it.location.node != stay.location.node
+                    && self.is_same_site(it.location.node, node)
+            })
+        };
         self.stays_at_site(node)
-            .any(|it| self.sent.confirmed_at <= it.until)
+            .any(|it| self.sent.confirmed_at <= it.until && !(it.is_cut && is_resent(it)))
     }
 
     /// Whether it can have been between two nodes during an incident.
