@@ -162,7 +162,9 @@ impl<'a> Case<'a> {
 
     /// Whether it has come to its queue after a stay, so that it was not lost in that.
     fn has_outlived(self, stay: &Stay) -> bool {
-        let after = if stay.is_listed {
+        // A side queue can get the same message from several queues during one stay.
+        let is_side = stay.location.place.is_some_and(|it| it.kind.is_side());
+        let after = if stay.is_listed && !is_side {
             stay.from
         } else {
             stay.until
