@@ -125,4 +125,7 @@ pub enum Operation {
     Stop,
     /// Become active although the peer may hold newer messages.
     Force,
+    /// Give up the messages of the pages and large bodies that are unavailable now.
+    #[doc(hidden)]
+    GiveUpFiles,
 }

@@ -35,7 +35,7 @@ use crate::archive::Archiver;
 use crate::effect::Effects;
 use crate::identity::NodeState;
 use crate::input::{Input, Operation};
-use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
+use crate::integrity::{Checkpoint, Integrity, Scrub, Startup, UnavailableFiles};
 use crate::members::{Membership, Own};
 use crate::pair::{Pair, PairOptions, Progress, Role};
 use crate::query::Queries;
@@ -74,6 +74,7 @@ pub struct Node {
     startup: Startup,
     checkpoint: Checkpoint,
     scrub: Scrub,
+    unavailable: UnavailableFiles,
     archiver: Archiver,
     queries: Queries,
     /// The host's last report on the configuration files.
@@ -127,6 +128,7 @@ impl Node {
             startup: Startup::default(),
             checkpoint: Checkpoint::default(),
             scrub: Scrub::default(),
+            unavailable: UnavailableFiles::default(),
             archiver: Archiver::default(),
             queries: Queries::default(),
             files: None,
@@ -224,6 +226,7 @@ impl Node {
             .advance_links(is_serving, &self.engine, now.monotonic, effects);
         self.checkpoint_if_due(now.monotonic, effects);
         self.scrub_if_due(now.monotonic, effects);
+        self.unavailable.advance(now.monotonic, effects);
     }
 
     /// See [`Storage::supply_checksums`].
@@ -260,6 +263,9 @@ impl Node {
             Input::Disk(completion) => self.disk(now, completion, effects),
             Input::Operator(Operation::Stop) => self.stop(now, effects),
             Input::Operator(Operation::Force) => self.force_activation(now, effects),
+            Input::Operator(Operation::GiveUpFiles) => {
+                (self.unavailable).give_up(self.activation.serves(), &mut self.engine, effects)
+            }
             Input::FailoverOnShutdown => {
                 self.run_request(NodeRequest::FailOverOnShutdown(true), now, effects)
             }
@@ -354,16 +360,15 @@ impl Node {
     }
 
     fn force_activation(&mut self, now: Now, effects: &mut Effects) {
-        match &mut self.store {
-            Some(store) => store.force(effects),
-            None if self
-                .replication
-                .as_mut()
-                .is_some_and(Replication::abandon_repairs) =>
-            {
+        let waits = self.activation.serves() && self.unavailable.is_any_awaited();
+        match (&mut self.store, &mut self.replication) {
+            (Some(store), _) => store.force(effects),
+            (None, Some(replication)) if waits && replication.pair().partner().is_none() => {
+                replication.abandon_repairs();
                 Integrity::RepairsAbandoned.log(effects);
+                self.unavailable.give_up(true, &mut self.engine, effects);
             }
-            None => self.decide(now, effects, Pair::force),
+            (None, _) => self.decide(now, effects, Pair::force),
         }
     }
 
@@ -430,6 +435,7 @@ impl Node {
             self.membership.deadline(),
             self.checkpoint.deadline(),
             self.scrub.deadline(),
+            self.unavailable.deadline(),
             self.archiver
                 .deadline(now.monotonic, &self.engine, &self.storage)
                 .filter(|_| self.is_running_jobs()),

@@ -222,6 +222,9 @@ impl Supervisor {
                     Some(Marker::Activate) => {
                         self.context.turn.submit(Input::Operator(Operation::Force));
                     }
+                    Some(Marker::GiveUpFiles) => {
+                        self.context.turn.submit(Input::Operator(Operation::GiveUpFiles));
+                    }
                     None => {}
                 },
                 () = Signals::next_reporting(&mut signals, || self.state()) => self.request_stop(&mut stop_deadline).await,

@@ -38,8 +38,8 @@ pub enum Event {
     Uploaded(UploadId, u64),
     /// The next window of the download.
     Window(DownloadId, Bytes),
-    /// The body cannot be read, and the download has ended. The engine has settled the delivery and removed the message
-    /// from its queue; the connection only has to restore the consumer's credit.
+    /// The body cannot be read, and the download has ended. The engine has taken the delivery back, and has removed or
+    /// postponed the message; the connection only has to restore the consumer's credit.
     DownloadFailed(DownloadId),
     /// Back-pressure: stop reading from the client's producers. Names the first reason that applies to this connection;
     /// further reasons are not reported until after `Unblocked`.

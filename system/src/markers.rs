@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The marker files by which scripts ask a broker for something: Artemis's `STOP_ME` and `KILL_ME` in the instance's
-//! `etc`, and `ACTIVATE_ME`.
+//! `etc`, `ACTIVATE_ME` and `GIVE_UP_FILES`.
 
 use std::fs;
 use std::path::Path;
@@ -21,6 +21,9 @@ pub enum Marker {
     Kill,
     /// Force activation, although the peer may hold newer messages.
     Activate,
+    /// Give up the messages of the files that are unavailable.
+    #[doc(hidden)]
+    GiveUpFiles,
 }
 
 /// Removes one marker file and returns its request. One call before the start discards a marker of the previous run. `KILL_ME`
@@ -33,6 +36,8 @@ pub fn take(directory: &Path, kill_allowed: bool) -> Option<Marker> {
         Some(Marker::Stop)
     } else if found("ACTIVATE_ME") {
         Some(Marker::Activate)
+    } else if found("GIVE_UP_FILES") {
+        Some(Marker::GiveUpFiles)
     } else {
         None
     }

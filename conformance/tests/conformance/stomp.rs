@@ -83,7 +83,8 @@ impl Broker {
                 | Request::DropAside(_)
                 | Request::Cut { .. }
                 | Request::Page(_)
-                | Request::Large(_) => {}
+                | Request::Large(_)
+                | Request::File(_) => {}
             }
         }
         if !self.hold_disk {

@@ -6,11 +6,12 @@ use hind_model::id::PageId;
 
 use super::Engine;
 use crate::flow_control::DiskSpace;
+use crate::journal::file::File;
 use crate::journal::request::{LargeCompletion, PageCompletion};
 use crate::notice::Notice;
 use crate::paging::Reader;
 use crate::paging::chunk::PageChunk;
-use crate::paging::damage::skip_unreadable;
+use crate::paging::unavailable::pass_over;
 use crate::queue::cursor::PageRead;
 use crate::turn::Turn;
 
@@ -76,6 +77,15 @@ impl Engine {
         }
     }
 
+    /// Lets queues go on without the messages of a file whose read at `offset` keeps failing; `None` ends that.
+    #[doc(hidden)]
+    pub fn set_passed_over(&mut self, file: File, offset: Option<u64>) {
+        match file {
+            File::Page(page) => self.depager.set_passed_over(page, offset.is_some()),
+            File::Body(body) => self.large.set_passed_over(body, offset),
+        }
+    }
+
     /// Passes a page chunk to those that have asked for it.
     fn page_read(&mut self, page: PageId, offset: u64, bytes: &Bytes, turn: &mut Turn<'_>) {
         let read = self.depager.finish_read(page, offset);
@@ -123,26 +133,22 @@ impl Engine {
         }
     }
 
-    /// Retries a failed read of a page chunk. After the last attempt, its readers skip the rest of the file.
+    /// Handles a failed read of a page chunk. The readers that do not wait for a retry skip the rest of the file.
     fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
-        let (part, read) = ((page, offset), self.depager.finish_read(page, offset));
-        let Some(read) = self
-            .depager
-            .schedule_retry(self.store.state(), part, read, why, turn)
-        else {
-            return;
-        };
+        let part = (page, offset);
+        let read = self.depager.read_failed(&self.store, part, why, turn);
+        for id in read.waiting_streams {
+            self.consumers.streams.read_is_delayed(id);
+        }
         let result = PageRead {
             page,
             offset,
             bytes: &Bytes::new(),
             is_cut_short: true,
         };
-        for reader in read.readers {
+        for reader in read.leaving {
             match reader {
-                Reader::Queue(id, purpose) => {
-                    skip_unreadable(&mut self.store, id, purpose, page, offset, why, turn)
-                }
+                Reader::Queue(id, purpose) => pass_over(&mut self.store, id, purpose, turn),
                 Reader::Browser(id, key) => self.consumers.browse_read(
                     &mut self.store,
                     &mut self.depager,

@@ -67,6 +67,11 @@ pub(super) const TIMERS: &[Timer] = &[
                 .check_slow_consumers(&mut router!(engine), turn)
         },
     },
+    // Failed reads of large bodies.
+    Timer {
+        deadline: |engine, _| engine.large.retry_deadline(),
+        step: |engine, turn| (engine.large).retry_reads(&mut engine.store, &engine.clients, turn),
+    },
     // `message-expiry-scan-period`
     Timer {
         deadline: |engine, _| engine.scans.expiry_due,

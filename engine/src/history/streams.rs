@@ -237,6 +237,12 @@ impl Streams {
         }
     }
 
+    /// The read for this queue waits for a retry, and must not keep the other readers from the disk.
+    pub fn read_is_delayed(&mut self, id: QueueId) {
+        self.reading.retain(|it| *it != id);
+        self.release_held();
+    }
+
     /// Fills the queues of the readers that can go on, as far as the work budget goes.
     pub fn run(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {
         while let Some(history) = store.next_grown_history() {

@@ -32,7 +32,31 @@ pub enum File {
     Body(LargeId),
 }
 
+/// Where a [`File`] is. Each directory may have a volume of its own.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Directory {
+    /// `paging-directory`.
+    Paging,
+    /// `large-messages-directory`.
+    LargeMessages,
+}
+
+impl Directory {
+    /// Both directories.
+    pub const ALL: [Self; 2] = [Self::Paging, Self::LargeMessages];
+}
+
 impl File {
+    /// The directory that it is in.
+    #[doc(hidden)]
+    pub fn directory(self) -> Directory {
+        match self {
+            Self::Page(_) => Directory::Paging,
+            Self::Body(_) => Directory::LargeMessages,
+        }
+    }
+
     /// Its name in the paging or large-messages directory.
     pub fn name(self) -> String {
         match self {
@@ -73,6 +97,17 @@ impl File {
                 offset,
                 bytes,
             }),
+        }
+    }
+
+    /// The disk's answer to a [`read`](Self::read) that failed.
+    #[doc(hidden)]
+    pub fn was_unreadable(self, offset: u64, why: String) -> Completion {
+        match self {
+            Self::Page(page) => Completion::Page(PageCompletion::Unreadable { page, offset, why }),
+            Self::Body(body) => {
+                Completion::Large(LargeCompletion::Unreadable { body, offset, why })
+            }
         }
     }
 

@@ -14,6 +14,7 @@ pub mod part;
 mod pieces;
 pub mod record;
 pub mod request;
+pub(crate) mod retry;
 mod segments;
 
 use std::fmt;

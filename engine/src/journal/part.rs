@@ -24,7 +24,45 @@ pub struct Part {
     pub file_size: Option<u64>,
 }
 
+/// What a read has shown about a page or large body.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Reading<T> {
+    /// The bytes have the right checksums.
+    Intact(T),
+    /// The disk has returned other bytes, or too few, as described. Only this, seen twice, may cost a message.
+    Damaged(String),
+    /// The disk has returned this error, which may be "no such file". The content may be intact.
+    Unavailable(String),
+}
+
+impl<T> Reading<T> {
+    /// Judges the disk's answer with `verify`, which describes the damage that it finds.
+    pub fn of<B>(answer: Result<B, &str>, verify: impl FnOnce(B) -> Result<T, String>) -> Self {
+        match answer.map(verify) {
+            Ok(Ok(verified)) => Self::Intact(verified),
+            Ok(Err(damage)) => Self::Damaged(damage),
+            Err(cause) => Self::Unavailable(cause.to_owned()),
+        }
+    }
+}
+
 impl Part {
+    /// Judges the disk's answer. An intact part comes with the one that follows, if the file goes on.
+    #[doc(hidden)]
+    pub fn judge(&self, answer: Result<&Bytes, &str>) -> Reading<Option<Self>> {
+        Reading::of(answer, |bytes| self.verify(bytes))
+    }
+
+    /// What would follow these last bytes of a body, if they end between two chunks. A body of unknown size may have been
+    /// truncated there without a trace.
+    #[doc(hidden)]
+    pub fn after_whole_chunks(&self, bytes: &Bytes) -> Option<Self> {
+        let offset = self.offset + bytes.len() as u64;
+        let is_in_doubt = matches!(self.file, File::Body(_)) && bytes.len().is_multiple_of(CHUNK);
+        is_in_doubt.then_some(Self { offset, ..*self })
+    }
+
     /// The first part that a scrub of the file reads.
     pub fn first(file: File, file_size: Option<u64>) -> Self {
         Self {

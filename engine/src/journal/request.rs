@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use hind_model::id::{LargeId, PageId};
 
+use super::file::{Directory, File};
 use super::segments::HEADER;
 use super::{Content, Position};
 
@@ -84,6 +85,46 @@ pub enum Request {
     Page(PageRequest),
     /// A request about the bodies of large messages.
     Large(LargeRequest),
+    /// A request that is the same for pages and large bodies.
+    #[doc(hidden)]
+    File(FileRequest),
+}
+
+/// A request that is the same for pages and large bodies. It is carried out in order with theirs.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FileRequest {
+    /// Have the next read of the file come from the device, and not from a cache. No answer.
+    Reopen(File),
+    /// Keep the file under a temporary name from its next creation until it is sealed. Only this process finds it there, and
+    /// a file that has the real name stays until then. No answer.
+    Stage(File),
+    /// Find out whether a read would succeed. Answered by [`Completion::Probed`].
+    Probe {
+        /// Which file.
+        file: File,
+        /// From which byte on.
+        offset: u64,
+        /// How many bytes.
+        length: u32,
+    },
+    /// The journal refers to files in this directory. If it has neither files nor a marker, it may be an empty mount point:
+    /// create only staged files there, until the marker is back or [`FileRequest::Mark`] follows. No answer.
+    Expect(Directory),
+    /// No file of this directory is missing: give it the marker, and create files only while that is there. No answer.
+    Mark(Directory),
+}
+
+/// The result of a [`FileRequest::Probe`].
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Probed {
+    /// Which file.
+    pub file: File,
+    /// Whether the read has succeeded.
+    pub is_readable: bool,
+    /// Whether anything can be read from the file's volume.
+    pub is_volume_readable: bool,
 }
 
 /// A request about page files. They are carried out in order among themselves and with [`LargeRequest`]s, but not with
@@ -257,6 +298,52 @@ pub enum Completion {
     Page(PageCompletion),
     /// The completion of a [`LargeRequest`].
     Large(LargeCompletion),
+    /// The completion of a [`FileRequest::Probe`].
+    #[doc(hidden)]
+    Probed(Probed),
+}
+
+/// The disk's answer to a read of a page or large body.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct FileRead<'a> {
+    /// Which file.
+    pub file: File,
+    /// From which byte on.
+    pub offset: u64,
+    /// The bytes, which are not verified yet, or the I/O error.
+    pub result: Result<&'a Bytes, &'a str>,
+}
+
+impl Completion {
+    /// The read of a page or large body that this answers, if any.
+    #[doc(hidden)]
+    pub fn file_read(&self) -> Option<FileRead<'_>> {
+        let (file, offset, result) = match self {
+            Self::Page(PageCompletion::Read {
+                page,
+                offset,
+                bytes,
+            }) => (File::Page(*page), *offset, Ok(bytes)),
+            Self::Page(PageCompletion::Unreadable { page, offset, why }) => {
+                (File::Page(*page), *offset, Err(why.as_str()))
+            }
+            Self::Large(LargeCompletion::Read {
+                body,
+                offset,
+                bytes,
+            }) => (File::Body(*body), *offset, Ok(bytes)),
+            Self::Large(LargeCompletion::Unreadable { body, offset, why }) => {
+                (File::Body(*body), *offset, Err(why.as_str()))
+            }
+            _ => return None,
+        };
+        Some(FileRead {
+            file,
+            offset,
+            result,
+        })
+    }
 }
 
 /// The completion of a [`PageRequest`].
@@ -277,7 +364,7 @@ pub enum PageCompletion {
         /// As many as asked for, or fewer at the end of the file.
         bytes: Bytes,
     },
-    /// The page has no file, or reading it failed.
+    /// The page has no file, or reading it failed. That says nothing about its content.
     Unreadable {
         /// Which page.
         page: PageId,
@@ -308,7 +395,7 @@ pub enum LargeCompletion {
         /// As many as asked for, or fewer at the end of the file.
         bytes: Bytes,
     },
-    /// The body has no file, or reading it failed.
+    /// The body has no file, or reading it failed. That says nothing about its content.
     Unreadable {
         /// Which body.
         body: LargeId,

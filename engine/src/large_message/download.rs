@@ -13,8 +13,10 @@ use hind_model::protocol::InflationFailure;
 use super::LargeMessages;
 use crate::clients::Clients;
 use crate::clients::session::transfer::Download;
-use crate::journal::large_message::{Chunks, Span};
-use crate::journal::request::{LargeRequest, Request};
+use crate::journal::file::File;
+use crate::journal::large_message::{CHUNK, Chunks, Span};
+use crate::journal::part::Reading;
+use crate::journal::request::{FileRequest, Request};
 use crate::keys::ConsumerKey;
 use crate::notice::Notice;
 use crate::store::Store;
@@ -23,16 +25,20 @@ use crate::turn::Turn;
 /// A read in progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Read {
-    body: LargeBody,
-    chunk: u64,
-    reader: Reader,
+    pub body: LargeBody,
+    pub chunk: u64,
+    pub reader: Reader,
+    /// How often it has been repeated.
+    pub retries: usize,
+    /// Whether an earlier attempt has returned wrong bytes.
+    pub has_seemed_damaged: bool,
 }
 
 /// What a chunk is read for.
 #[derive(Clone, Copy, Debug)]
-enum Reader {
+pub(super) enum Reader {
     Download(ConnectionId, DownloadId),
-    /// Verifies the end of the file before any of the body is sent.
+    /// Verifies the end of the file, or the chunk that is known to fail, before any of the body is sent.
     Probe(ConnectionId, DownloadId),
     /// Management wants the chunk without this many bytes at its start.
     Management(Ticket, usize),
@@ -42,6 +48,15 @@ enum Reader {
 pub(crate) type Inspected = (Ticket, Result<Bytes, String>);
 
 impl Read {
+    /// Whether it is for a download that is still open.
+    pub fn is_awaited(&self, clients: &Clients) -> bool {
+        let (Reader::Download(from, id) | Reader::Probe(from, id)) = self.reader else {
+            return false;
+        };
+        let download = clients.get(from).and_then(|it| it.downloads.get(&id));
+        download.is_some_and(|it| it.body.id == self.body.id)
+    }
+
     /// The body bytes of the chunk, if it verifies.
     fn open(self, bytes: Bytes) -> Result<Bytes, String> {
         let Span {
@@ -139,7 +154,9 @@ impl LargeMessages {
         client.downloads.insert(id, download);
         store.bodies_mut().acquire(open.body.id);
         let last = Chunks(open.body).count() - 1;
-        self.read_body_chunk(open.body, last, Reader::Probe(from, id), turn);
+        let failing = self.passed_over.get(&open.body.id);
+        let chunk = failing.map_or(last, |offset| last.min(offset / CHUNK as u64));
+        self.read_body_chunk(open.body, chunk, Reader::Probe(from, id), turn);
     }
 
     /// Reads the next window. If the client is at its limit of downloads, the read waits until one ends, because
@@ -196,17 +213,27 @@ impl LargeMessages {
         reader: Reader,
         turn: &mut Turn<'_>,
     ) {
-        let span = Chunks(body).span(chunk);
-        self.reads.push_back(Read {
+        let read = Read {
             body,
             chunk,
             reader,
-        });
-        turn.storage.ask(Request::Large(LargeRequest::Read {
-            body: body.id,
-            offset: span.offset,
-            length: span.length,
-        }));
+            retries: 0,
+            has_seemed_damaged: false,
+        };
+        self.request(read, turn);
+    }
+
+    /// Hands a read to the disk.
+    pub(super) fn request(&mut self, read: Read, turn: &mut Turn<'_>) {
+        let span = Chunks(read.body).span(read.chunk);
+        self.reads.push_back(read);
+        let file = File::Body(read.body.id);
+        turn.storage.ask(file.read(span.offset, span.length));
+    }
+
+    /// Whether the disk has a read of the body to answer.
+    pub(super) fn is_reading(&self, body: LargeId) -> bool {
+        self.reads.iter().any(|it| it.body.id == body)
     }
 
     /// Handles the completion of a body's oldest read. Reads of other bodies may overtake one that waits for a repair.
@@ -216,33 +243,70 @@ impl LargeMessages {
         clients: &mut Clients,
         body: LargeId,
         offset: u64,
-        read: Result<Bytes, String>,
+        answer: Result<Bytes, &str>,
         turn: &mut Turn<'_>,
     ) -> Option<Inspected> {
         let oldest = self.reads.iter().position(|it| it.body.id == body)?;
-        let of = self.reads.remove(oldest)?;
-        let span = Chunks(of.body).span(of.chunk);
-        assert_eq!((of.body.id, span.offset), (body, offset), "in order");
-        let opened = || read.and_then(|bytes| of.open(bytes));
-        let (from, id) = match of.reader {
-            Reader::Download(from, id) | Reader::Probe(from, id) => (from, id),
+        let read = self.reads.remove(oldest)?;
+        let span = Chunks(read.body).span(read.chunk);
+        assert_eq!((read.body.id, span.offset), (body, offset), "in order");
+        let mut inspected = None;
+        match read.reader {
             Reader::Management(ticket, skipped) => {
                 store.bodies_mut().release(body);
-                return Some((ticket, opened().map(|bytes| bytes.slice(skipped..))));
+                let bytes = answer.map_err(str::to_owned).and_then(|it| read.open(it));
+                inspected = Some((ticket, bytes.map(|it| it.slice(skipped..))));
             }
-        };
-        clients.get(from)?.downloads.get(&id)?;
-        match opened() {
-            Err(why) => self.lose_body(store, clients, body, &why, turn),
-            Ok(_) if matches!(of.reader, Reader::Probe(..)) => {}
-            Ok(window) => {
+            _ if !read.is_awaited(clients) => {}
+            Reader::Download(from, id) | Reader::Probe(from, id) => {
+                let reading = Reading::of(answer, |bytes| read.open(bytes));
+                self.window_read(store, clients, (from, id), read, reading, turn);
+            }
+        }
+        self.schedule_retry(body, turn.now.monotonic);
+        inspected
+    }
+
+    /// Handles the result of a read for an open download.
+    fn window_read(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        (from, id): (ConnectionId, DownloadId),
+        read: Read,
+        reading: Reading<Bytes>,
+        turn: &mut Turn<'_>,
+    ) {
+        let (body, mut is_waiting) = (read.body.id, false);
+        match reading {
+            Reading::Unavailable(_) if self.postpone(store, clients, (from, id), turn) => {}
+            Reading::Unavailable(_) => {
+                self.stall(read);
+                is_waiting = true;
+            }
+            _ if self.is_stalled(body) => return self.stall(read),
+            Reading::Damaged(why) if read.has_seemed_damaged => {
+                self.lose_body(store, clients, body, &why, turn)
+            }
+            Reading::Damaged(_) => {
+                let reopen = FileRequest::Reopen(File::Body(body));
+                turn.storage.ask(Request::File(reopen));
+                self.stall(Read {
+                    has_seemed_damaged: true,
+                    ..read
+                });
+            }
+            Reading::Intact(_) if matches!(read.reader, Reader::Probe(..)) => {}
+            Reading::Intact(window) => {
                 turn.events.push((from, Event::Window(id, window)));
-                if of.chunk + 1 == Chunks(of.body).count() {
+                if read.chunk + 1 == Chunks(read.body).count() {
                     self.close_download(store, clients, from, id, turn);
                 }
             }
         }
-        None
+        if let Some(client) = clients.get_mut(from) {
+            client.waits_for_file = is_waiting;
+        }
     }
 
     /// Ends a download, and starts one that was waiting.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Handles a body whose file is damaged, truncated or missing.
+//! Handles a body whose file is damaged or truncated.
 
 use hind_model::command::Deliveries;
 use hind_model::event::Event;
@@ -19,7 +19,7 @@ use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
 
 impl LargeMessages {
-    /// Fails the downloads of an unreadable body, and removes its messages, which would otherwise block their queues.
+    /// Fails the downloads of a damaged body, and removes its messages, which would otherwise block their queues.
     /// Each removal is logged, and the file is set aside.
     ///
     /// Messages that are being delivered without a running download stay with their consumers.
@@ -88,7 +88,7 @@ fn downloads_of(clients: &Clients, body: LargeId) -> Vec<(ConnectionId, Download
 
 impl Download {
     /// Takes the message of a failed download from its consumer.
-    fn take_delivery(
+    pub(super) fn take_delivery(
         self,
         store: &mut Store,
         clients: &Clients,

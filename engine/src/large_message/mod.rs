@@ -10,6 +10,7 @@
 
 pub(crate) mod download;
 mod loss;
+mod unavailable;
 mod upload;
 
 use std::collections::VecDeque;
@@ -26,6 +27,7 @@ use crate::state::State;
 use crate::store::Store;
 use crate::turn::Turn;
 use download::Read;
+use unavailable::Stalls;
 
 pub(crate) use download::Inspected;
 
@@ -39,6 +41,9 @@ pub(crate) struct LargeMessages {
     uploading: OrderedMap<LargeId, UploadKey>,
     /// Reads in progress, in the order of their requests.
     reads: VecDeque<Read>,
+    stalls: Stalls,
+    /// Bodies that have been unavailable for so long that queues go on without them, each with the offset that fails.
+    passed_over: OrderedMap<LargeId, u64>,
     /// Bytes handed to the disk and not yet written.
     unwritten: u64,
     /// Limits the rate of [`Notice::NotInflated`].
@@ -71,7 +76,7 @@ impl LargeMessages {
                 bytes,
             } => return self.chunk_read(store, clients, body, offset, Ok(bytes), turn),
             LargeCompletion::Unreadable { body, offset, why } => {
-                return self.chunk_read(store, clients, body, offset, Err(why), turn);
+                return self.chunk_read(store, clients, body, offset, Err(&why), turn);
             }
             LargeCompletion::SetAside(_, file) => {
                 if !file.is_empty() {
@@ -82,8 +87,7 @@ impl LargeMessages {
         None
     }
 
-    /// Deletes unreferenced files, which a crash has left behind. A missing file is noticed when it is read, where a
-    /// pair can still repair it.
+    /// Deletes unreferenced files, which a crash has left behind.
     fn large_files_found(&self, state: &State, files: &[LargeId], turn: &mut Turn<'_>) {
         // The listing predates this run's files, and an id that the journal lost in a crash may be in use again.
         for file in files {

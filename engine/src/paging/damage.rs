@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Unreadable pages: their messages are reported as lost, and their files are kept.
+//! Damaged pages: their messages are reported as lost, and their files are kept.
 
 use std::time::Duration;
 
@@ -7,13 +7,12 @@ use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::ordered::OrderedSet;
 
 use super::Depager;
-use super::depage::{Pass, end_read};
 use crate::fate::Fate;
+use crate::journal::file::File;
 use crate::journal::record::PagePlace;
-use crate::journal::request::{PageRequest, Request};
+use crate::journal::request::{FileRequest, PageRequest, Request};
 use crate::keys::QueuedMessage;
 use crate::notice::Notice;
-use crate::queue::page_cursor::{Place, Purpose};
 use crate::state::State;
 use crate::store::Store;
 use crate::store::commit::Change;
@@ -36,7 +35,22 @@ impl Depager {
     }
 }
 
-/// Removes and reports the unreadable messages of a page. The file is set aside at the first damage.
+/// Has a queue read a part again that seems damaged, from the device. Returns false if that was the second read already.
+pub(super) fn read_again(
+    store: &mut Store,
+    id: QueueId,
+    part: (PageId, u64),
+    turn: &mut Turn<'_>,
+) -> bool {
+    let is_first = store.queue_mut(id).is_some_and(|it| it.suspect(part));
+    if is_first {
+        let reopen = FileRequest::Reopen(File::Page(part.0));
+        turn.storage.ask(Request::File(reopen));
+    }
+    is_first
+}
+
+/// Removes and reports the damaged messages of a page. The file is set aside at the first damage.
 pub(super) fn report_lost(
     store: &mut Store,
     id: QueueId,
@@ -123,38 +137,4 @@ fn log_damage(
         what,
         lost,
     });
-}
-
-/// Gives up the queue's messages from the unreadable part to the end of the page's file.
-pub(crate) fn skip_unreadable(
-    store: &mut Store,
-    id: QueueId,
-    purpose: Purpose,
-    page_id: PageId,
-    offset: u64,
-    why: &str,
-    turn: &mut Turn<'_>,
-) {
-    let place = end_read(store, id, purpose);
-    store.mark_to_depage(id);
-    let Some(page) = store.page(page_id) else {
-        return;
-    };
-    let from = place.map_or(0, |place| place.index);
-    let end = page.in_file.min(page.visible());
-    let lost: Vec<u32> = (from..end).collect();
-    report_lost(store, id, page_id, &lost, Some(why.to_owned()), turn);
-    let to = Place {
-        page: page_id,
-        index: end,
-        offset,
-    };
-    let pass = Pass {
-        queue: id,
-        purpose,
-        from: place.unwrap_or_default(),
-
-        wall: turn.wall(),
-    };
-    pass.advance_cursor(store, to);
 }

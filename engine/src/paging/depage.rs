@@ -9,7 +9,7 @@ use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::time::Instant;
 
 use super::Depager;
-use super::damage::report_lost;
+use super::damage::{read_again, report_lost};
 use super::depage_limit::{
     depage_capacity, depage_window, has_prefetched, may_depage, note_reads_held,
 };
@@ -263,7 +263,12 @@ impl Depager {
             index,
             offset: stopped_at.unwrap_or(resume.offset),
         };
-        filter.finish(end).record(store, id);
+        let is_damaged = what.is_some() || missing.iter().any(|it| filter.is_pending(*it));
+        let summary = filter.finish(end);
+        if is_damaged && read_again(store, id, (page_id, offset), turn) {
+            return;
+        }
+        summary.record(store, id);
         if let Some(queue) = store.queue_mut(id) {
             let is_cut = !last && stopped_at.is_none();
             queue.read_at_least(if is_cut { resume.at_least as u64 } else { 0 });

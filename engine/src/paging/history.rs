@@ -342,17 +342,12 @@ impl PageStore {
         }
     }
 
-    /// Logs the sealed pages of histories that have no file. Their reads are not retried.
-    pub(super) fn report_missing(store: &mut Store, files: &[PageId], turn: &mut Turn<'_>) {
+    /// Logs the sealed pages of histories that have no file.
+    pub(super) fn report_missing(store: &Store, files: &[PageId], turn: &mut Turn<'_>) {
         let sealed = store.pages().of_histories();
         let sealed = sealed.filter(|(_, page)| page.stage == Stage::Sealed);
         let missing = sealed.map(|(id, _)| id);
         let missing = Vec::from_iter(missing.filter(|id| files.binary_search(id).is_err()));
-        for id in &missing {
-            if let Some(page) = store.page_mut(*id) {
-                page.damaged = true;
-            }
-        }
         if let Some(&first) = missing.first() {
             let files = missing.len();
             let event = HistoryEvent::Missing { files, first };

@@ -175,7 +175,7 @@ impl Pass {
                 return Intake::Take(None);
             }
             queue.wait_for_capacity(at);
-        } else if is_due && mark.scheduled != 0 {
+        } else if is_due && (mark.scheduled != 0 || queue.cursor().parts.has_passed_over(at.page)) {
             queue.search_again(message, origin, at);
         }
         if !queue.is_handed_over() {

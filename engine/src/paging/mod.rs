@@ -15,6 +15,7 @@ mod pass_filter;
 mod read;
 pub(crate) mod search;
 pub(crate) mod store;
+pub(crate) mod unavailable;
 
 use std::sync::Arc;
 
@@ -57,6 +58,8 @@ pub(crate) struct Depager {
     /// Reads in progress, by page and offset.
     reads: OrderedMap<(PageId, u64), Read>,
     retries: Retries,
+    /// Pages that have been unavailable for so long that queues go on without them.
+    passed_over: OrderedSet<PageId>,
     /// Queues that wait until fewer reads are in progress.
     waiting: ReadQueue,
     /// A page with an intact entry that this build cannot decode.

@@ -2,31 +2,21 @@
 //! Page reads in progress: requests to the disk, retries after errors, and the order in which queues may read.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use hind_model::id::{PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
-use super::store::address_of;
 use super::{Depager, Read};
 use crate::journal::request::{PageRequest, Request};
-use crate::notice::Notice;
+use crate::journal::retry;
 use crate::paging::Reader;
 use crate::queue::page_cursor::Place;
 use crate::state::State;
 use crate::turn::Turn;
 
-/// The delays before the retries of a failed read.
-const RETRY_DELAYS: [Duration; 4] = [
-    Duration::from_millis(50),
-    Duration::from_millis(250),
-    Duration::from_secs(1),
-    Duration::from_secs(4),
-];
-
 /// A page, and the file offset at which a read begins.
-type Part = (PageId, u64);
+pub(super) type Part = (PageId, u64);
 
 /// Failed reads that wait for a retry.
 ///
@@ -138,33 +128,11 @@ impl Depager {
         self.reads.remove(&(page, offset)).unwrap_or_default()
     }
 
-    /// Schedules the retry of a failed read. Returns the read if its retries are exhausted or its page is gone.
-    pub(crate) fn schedule_retry(
-        &mut self,
-        state: &State,
-        part: Part,
-        mut read: Read,
-        why: &str,
-        turn: &mut Turn<'_>,
-    ) -> Option<Read> {
-        let pause = RETRY_DELAYS.get(read.failures).copied();
-        let page = state.pages().get(part.0);
-        let page = page.filter(|it| !(it.damaged && it.history.is_some()));
-        let (Some(pause), Some(page)) = (pause, page) else {
-            return Some(read);
-        };
-        if read.failures == 0 {
-            let address = address_of(state, page).cloned().unwrap_or_default();
-            turn.notices.push(Notice::PageReadFailed {
-                address,
-                page: part.0,
-                why: why.to_owned(),
-            });
-        }
+    /// Schedules the retry of a failed read.
+    pub(super) fn schedule_retry(&mut self, part: Part, mut read: Read, now: Instant) {
+        let at = now.after(retry::delay(read.failures));
         read.failures += 1;
-        let at = turn.now.monotonic.after(pause);
         self.retries.put(part, read, at);
-        None
     }
 
     /// Repeats the failed reads that are due, while fewer than `reads_max` are in progress.

@@ -2,7 +2,7 @@
 //! When the messages that a queue has left in its pages become due or expire, so that it reads only the parts that hold them.
 
 use hind_model::id::PageId;
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::page_cursor::{PageCursor, Place};
 
@@ -31,6 +31,8 @@ pub(crate) struct DueParts {
     parts: OrderedMap<(PageId, u32), Part>,
     /// The expiry scan has asked for the messages of a page before this index.
     scanned: OrderedMap<PageId, u32>,
+    /// The pages of which messages were left because the file was unavailable. Searches may not have seen them.
+    passed_over: OrderedSet<PageId>,
     /// The index at which the read for due messages ends.
     pub until: u32,
 }
@@ -39,6 +41,11 @@ impl DueParts {
     fn of(&self, page: PageId) -> impl Iterator<Item = (u32, &Part)> {
         let parts = self.parts.range((page, 0)..=(page, u32::MAX));
         parts.map(|((_, index), part)| (*index, part))
+    }
+
+    /// Whether messages of the page were left because its file was unavailable.
+    pub fn has_passed_over(&self, page: PageId) -> bool {
+        self.passed_over.contains(&page)
     }
 
     /// The first message of a page that the expiry scan has not asked for.
@@ -70,10 +77,20 @@ impl PageCursor {
 
     /// Makes the messages of a page from `from` to `end` due at `until`, so that the read finds when each expires.
     pub(super) fn scan_for_expiry(&mut self, from: Place, end: u32, until: u64) {
-        self.leave(from, until);
+        self.leave_range(from, end, until);
+        self.parts.scanned.insert(from.page, end);
+    }
+
+    /// Makes the messages of an unavailable page from `from` to `end` due at `at`.
+    pub(super) fn pass_over(&mut self, from: Place, end: u32, at: u64) {
+        self.leave_range(from, end, at);
+        self.parts.passed_over.insert(from.page);
+    }
+
+    fn leave_range(&mut self, from: Place, end: u32, at: u64) {
+        self.leave(from, at);
         let part = self.part_for(from);
         part.end = end.max(part.end);
-        self.parts.scanned.insert(from.page, end);
     }
 
     /// Makes the expiry scan examine all pages again.
@@ -132,6 +149,7 @@ impl PageCursor {
             self.parts.parts.remove(&(page, index));
         }
         self.parts.scanned.remove(&page);
+        self.parts.passed_over.remove(&page);
         self.sum_up(page);
         if self.due.page == page {
             self.due = Place::default();

@@ -77,6 +77,8 @@ pub struct PageCursor {
     pub(crate) unreadable_warned: Option<Instant>,
     /// The minimum length of the next read, so that it contains a whole message.
     pub(crate) at_least: u64,
+    /// The page and offset of the last read that seemed damaged, until it has been repeated.
+    pub(super) suspect: Option<(PageId, u64)>,
     pub(crate) parts: DueParts,
     pub(super) summaries: PageSummaries,
     /// The consumers that have stopped during the search's current read, with the message at which each continues.

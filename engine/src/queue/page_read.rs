@@ -62,6 +62,24 @@ impl Queue {
         self.cursor.scan_for_expiry(from, end, wall.stamp());
     }
 
+    /// Whether it may go on without messages whose file is unavailable. A stream and the queues of links must keep their
+    /// order, and to a queue that is being handed over every message is due at once.
+    pub(crate) fn may_pass_over(&self) -> bool {
+        !self.is_stream() && !self.is_unroutable() && !self.is_handed_over
+    }
+
+    /// Leaves the messages of an unavailable page from `from` to `end` there until `at`.
+    pub(crate) fn pass_over(&mut self, from: Place, end: u32, at: u64) {
+        self.cursor.pass_over(from, end, at);
+    }
+
+    /// Notes that the read of this page and offset seems damaged. Returns false if the previous one did too.
+    pub(crate) fn suspect(&mut self, part: (PageId, u64)) -> bool {
+        let is_first = self.cursor.suspect != Some(part);
+        self.cursor.suspect = is_first.then_some(part);
+        is_first
+    }
+
     /// Marks a due message that must wait for capacity in the depage window.
     pub(crate) fn wait_for_capacity(&mut self, place: Place) {
         self.cursor.crowd(place);

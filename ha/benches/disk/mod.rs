@@ -19,7 +19,7 @@ pub fn answer(request: Request) -> Option<Completion> {
         }
         Request::SyncAll => Completion::Synced,
         Request::Page(PageRequest::List) => Completion::Page(PageCompletion::Pages(Vec::new())),
-        Request::Large(_) => return None,
+        Request::Large(_) | Request::File(_) => return None,
         Request::Page(_)
         | Request::SetAside { .. }
         | Request::CopyAside(_)

@@ -229,8 +229,8 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    /// The journal is intact. A broker without a peer also makes sure that its pages and large bodies exist: serving
-    /// without them would acknowledge their messages as lost, although their volume may only be unmounted.
+    /// The journal is intact. A broker without a peer also makes sure that its pages and large bodies exist, since
+    /// only an operator can bring them back.
     fn check_files(&mut self, effects: &mut Effects) {
         let mut missing = BTreeSet::new();
         if self.pair.is_none() {

@@ -34,7 +34,7 @@ pub enum Integrity {
     },
     /// The damaged journal file has been replaced.
     JournalRewritten,
-    /// A page or large body is damaged, and the peer is not available to repair it.
+    /// A page or large body is damaged, and a broker that may have a copy has not answered.
     FileAwaitsPeer {
         /// The file's name.
         file: String,
@@ -54,6 +54,30 @@ pub enum Integrity {
         file: String,
         /// The damage.
         what: String,
+    },
+    /// Pages or large bodies cannot be read at present.
+    #[doc(hidden)]
+    FilesUnavailable {
+        /// The name of one of them.
+        file: String,
+        /// The disk's error.
+        cause: String,
+        /// How many are known.
+        files: usize,
+    },
+    /// No file is unavailable any more.
+    #[doc(hidden)]
+    FilesAvailable,
+    /// Queues go on without the messages of this unavailable file.
+    #[doc(hidden)]
+    FilePassedOver(String),
+    /// An operator has given up the files that were unavailable.
+    #[doc(hidden)]
+    FilesGivenUp {
+        /// The name of one of them, if there were any.
+        first: Option<String>,
+        /// How many there were.
+        count: usize,
     },
     /// An operator has told the broker to stop waiting for its peer's copies.
     RepairsAbandoned,
@@ -76,7 +100,7 @@ pub enum Integrity {
         /// Its size.
         bytes: usize,
     },
-    /// A page cannot be read for a merge. Its messages are left out, and stay in the set-aside copy.
+    /// A page that a merge needs is truncated, or was given up. Its messages are left out, and stay in the set-aside copy.
     MergePageUnreadable {
         /// The file's name.
         file: String,

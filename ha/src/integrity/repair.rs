@@ -1,38 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Replaces a damaged part of a page or large body with the peer's copy, before the engine sees it.
+//! Replaces a damaged or unavailable part of a page or large body with another broker's copy, before the engine sees it.
 //!
-//! The engine acknowledges a message that it cannot read as lost, and that would delete the peer's good copy too. So a
-//! damaged read is held back until the peer has answered. The peer's bytes are verified, and only then written over the
-//! damaged ones.
+//! The engine acknowledges a damaged message as lost, and that would delete the good copies too. So it sees damage only when
+//! every broker that may have a copy has answered; until then the part is unavailable to it. A copy is verified, and only then
+//! written over the local bytes.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::journal::file::{FIRST_HISTORY_PAGE, File};
-use hind_engine::journal::large_message::CHUNK;
-use hind_engine::journal::part::Part;
-use hind_engine::journal::request::{Completion, LargeCompletion, PageCompletion};
+use hind_engine::journal::file::File;
+use hind_engine::journal::part::{Part, Reading};
+use hind_engine::journal::request::Completion;
 use hind_engine::state::State;
 use hind_model::time::Instant;
 
-use super::{Integrity, Scrub};
+use super::{Holders, Integrity, Scrub, Source, UnavailableFiles, has_file};
 use crate::effect::Effects;
 use crate::identity::NodeState;
 use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
-use crate::reads::{Reader, Reads};
 
-/// How often a part is read again while the peer is away: the failure may have passed, or the file been restored.
-const RETRY: Duration = Duration::from_secs(1);
+/// How long a read waits for the answers. A broker that cannot read its own copy does not answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The reads that wait for a repair.
 #[derive(Debug, Default)]
 pub(crate) struct Repairs {
-    /// In the order of their answers. An intact read waits here only behind a damaged one of the same file.
+    /// In the order of their answers. An intact read waits here only behind another of the same file.
     held: VecDeque<Held>,
-    retry_at: Option<Instant>,
-    /// An operator has given up waiting for an absent peer.
+    /// An operator has given up waiting for absent brokers.
     abandoned: bool,
+    /// The last file that was logged as beyond repair. The engine reads a damaged part twice.
+    beyond_repair: Option<File>,
 }
 
 #[derive(Debug)]
@@ -40,86 +39,90 @@ struct Held {
     part: Part,
     /// What the engine gets when the wait is over; `None` for a read of the scrub.
     answer: Option<Completion>,
-    /// `None` once it is repaired or given up.
-    damage: Option<String>,
-    asked: Option<LinkId>,
-    /// The wait for the peer has been logged.
-    is_logged: bool,
-    /// The file may be intact, so it is not logged if the peer has no copy.
+    reading: Reading<()>,
+    until: Instant,
+    asked: BTreeSet<LinkId>,
+    /// The brokers that have no intact copy, and what is wrong with the last one's.
+    lacking: BTreeSet<LinkId>,
+    lack: Option<String>,
+    /// The file may be intact, so it is not logged if there is no copy.
     is_in_doubt: bool,
 }
 
-/// The peer's copy of a part of a file.
+/// Another broker's copy of a part of a file.
+#[derive(Clone)]
 pub(crate) struct PeerCopy {
+    pub link: LinkId,
     pub file: File,
     pub offset: u64,
-    /// Empty if the peer has none.
+    /// Empty if that broker has none.
     pub bytes: Bytes,
 }
 
-impl Held {
-    fn new(part: Part, answer: Option<Completion>, damage: Option<String>) -> Self {
-        Self {
-            part,
-            answer,
-            damage,
-            asked: None,
-            is_logged: false,
-            is_in_doubt: false,
+impl PeerCopy {
+    /// Verifies it as this part. Returns the part that follows, if the file goes on.
+    pub fn verify(&self, part: &Part) -> Result<Option<Part>, String> {
+        match self.bytes.is_empty() {
+            true => Err("missing or empty".to_owned()),
+            false => part.verify(&self.bytes),
         }
     }
 }
 
-/// What follows the last part of a body, if that ends between two chunks. The scrub does not know a body's size, and
-/// there the file may have been truncated without a trace.
-fn after_whole_chunks(part: &Part, answer: &Completion) -> Option<Part> {
-    let Completion::Large(LargeCompletion::Read { bytes, .. }) = answer else {
-        return None;
-    };
-    let offset = part.offset + bytes.len() as u64;
-    bytes
-        .len()
-        .is_multiple_of(CHUNK)
-        .then_some(Part { offset, ..*part })
-}
+impl Held {
+    fn new<T>(now: Instant, part: Part, answer: Option<Completion>, reading: Reading<T>) -> Self {
+        Self {
+            part,
+            answer,
+            reading: match reading {
+                Reading::Intact(_) => Reading::Intact(()),
+                Reading::Damaged(what) => Reading::Damaged(what),
+                Reading::Unavailable(cause) => Reading::Unavailable(cause),
+            },
+            until: now.after(ANSWER_TIMEOUT),
+            asked: BTreeSet::new(),
+            lacking: BTreeSet::new(),
+            lack: None,
+            is_in_doubt: false,
+        }
+    }
 
-/// Verifies the disk's answer to a read.
-fn verify(part: &Part, answer: &Completion) -> Result<Option<Part>, String> {
-    match answer {
-        Completion::Page(PageCompletion::Read { bytes, .. })
-        | Completion::Large(LargeCompletion::Read { bytes, .. }) => part.verify(bytes),
-        Completion::Page(PageCompletion::Unreadable { why, .. })
-        | Completion::Large(LargeCompletion::Unreadable { why, .. }) => Err(why.clone()),
-        _ => unreachable!("only reads are verified"),
+    /// What is wrong with the local bytes, as long as that is not settled.
+    fn fault(&self) -> Option<&String> {
+        match &self.reading {
+            Reading::Intact(()) => None,
+            Reading::Damaged(what) | Reading::Unavailable(what) => Some(what),
+        }
     }
 }
 
 impl Repairs {
-    /// An operator has forced the serving broker. Returns whether anything was waiting for the peer.
-    pub fn abandon(&mut self) -> bool {
-        self.abandoned |= !self.held.is_empty();
-        !self.held.is_empty()
+    /// An operator has forced the serving broker.
+    pub fn abandon(&mut self) {
+        self.abandoned = true;
     }
 
     pub fn deadline(&self) -> Option<Instant> {
-        self.retry_at
+        let open = self.held.iter().filter(|it| it.fault().is_some());
+        open.map(|it| it.until).min()
     }
 
     /// The disk has answered a read of the engine. The answer comes back unless it has to wait.
-    pub fn hold_if_damaged(
+    pub fn hold_if_faulty(
         &mut self,
+        now: Instant,
         part: Part,
         answer: Completion,
         state: &State,
     ) -> Option<Completion> {
-        let damage = verify(&part, &answer)
-            .err()
-            .filter(|_| has_file(state, part.file));
-        let held = &mut self.held;
-        if damage.is_none() && !held.iter().any(|it| it.part.file == part.file) {
+        let read = answer.file_read().filter(|_| has_file(state, part.file));
+        let reading = read.map_or(Reading::Intact(None), |it| part.judge(it.result));
+        let is_behind = self.held.iter().any(|it| it.part.file == part.file);
+        if matches!(reading, Reading::Intact(_)) && !is_behind {
             return Some(answer);
         }
-        held.push_back(Held::new(part, Some(answer), damage));
+        self.held
+            .push_back(Held::new(now, part, Some(answer), reading));
         None
     }
 
@@ -128,41 +131,29 @@ impl Repairs {
         &mut self,
         now: Instant,
         part: Part,
-        answer: &Completion,
+        answer: Result<&Bytes, &str>,
         state: &State,
         scrub: &mut Scrub,
     ) {
-        let verified = verify(&part, answer);
-        let held = match &verified {
-            Err(damage) => Some(Held::new(part, None, Some(damage.clone()))),
-            Ok(None) => after_whole_chunks(&part, answer).map(|rest| Held {
-                is_in_doubt: true,
-                ..Held::new(
-                    rest,
-                    None,
-                    Some(format!("the file ends at byte {}", rest.offset)),
-                )
-            }),
-            Ok(Some(_)) => None,
+        let held = match part.judge(answer) {
+            _ if !state.needs(part.file) => return scrub.schedule_next(now, None),
+            Reading::Intact(Some(next)) => return scrub.schedule_next(now, Some(next)),
+            Reading::Intact(None) => {
+                let Some(rest) = answer.ok().and_then(|it| part.after_whole_chunks(it)) else {
+                    return scrub.schedule_next(now, None);
+                };
+                let what = format!("the file ends at byte {}", rest.offset);
+                Held {
+                    is_in_doubt: true,
+                    ..Held::new(now, rest, None, Reading::<()>::Damaged(what))
+                }
+            }
+            reading => Held::new(now, part, None, reading),
         };
-        match held.filter(|_| state.needs(part.file)) {
-            Some(held) => self.held.push_back(held),
-            None => scrub.schedule_next(now, verified.ok().flatten()),
-        }
+        self.held.push_back(held);
     }
 
-    /// The disk has read a damaged part again.
-    pub fn part_read_again(&mut self, part: Part, answer: Completion) {
-        let mut held = self.held.iter_mut();
-        if verify(&part, &answer).is_ok()
-            && let Some(held) =
-                held.find(|it| it.part == part && it.damage.is_some() && it.answer.is_some())
-        {
-            (held.answer, held.damage) = (Some(answer), None);
-        }
-    }
-
-    /// The peer has sent its copy of a part.
+    /// Another broker has sent its copy of a part.
     pub fn on_peer_copy(
         &mut self,
         now: Instant,
@@ -171,58 +162,53 @@ impl Repairs {
         scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
+        let awaits = |it: &&mut Held| {
+            (it.part.file, it.part.offset) == (copy.file, copy.offset)
+                && it.fault().is_some()
+                && it.asked.contains(&copy.link)
+                && !it.lacking.contains(&copy.link)
+        };
+        // Not requested, or no longer waited for.
+        let Some(held) = self.held.iter_mut().find(awaits) else {
+            return;
+        };
+        let next = match copy.verify(&held.part) {
+            Ok(next) => next,
+            Err(lack) => {
+                held.lacking.insert(copy.link);
+                held.lack = Some(lack);
+                return;
+            }
+        };
         let PeerCopy {
             file,
             offset,
             bytes,
+            ..
         } = copy;
-        let is_in_use = has_file(state, file);
-        let mut all = self.held.iter_mut();
-        let held =
-            all.find(|it| (it.part.file, it.part.offset) == (file, offset) && it.asked.is_some());
-        // Not requested, or no longer waited for.
-        let Some(held) = held else { return };
-        held.asked = None;
-        let Some(what) = held.damage.take() else {
-            // A retry has read the part intact in the meantime.
-            return;
-        };
-        let verified = match bytes.is_empty() {
-            true => Err("missing or unreadable".to_owned()),
-            false => held.part.verify(&bytes),
-        };
-        let name = file.name();
-        match &verified {
-            _ if !is_in_use => {}
-            Ok(_) => {
-                effects.disk.push(file.patch(offset, bytes.clone()));
-                Integrity::FileRepaired { file: name, what }.log(effects);
-            }
-            Err(_) if held.is_in_doubt => {}
-            Err(cause) => {
-                let what = format!("{what} (the other broker's copy: {cause})");
-                Integrity::FileBeyondRepair { file: name, what }.log(effects);
-            }
+        if let Some(what) = held.fault().cloned().filter(|_| has_file(state, file)) {
+            effects.disk.push(file.patch(offset, bytes.clone()));
+            let file = file.name();
+            Integrity::FileRepaired { file, what }.log(effects);
         }
+        held.reading = Reading::Intact(());
         match &mut held.answer {
-            Some(answer) if verified.is_ok() => *answer = file.was_read(offset, bytes),
-            // The engine gets the damaged read, and reports its messages as lost.
-            Some(_) => {}
-            None => scrub.schedule_next(now, verified.ok().flatten()),
+            Some(answer) => *answer = file.was_read(offset, bytes),
+            None => scrub.schedule_next(now, next),
         }
     }
 
-    /// Begins the round at the end of a turn, if any read is held. `peer` is the link to a peer that can send copies.
+    /// Begins the round at the end of a turn, if any read is held.
     pub fn begin_round(
         &mut self,
         now: Instant,
-        peer: impl FnOnce() -> Option<LinkId>,
+        sources: impl FnOnce() -> Vec<Source>,
     ) -> Option<Round> {
         (!self.held.is_empty()).then(|| Round {
             now,
-            peer: peer(),
-            retries: self.retry_at.take_if(|at| *at <= now).is_some(),
+            sources: sources(),
             abandoned: self.abandoned,
+            beyond_repair: self.beyond_repair,
             unseen: std::mem::take(&mut self.held),
             waiting: VecDeque::new(),
         })
@@ -234,9 +220,7 @@ impl Repairs {
             self.held.is_empty() && round.unseen.is_empty(),
             "a round sees every held read, and none is added meanwhile"
         );
-        let retry_at = self.retry_at.unwrap_or(round.now.after(RETRY));
-        self.retry_at = (round.peer.is_none() && !round.waiting.is_empty()).then_some(retry_at);
-        self.held = round.waiting;
+        (self.held, self.beyond_repair) = (round.waiting, round.beyond_repair);
     }
 }
 
@@ -245,33 +229,33 @@ impl Repairs {
 #[derive(Debug)]
 pub(crate) struct Round {
     now: Instant,
-    peer: Option<LinkId>,
-    /// It is time to read damaged parts again.
-    retries: bool,
+    sources: Vec<Source>,
     abandoned: bool,
+    beyond_repair: Option<File>,
     unseen: VecDeque<Held>,
     waiting: VecDeque<Held>,
 }
 
+/// The parts of the node that a [`Round`] uses.
+pub(crate) struct RoundContext<'a> {
+    pub identity: &'a NodeState,
+    pub state: &'a State,
+    pub holders: &'a Holders,
+    pub scrub: &'a mut Scrub,
+    pub unavailable: &'a mut UnavailableFiles,
+    pub effects: &'a mut Effects,
+}
+
 impl Round {
-    /// Asks the peer for what is damaged, up to the next answer that waits no longer.
-    pub fn next_answer(
-        &mut self,
-        identity: &NodeState,
-        state: &State,
-        reads: &mut Reads,
-        scrub: &mut Scrub,
-        effects: &mut Effects,
-    ) -> Option<Completion> {
+    /// Asks for the copies that are needed, up to the next answer that waits no longer.
+    pub fn next_answer(&mut self, cx: &mut RoundContext<'_>) -> Option<Completion> {
         while let Some(mut held) = self.unseen.pop_front() {
-            match self.peer {
-                _ if held.damage.is_none() => {}
-                Some(link) => ask(&mut held, link, effects),
-                None => self.do_without_peer(&mut held, identity, state, reads, scrub, effects),
+            if held.fault().is_some() {
+                self.ask_or_settle(&mut held, cx);
             }
             let is_behind = held.answer.is_some()
                 && self.waiting.iter().any(|it| it.part.file == held.part.file);
-            if held.damage.is_some() || is_behind {
+            if held.fault().is_some() || is_behind {
                 self.waiting.push_back(held);
             } else if held.answer.is_some() {
                 return held.answer;
@@ -280,76 +264,67 @@ impl Round {
         None
     }
 
-    /// The engine's read waits for the peer if that may have the file. The scrub tries again in its next pass.
-    fn do_without_peer(
-        &self,
-        held: &mut Held,
-        identity: &NodeState,
-        state: &State,
-        reads: &mut Reads,
-        scrub: &mut Scrub,
-        effects: &mut Effects,
-    ) {
-        held.asked = None;
-        let file = held.part.file;
-        let may_have = !self.abandoned && peer_may_have(identity, file);
-        if let Some(what) = held.damage.clone()
-            && (may_have || held.answer.is_none())
+    /// Asks each linked broker once. The wait ends when all have answered, or the time is up.
+    fn ask_or_settle(&mut self, held: &mut Held, cx: &mut RoundContext<'_>) {
+        let is_in_use = has_file(cx.state, held.part.file);
+        let mut silent = self
+            .sources
+            .iter()
+            .filter(|it| !held.lacking.contains(&it.link));
+        if is_in_use && self.now < held.until && silent.clone().next().is_some() {
+            let unasked = silent.filter(|it| held.asked.insert(it.link));
+            return unasked.for_each(|it| ask(held.part, it.link, cx.effects));
+        }
+        let is_unanswered = silent.next().is_some();
+        if let Reading::Damaged(what) = std::mem::replace(&mut held.reading, Reading::Intact(()))
+            && is_in_use
             && !held.is_in_doubt
-            && !std::mem::replace(&mut held.is_logged, true)
         {
-            let file = file.name();
-            match may_have {
-                true => Integrity::FileAwaitsPeer { file, what }.log(effects),
-                false => Integrity::FileBeyondRepair { file, what }.log(effects),
-            }
+            self.settle_damage(held, what, is_unanswered, cx);
         }
         if held.answer.is_none() {
-            held.damage = None;
-            scrub.schedule_next(self.now, None);
-        } else if !may_have || !has_file(state, file) {
-            held.damage = None;
-        } else if self.retries {
-            reads.read_part(held.part, Reader::Retry, effects);
+            // The joining broker is about to give up its files, so the scrub must not go on without its answer.
+            let repeats = is_in_use && is_unanswered && cx.scrub.is_awaited();
+            cx.scrub
+                .schedule_next(self.now, repeats.then_some(held.part));
+        }
+    }
+
+    /// No copy of a damaged part has come. The engine gets the damage only if none can come.
+    fn settle_damage(
+        &mut self,
+        held: &mut Held,
+        what: String,
+        is_unanswered: bool,
+        cx: &mut RoundContext<'_>,
+    ) {
+        let Part { file, offset, .. } = held.part;
+        let absent = cx.holders.absent(cx.identity, file, &self.sources);
+        let is_given_up = self.abandoned || cx.unavailable.given_up().contains(&file);
+        if (is_unanswered || absent.is_some()) && !is_given_up {
+            if let Some(answer) = &mut held.answer {
+                *answer = file.was_unreadable(offset, format!("it is damaged: {what}"));
+            }
+            if cx.unavailable.awaits_copy(self.now, file, offset) {
+                let file = file.name();
+                Integrity::FileAwaitsPeer { file, what }.log(cx.effects);
+            }
+        } else if self.beyond_repair.replace(file) != Some(file) {
+            let what = match &held.lack {
+                Some(lack) => format!("{what} (the other broker's copy: {lack})"),
+                // The engine logs it.
+                None if held.answer.is_some() => return,
+                None => what,
+            };
+            let file = file.name();
+            Integrity::FileBeyondRepair { file, what }.log(cx.effects);
         }
     }
 }
 
-/// Whether the file was begun before the last epoch that both brokers shared had ended.
-fn peer_may_have(state: &NodeState, file: File) -> bool {
-    let id = match file {
-        File::Page(page) => page.0 % FIRST_HISTORY_PAGE.0,
-        File::Body(body) => body.0,
-    };
-    let shared = state
-        .history
-        .iter()
-        .rposition(|it| it.in_sync != [state.broker_id]);
-    shared.is_some_and(|at| {
-        state
-            .history
-            .get(at + 1)
-            .is_none_or(|next| id <= next.highest_id)
-    })
-}
-
-/// Whether the file is in use. One that is not may be deleted at any time, and must not be written.
-fn has_file(state: &State, file: File) -> bool {
-    match file {
-        File::Page(page) => state.pages.get(page).is_some(),
-        File::Body(_) => state.needs(file),
-    }
-}
-
-fn ask(held: &mut Held, link: LinkId, effects: &mut Effects) {
-    if held.asked.replace(link) != Some(link) {
-        let Part {
-            file,
-            offset,
-            length,
-            ..
-        } = held.part;
-        let fetch = Message::File(file, FileMessage::Fetch { offset, length });
-        effects.peers.push(PeerRequest::Say(link, fetch));
-    }
+/// Asks another broker for its copy of a part.
+pub(crate) fn ask(part: Part, link: LinkId, effects: &mut Effects) {
+    let Part { offset, length, .. } = part;
+    let fetch = Message::File(part.file, FileMessage::Fetch { offset, length });
+    effects.peers.push(PeerRequest::Say(link, fetch));
 }

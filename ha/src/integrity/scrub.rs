@@ -114,7 +114,7 @@ impl Scrub {
         if let Some(reads) = reads
             && let Some(part) = self.next_part(state)
         {
-            return reads.read_part(part, Reader::Scrub, effects);
+            return reads.read_part(part, Reader::Scrub(part), effects);
         }
         self.is_awaited = false;
         let check = self.check.take().filter(|it| storage.holds(it.segment()));

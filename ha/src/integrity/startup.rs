@@ -17,6 +17,8 @@ use crate::identity::{BrokerId, HistoryEntry, NodeState, StateError, stated_leve
 
 const RECOVER: &str = "The broker does not start, and has changed nothing. Restore the file, or run `artemis data \
                        recover` to keep every intact message.";
+const MOUNT: &str = "The broker does not start, and has changed nothing. Mount the volume, or restore the files. If they are \
+                     lost, `artemis data give-up` or `artemis data recover` keeps every other message.";
 const UPGRADE: &str =
     "The broker does not start, and has changed nothing. Run the version that wrote the data.";
 
@@ -208,7 +210,7 @@ impl Startup {
         };
         let (name, count) = (first.name(), missing.len());
         Err(format!(
-            "{name} is missing from the {directory} directory (missing files: {count}). {RECOVER}"
+            "{name} is missing from the {directory} directory (missing files: {count}). {MOUNT}"
         ))
     }
 }

@@ -13,6 +13,7 @@ use crate::activation::stage::Stage;
 use crate::effect::Effects;
 use crate::event::Integrity;
 use crate::identity::IDENTIFIED;
+use crate::integrity::RoundContext;
 use crate::pair::{Pair, Role};
 use crate::rejoin::{Copied, TailCut};
 use crate::replication::Replication;
@@ -21,7 +22,7 @@ impl Node {
     /// Passes an answer of the disk to whatever has asked for it.
     pub(super) fn disk(&mut self, now: Now, completion: Completion, effects: &mut Effects) {
         let of_file = matches!(completion, Completion::Page(_) | Completion::Large(_));
-        let completion = match of_file && self.replication.is_some() {
+        let completion = match of_file {
             true => self.route_file_answer(now, completion, effects),
             false => Some(completion),
         };
@@ -79,6 +80,9 @@ impl Node {
             Completion::Page(_) | Completion::Large(_) => {
                 self.file_answered(now, completion, effects)
             }
+            Completion::Probed(probed) => {
+                (self.unavailable).probed(now.monotonic, probed, &mut self.engine, effects)
+            }
             Completion::Failed(why) => self.fail_storage(now, why, effects),
         }
     }
@@ -89,6 +93,7 @@ impl Node {
             // Once another broker serves, not even the last answers are for the engine: it has missed some.
             return self.recover(effects, |it, effects| it.files_listed(completion, effects));
         }
+        (self.unavailable).observe_for_engine(&completion, &mut self.engine, effects);
         let turn = &mut effects.turn(now, &mut self.storage);
         match completion {
             Completion::Page(completion) => self.engine.page_completed(completion, turn),
@@ -128,18 +133,21 @@ impl Node {
         self.fail_storage(now, why, effects);
     }
 
-    /// Routes a completion about a page or large body on a broker of a pair. Returns it if it is the engine's.
+    /// Routes a completion about a page or large body. Returns it if it is the engine's.
     fn route_file_answer(
         &mut self,
         now: Now,
         completion: Completion,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        let replication = self.replication.as_mut().expect(PAIRED);
+        let completion =
+            (self.unavailable).observe(now.monotonic, completion, &mut self.engine, effects);
+        let Some(replication) = &mut self.replication else {
+            return Some(completion);
+        };
         let (state, scrub) = (self.engine.state(), &mut self.scrub);
         let completion =
             replication.route_read(now.monotonic, completion, state, scrub, effects)?;
-        let completion = replication.on_merge_page_read(completion, state, effects)?;
         match replication.on_body_written(completion) {
             None => self.apply_merge_items(now, effects),
             Some(completion) if self.activation.stands_by() => {
@@ -222,19 +230,24 @@ impl Node {
         self.write_state_with(manifest, Writer::Tail, effects);
     }
 
-    /// Asks the peer for what is damaged, and gives the engine the reads that wait no longer.
+    /// Asks the other brokers for what is damaged or unavailable, and gives the engine the reads that wait no longer.
     pub(super) fn advance_repairs(&mut self, now: Now, effects: &mut Effects) {
-        let replication = self.replication.as_mut();
-        let Some(mut round) = replication.and_then(|it| it.begin_repairs(now.monotonic)) else {
+        let (Some(replication), Some(identity)) = (&mut self.replication, &self.identity) else {
             return;
         };
-        while let Some(answer) = round.next_answer(
-            self.identity.as_ref().expect(IDENTIFIED),
-            self.engine.state(),
-            self.replication.as_mut().expect(PAIRED).reads(),
-            &mut self.scrub,
+        let end = self.storage.appended();
+        let Some(mut round) = replication.begin_repairs(now.monotonic, identity, end, effects)
+        else {
+            return;
+        };
+        while let Some(answer) = round.next_answer(&mut RoundContext {
+            identity: self.identity.as_ref().expect(IDENTIFIED),
+            state: self.engine.state(),
+            holders: self.replication.as_ref().expect(PAIRED).holders(),
+            scrub: &mut self.scrub,
+            unavailable: &mut self.unavailable,
             effects,
-        ) {
+        }) {
             self.file_answered(now, answer, effects);
         }
         self.paired().end_repairs(round);

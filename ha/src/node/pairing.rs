@@ -113,10 +113,11 @@ impl Node {
                 replication.read_for_peer(link, file, offset, effects);
             }
             PeerEvent::Said(Message::File(file, FileMessage::Fetch { offset, length })) => {
-                replication.read_for_repair(link, file, offset, length, effects);
+                replication.read_for_repair(link, file, (offset, length), state, effects);
             }
             PeerEvent::Said(Message::File(file, FileMessage::Copy { offset, bytes })) => {
                 let copy = PeerCopy {
+                    link,
                     file,
                     offset,
                     bytes,

@@ -158,6 +158,9 @@ impl Node {
         self.engine.set_node_id(identity.node_id.to_string());
         self.engine
             .start(durable, &mut effects.turn(now, &mut self.storage));
+        if self.settings.journal.persistence {
+            self.unavailable.begin_serving(self.engine.state(), effects);
+        }
         if let Some(store) = &mut self.store {
             store.sign(identity, self.storage.level(), effects);
         }

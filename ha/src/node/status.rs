@@ -53,6 +53,13 @@ impl Node {
         }
     }
 
+    /// How many pages and large bodies are known to be unavailable.
+    #[doc(hidden)]
+    #[inline]
+    pub fn unavailable_files(&self) -> usize {
+        self.unavailable.len()
+    }
+
     /// Whether it has a cluster connection, but no credentials for it.
     #[doc(hidden)]
     pub fn lacks_cluster_credentials(&self) -> bool {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which of the linked brokers a passive broker deals with. `ha/PROTOCOL.md`, §17.
 
-use hind_engine::journal::Level;
+use hind_engine::journal::{Level, Position};
 
 use super::order::View;
-use super::{Pair, Role};
+use super::{Pair, Progress, Role};
+use crate::identity::{NodeState, common_end};
+use crate::integrity::Source;
 use crate::peer::{LinkId, PeerRole};
 
 impl Pair {
@@ -13,6 +15,30 @@ impl Pair {
         let accepted = self.links.iter().filter(|(_, peer)| peer.hello.is_some());
         let links = accepted.map(|(link, _)| *link);
         links.filter(|link| self.partner != Some(*link)).collect()
+    }
+
+    /// Whether the link is open, and its broker has been accepted.
+    pub(crate) fn is_accepted(&self, link: LinkId) -> bool {
+        self.links.get(&link).is_some_and(|it| it.hello.is_some())
+    }
+
+    /// The brokers that can be asked for copies of files, if this one's journal ends at `end`. A broker that has a tail is left
+    /// out, because its files may have other content under the same ids.
+    pub(crate) fn sources(&self, own: &NodeState, end: Position) -> Vec<Source> {
+        let is_replica = matches!(self.role, Role::Replica { .. });
+        let sources = self.links.iter().filter_map(|(&link, peer)| {
+            let hello = peer.hello.as_ref()?;
+            let is_partner = self.partner == Some(link);
+            let common = || common_end((&own.history, end), (&hello.history, hello.end));
+            let is_past = || hello.node == Some(own.node_id) && common() >= hello.end;
+            let agrees = match self.serves() {
+                true => is_partner && self.role.progress() != Progress::None || is_past(),
+                false => is_partner && is_replica,
+            };
+            let broker = hello.broker;
+            (agrees && peer.level >= Level::REPAIR).then_some(Source { link, broker })
+        });
+        sources.collect()
     }
 
     /// Settles which link is the partner's. Returns whether a passive broker has turned to another one, and reacted to it.

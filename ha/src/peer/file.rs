@@ -36,7 +36,8 @@ pub enum FileMessage {
         /// The file's content from that offset.
         bytes: Bytes,
     },
-    /// Reply to [`Want`](Self::Want): the file is missing or unreadable.
+    /// Reply to [`Want`](Self::Want): the sender's journal has released the file. While a file that it needs is
+    /// unavailable, the sender does not reply.
     Gone,
     /// A request for the receiver's copy of a part that is damaged at the sender. From level 2 on.
     Fetch {
@@ -49,7 +50,7 @@ pub enum FileMessage {
     Copy {
         /// That of the request.
         offset: u64,
-        /// Fewer than requested at the end of the file; none if it cannot be read.
+        /// Fewer than requested at the end of the file; none if the sender does not have the file.
         bytes: Bytes,
     },
 }

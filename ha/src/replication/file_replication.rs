@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Replicates page and large-message files to the backup, and sends it those that it lacks.
 
+use bytes::Bytes;
 use hind_engine::journal::Position;
 use hind_engine::journal::file::File;
 use hind_engine::journal::part::Part;
-use hind_engine::journal::request::{
-    Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
-};
+use hind_engine::journal::request::{Completion, FileRead, LargeRequest, PageRequest, Request};
 use hind_engine::state::State;
 use hind_model::time::Instant;
 
 use super::Replication;
 use crate::effect::Effects;
-use crate::integrity::Scrub;
-use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
-use crate::reads::Reader;
+use crate::integrity::{Scrub, has_file};
+use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
+use crate::reads::{Reader, Remote};
 
 /// What a request does to a file.
 enum FileAccess {
@@ -68,32 +67,6 @@ fn file_access(request: &Request) -> Option<(File, FileAccess)> {
         },
         _ => return None,
     })
-}
-
-/// The file of which a read has been answered, and the offset.
-fn read(completion: &Completion) -> Option<(File, u64)> {
-    match completion {
-        Completion::Page(
-            PageCompletion::Read { page, offset, .. }
-            | PageCompletion::Unreadable { page, offset, .. },
-        ) => Some((File::Page(*page), *offset)),
-        Completion::Large(
-            LargeCompletion::Read { body, offset, .. }
-            | LargeCompletion::Unreadable { body, offset, .. },
-        ) => Some((File::Body(*body), *offset)),
-        _ => None,
-    }
-}
-
-/// The reply to the peer. A failed read is usual for a deleted file; the scrub reports one that is still needed.
-fn answer(completion: Completion) -> FileMessage {
-    match completion {
-        Completion::Page(PageCompletion::Read { offset, bytes, .. })
-        | Completion::Large(LargeCompletion::Read { offset, bytes, .. }) => {
-            FileMessage::Piece { offset, bytes }
-        }
-        _ => FileMessage::Gone,
-    }
 }
 
 /// Whether the request deletes a file.
@@ -177,25 +150,31 @@ impl Replication {
     pub fn read_for_peer(&mut self, link: LinkId, file: File, offset: u64, effects: &mut Effects) {
         // Otherwise the request has crossed the end of the feed or merge.
         if self.feed.is_some() || self.outgoing_merge.is_some() {
-            self.reads.push(file, Reader::Peer(link));
-            effects.disk.push(file.read(offset, PIECE));
+            self.reads
+                .read_for(Remote::Fetch(link), file, offset, effects);
         }
     }
 
-    /// The peer wants a part of a file, because its own copy is damaged.
+    /// Another broker wants a part of a file, because its own copy is damaged.
     pub fn read_for_repair(
         &mut self,
         link: LinkId,
         file: File,
-        offset: u64,
-        length: u32,
+        (offset, length): (u64, u32),
+        state: &State,
         effects: &mut Effects,
     ) {
-        self.reads.push(file, Reader::Repair(link));
-        effects.disk.push(file.read(offset, length));
+        // A spare's file of a page that is not sealed may have messages that the active broker has never had.
+        if !self.pair.serves() && self.followed().is_none() && !state.needs(file) {
+            let bytes = Bytes::new();
+            let none = Message::File(file, FileMessage::Copy { offset, bytes });
+            return effects.peers.push(PeerRequest::Say(link, none));
+        }
+        self.reads
+            .read_for(Remote::Repair(link, length), file, offset, effects);
     }
 
-    /// Passes a completed read to its reader. Returns it if that is the engine or the merge, and any other completion.
+    /// Passes a completed read to its reader. Returns it if that is the engine, and any other completion.
     pub fn route_read(
         &mut self,
         now: Instant,
@@ -204,30 +183,48 @@ impl Replication {
         scrub: &mut Scrub,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        let Some((file, offset)) = read(&completion) else {
+        let Some(read) = completion.file_read() else {
             return Some(completion);
         };
-        match self.reads.answered(file) {
-            Reader::Engine(part) => return self.repairs.hold_if_damaged(part, completion, state),
-            Reader::Merge => return Some(completion),
+        match self.reads.answered(read.file) {
+            Reader::Engine(part) => {
+                return self.repairs.hold_if_faulty(now, part, completion, state);
+            }
             Reader::Scrub(part) => self
                 .repairs
-                .part_scrubbed(now, part, &completion, state, scrub),
-            Reader::Retry(part) => self.repairs.part_read_again(part, completion),
-            Reader::Repair(link) => {
-                let bytes = match answer(completion) {
-                    FileMessage::Piece { bytes, .. } => bytes,
-                    _ => bytes::Bytes::new(),
-                };
-                let message = Message::File(file, FileMessage::Copy { offset, bytes });
-                effects.peers.push(PeerRequest::Say(link, message));
-            }
-            Reader::Peer(link) => {
-                let message = Message::File(file, answer(completion));
-                effects.peers.push(PeerRequest::Say(link, message));
-            }
+                .part_scrubbed(now, part, read.result, state, scrub),
+            Reader::Replica => self.stream.part_read(read, effects),
+            Reader::Remote(remote) => self.answer_remote(now, remote, read, state, effects),
             Reader::Discard => {}
         }
         None
+    }
+
+    /// Another broker takes "no such file" for final, so it gets that answer only if the journal has released the file.
+    fn answer_remote(
+        &mut self,
+        now: Instant,
+        remote: Remote,
+        read: FileRead<'_>,
+        state: &State,
+        effects: &mut Effects,
+    ) {
+        let FileRead { file, offset, .. } = read;
+        // A passive broker has no use for the file of a page that is not sealed.
+        let is_needed = state.needs(file) || self.pair.serves() && has_file(state, file);
+        if read.result.is_err() && is_needed {
+            return self.reads.retry_later(now, remote, file, offset);
+        }
+        let bytes = read.result.cloned().unwrap_or_default();
+        let (link, message) = match remote {
+            Remote::Merge(..) => {
+                return self.on_merge_page_read((file, offset), &bytes, state, effects);
+            }
+            Remote::Repair(link, _) => (link, FileMessage::Copy { offset, bytes }),
+            Remote::Fetch(link) if read.result.is_err() => (link, FileMessage::Gone),
+            Remote::Fetch(link) => (link, FileMessage::Piece { offset, bytes }),
+        };
+        let message = Message::File(file, message);
+        effects.peers.push(PeerRequest::Say(link, message));
     }
 }

@@ -8,6 +8,7 @@ mod feed;
 mod file_replication;
 mod merge;
 mod replica;
+mod replica_check;
 mod replica_files;
 mod replica_wait;
 
@@ -21,10 +22,11 @@ use hind_engine::state::State;
 use hind_model::time::Instant;
 
 use crate::effect::Effects;
+use crate::identity::NodeState;
 use crate::input::Input;
-use crate::integrity::{PeerCopy, Repairs, Round, Scrub};
+use crate::integrity::{Holders, PeerCopy, Repairs, Round, Scrub};
 use crate::pair::{Pair, PairOptions, Progress, Role};
-use crate::peer::{LinkId, Message, PeerEvent};
+use crate::peer::{FileMessage, LinkId, Message, PeerEvent};
 use crate::reads::Reads;
 pub use crate::rejoin::TailCut;
 use crate::status::PairStatus;
@@ -46,6 +48,7 @@ pub(crate) struct Replication {
     /// Where a replica has joined while this broker rewrites its journal or verifies its files.
     feed_waits: Option<Position>,
     repairs: Repairs,
+    holders: Holders,
     /// Client input that is held back during a hand-over or a suspension.
     frozen: Option<VecDeque<Input>>,
     /// A hand-over is draining the journal.
@@ -76,6 +79,7 @@ impl Replication {
             feed: None,
             feed_waits: None,
             repairs: Repairs::default(),
+            holders: Holders::default(),
             frozen: None,
             is_handing_over: false,
             suspended_at: None,
@@ -110,6 +114,7 @@ impl Replication {
             .deadline()
             .into_iter()
             .chain(self.repairs.deadline())
+            .chain(self.reads.deadline())
             .chain(warning)
             .min()
     }
@@ -137,7 +142,8 @@ impl Replication {
         Arc::clone(address.expect("only the paired broker's data is handled"))
     }
 
-    /// Returns the event of a link if it is to be handled now. Data is handled only if it comes from the partner.
+    /// Returns the event of a link if it is to be handled now. Data is handled only if it comes from the partner, but any
+    /// broker of the node may help to repair a file.
     pub fn admit(&mut self, link: LinkId, event: PeerEvent) -> Option<PeerEvent> {
         if let Some(early) = &mut self.early {
             early.push((link, event));
@@ -157,7 +163,18 @@ impl Replication {
                     | Message::Merged(_),
             )
         );
-        if !is_data || self.pair.partner() == Some(link) {
+        if let PeerEvent::Said(Message::Hello(hello)) = &event {
+            self.holders.met(hello);
+        }
+        let is_repair = matches!(
+            event,
+            PeerEvent::Said(Message::File(
+                _,
+                FileMessage::Fetch { .. } | FileMessage::Copy { .. }
+            ))
+        );
+        if !is_data || self.pair.partner() == Some(link) || is_repair && self.pair.is_accepted(link)
+        {
             return Some(event);
         }
         if self.pair.holds_back(link) {
@@ -406,7 +423,14 @@ impl Replication {
         effects: &mut Effects,
     ) -> Result<(), StreamEnd> {
         self.sync_stream_link(storage);
-        self.stream.advance(work_budget, storage, engine, effects)
+        let advanced = self.stream.advance(work_budget, storage, engine, effects);
+        if !matches!(advanced, Err(StreamEnd::Rejected(..))) {
+            let level = self.followed().map(|link| self.pair.level_of(link));
+            let can_repair = level >= Some(Level::REPAIR);
+            self.stream
+                .request_files(can_repair, &mut self.reads, effects);
+        }
+        advanced
     }
 
     /// Whether messages of the stream wait for the next turn's budget.
@@ -446,12 +470,16 @@ impl Replication {
         &mut self.reads
     }
 
-    /// Stops waiting for an absent peer. Returns whether anything was waiting.
-    pub fn abandon_repairs(&mut self) -> bool {
-        self.repairs.abandon()
+    pub fn holders(&self) -> &Holders {
+        &self.holders
     }
 
-    /// The peer has sent its copy of a part of a file.
+    /// Stops waiting for absent brokers.
+    pub fn abandon_repairs(&mut self) {
+        self.repairs.abandon();
+    }
+
+    /// Another broker has sent its copy of a part of a file.
     pub fn on_peer_copy(
         &mut self,
         now: Instant,
@@ -460,14 +488,24 @@ impl Replication {
         scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
+        if self.followed() == Some(copy.link) {
+            self.stream.on_copy(&copy, effects);
+        }
         self.repairs.on_peer_copy(now, copy, state, scrub, effects);
     }
 
-    /// Begins the round of repairs at the end of a turn, if any read is held.
-    pub fn begin_repairs(&mut self, now: Instant) -> Option<Round> {
-        let can_repair = |link: &LinkId| self.pair.level_of(*link) >= Level::REPAIR;
+    /// The end of a turn: repeats the failed reads for other brokers, and begins the round of repairs if any read is held.
+    pub fn begin_repairs(
+        &mut self,
+        now: Instant,
+        identity: &NodeState,
+        end: Position,
+        effects: &mut Effects,
+    ) -> Option<Round> {
+        self.reads
+            .retry(now, |link| self.pair.is_accepted(link), effects);
         self.repairs
-            .begin_round(now, || self.pair.partner().filter(can_repair))
+            .begin_round(now, || self.pair.sources(identity, end))
     }
 
     pub fn end_repairs(&mut self, round: Round) {

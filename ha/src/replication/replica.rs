@@ -6,10 +6,11 @@
 use std::collections::VecDeque;
 
 use hind_engine::engine::Engine;
-use hind_engine::journal::file::File;
+use hind_engine::journal::file::{Directory, File};
 use hind_engine::journal::record::Record;
 use hind_engine::journal::request::{
-    Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
+    Completion, FileRead, FileRequest, LargeCompletion, LargeRequest, PageCompletion, PageRequest,
+    Request,
 };
 use hind_engine::journal::{Position, ReceivedUnits, Storage, StreamError};
 use hind_engine::state::State;
@@ -17,7 +18,9 @@ use hind_engine::state::State;
 use super::replica_files::{ReplicaFiles, concat};
 use crate::effect::Effects;
 use crate::event::Integrity;
+use crate::integrity::PeerCopy;
 use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
+use crate::reads::Reads;
 
 /// The record stream from the active broker.
 #[derive(Debug, Default)]
@@ -48,7 +51,7 @@ enum Phase {
     Joining,
     /// The lists of pages and of large bodies.
     Looking { lists: u8, found: Vec<File> },
-    /// The files that the journal already refers to.
+    /// The files that the journal already refers to, complete and verified.
     Filling,
     /// More records.
     Following,
@@ -90,7 +93,7 @@ impl Stream {
             Completion::Large(LargeCompletion::Files(bodies)) => {
                 bodies.into_iter().map(File::Body).collect()
             }
-            // A read for a merge that has ended.
+            // A read of the engine, which has stopped serving.
             _ => return,
         };
         if let Phase::Looking { lists, found } = &mut self.phase {
@@ -146,8 +149,7 @@ impl Stream {
                 effects.disk.extend(lists);
             }
             Phase::Looking { lists: 2, found } => {
-                let (found, needed) = (std::mem::take(found), engine.state().files());
-                self.files.begin(&found, &needed, effects);
+                self.files.begin(found, engine.state(), effects);
                 engine.take_unneeded_files();
                 self.phase = Phase::Filling;
             }
@@ -157,7 +159,7 @@ impl Stream {
         // A replica that has fallen behind must still answer heartbeats, or the active broker drops it.
         let limit = engine.work_done().saturating_add(work_budget);
         let (mut is_spent, mut taken) = (false, Ok(true));
-        while !is_spent && self.may_take_next() {
+        while !is_spent && self.may_take_next(effects) {
             taken = self.take_next(link, storage, engine, effects);
             if !matches!(taken, Ok(true)) {
                 break;
@@ -165,19 +167,33 @@ impl Stream {
             is_spent = engine.work_done() >= limit;
         }
         self.lags = is_spent && !self.arrived.is_empty();
-        if !matches!(taken, Err(StreamEnd::Rejected(..))) {
-            self.files.fetch(link, effects);
-        }
         taken.map(drop)
     }
 
-    fn may_take_next(&mut self) -> bool {
-        let begun = matches!(self.phase, Phase::Filling | Phase::Following);
-        let goes_on = begun && !self.files.lacks();
-        if goes_on {
-            self.phase = Phase::Following;
+    /// Requests the next pieces of the files that are being fetched or verified.
+    pub fn request_files(&mut self, can_repair: bool, reads: &mut Reads, effects: &mut Effects) {
+        if let (Some(link), Phase::Filling | Phase::Following) = (self.link, &self.phase) {
+            self.files.request(link, can_repair, reads, effects);
         }
-        goes_on
+    }
+
+    /// The disk has read a part of a file that is being verified.
+    pub fn part_read(&mut self, read: FileRead<'_>, effects: &mut Effects) {
+        self.files.part_read(read, effects);
+    }
+
+    /// The active broker has sent its copy of a part.
+    pub fn on_copy(&mut self, copy: &PeerCopy, effects: &mut Effects) {
+        self.files.on_copy(copy, effects);
+    }
+
+    fn may_take_next(&mut self, effects: &mut Effects) -> bool {
+        if matches!(self.phase, Phase::Filling) && !self.files.lacks() {
+            self.phase = Phase::Following;
+            let marks = Directory::ALL.map(|it| Request::File(FileRequest::Mark(it)));
+            effects.disk.extend(marks);
+        }
+        matches!(self.phase, Phase::Following) && !self.files.lacks()
     }
 
     /// Processes the next message of the stream, and returns whether there was one.
@@ -292,6 +308,7 @@ impl Stream {
             return false;
         }
         let mut files = std::mem::take(self).files;
+        files.delete_staged(effects);
         for file in files.files() {
             if !state.needs(file) {
                 files.delete(file, effects);

@@ -2,20 +2,26 @@
 //! A replica's copies of the files that its journal refers to: pages, and the bodies of large messages.
 //!
 //! ```text
-//! begun while the link is up     Mirrored ─ sealed ─────▶ Sealing ─▶ Complete
-//! begun before                   Fetched ── last piece ─▶ Sealing ─▶ Complete
-//!                                    └───── not found ──▶ Gone
+//! begun while the link is up     Mirrored ─ sealed ──────────────────▶ Sealing ─▶ Complete
+//! begun before                   Fetched ── last piece ─▶ Checked ───▶ Sealing ─▶ Complete
+//!                                    └───── released ───▶ Gone
+//! found on the disk                                       Checked ──────────────▶ Complete
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::journal::file::File;
+use hind_engine::journal::request::{FileRead, FileRequest, Request};
+use hind_engine::state::State;
 
+use super::replica_check::{Check, Progress};
 use crate::effect::Effects;
+use crate::integrity::PeerCopy;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
+use crate::reads::Reads;
 
-/// The limit on pieces that are requested or being written.
+/// The limit on pieces that are requested, being written or being verified.
 const PIECES: usize = 8;
 
 /// Concatenates pieces, without a copy if there is only one.
@@ -33,18 +39,31 @@ pub(super) fn concat(mut pieces: Vec<Bytes>) -> Bytes {
 }
 
 /// The state of one file on the replica.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 enum FileState {
     /// Written here as the active broker writes it, from its first byte; its length.
     Mirrored(u64),
-    /// Being fetched from the active broker.
+    /// Being fetched from the active broker, under a temporary name.
     Fetched(Fetch),
+    /// Being verified.
+    Checked(Check),
     /// Written completely, and being synced.
     Sealing,
-    /// Synced.
+    /// Intact and synced.
     Complete,
-    /// The active broker no longer has it. A later record ends whatever needs it.
+    /// The active broker's journal has released it. A later record ends whatever needs it.
     Gone,
+}
+
+impl FileState {
+    /// Whether the disk has the file under its temporary name.
+    fn is_staged(&self) -> bool {
+        match self {
+            Self::Fetched(fetch) => fetch.is_staged,
+            Self::Checked(check) => check.is_fetched,
+            _ => false,
+        }
+    }
 }
 
 /// The progress of a fetch.
@@ -59,6 +78,10 @@ struct Fetch {
     /// Set while a piece is requested or queued. `true` if the file was sealed by then, so that a short piece is the
     /// last.
     asks: Option<bool>,
+    /// Whether a record needed the file when the last piece was requested. Before that, the active broker's journal may not
+    /// know the file yet.
+    was_needed: bool,
+    is_staged: bool,
 }
 
 /// The pages and large bodies of a replica.
@@ -70,12 +93,14 @@ pub(super) struct ReplicaFiles {
     files: BTreeMap<File, FileState>,
     /// The files that the next record waits for.
     lacking: BTreeSet<File>,
-    /// The files whose next piece is to be requested.
+    /// The files whose next piece is to be requested, or whose next part is to be verified.
     queue: VecDeque<File>,
     /// The number of requested pieces that have not arrived.
     coming: usize,
     /// The files of which a fetched piece is being written.
     writing: BTreeSet<File>,
+    /// The files of which a part is being read, or is requested as a copy.
+    checking: BTreeSet<File>,
     /// Requests that the disk has not answered.
     unanswered: usize,
     /// The mirrored bytes that were written or skipped.
@@ -102,27 +127,41 @@ impl ReplicaFiles {
     pub fn leave(&mut self) {
         self.lacking.clear();
         self.queue.clear();
+        self.checking.clear();
         self.coming = 0;
         self.taken = 0;
     }
 
-    /// Starts from the files `found` on the disk: deletes those that are not needed, and fetches those that are missing
-    /// or incomplete.
-    pub fn begin(&mut self, found: &[File], needed: &BTreeSet<File>, effects: &mut Effects) {
+    /// Starts from the files `found` on the disk: deletes those that are not needed, verifies the others once, and fetches
+    /// those that are missing.
+    pub fn begin(&mut self, found: &[File], state: &State, effects: &mut Effects) {
         debug_assert!(self.is_idle(), "nothing is being written");
-        let before = std::mem::take(&mut self.files);
+        self.delete_staged(effects);
+        self.queue.clear();
+        let (before, needed) = (std::mem::take(&mut self.files), state.files());
         for file in found {
-            let in_pieces = matches!(
-                before.get(file),
-                Some(FileState::Mirrored(_) | FileState::Fetched(_))
-            );
-            if needed.contains(file) && !in_pieces {
-                self.files.insert(*file, FileState::Complete);
-            } else {
-                effects.disk.push(file.delete());
+            let copy = match before.get(file) {
+                _ if !needed.contains(file) => None,
+                Some(FileState::Mirrored(_)) => None,
+                Some(FileState::Complete) => Some(FileState::Complete),
+                _ => {
+                    self.queue.push_back(*file);
+                    let check = Check::new(*file, state.file_size(*file), false);
+                    Some(FileState::Checked(check))
+                }
+            };
+            match copy {
+                Some(copy) => drop(self.files.insert(*file, copy)),
+                None => effects.disk.push(file.delete()),
             }
         }
-        self.need(needed.iter().copied(), effects);
+        self.need(needed, effects);
+    }
+
+    /// Deletes the files that are being fetched. No reader may take one for the whole file.
+    pub fn delete_staged(&mut self, effects: &mut Effects) {
+        let staged = self.files.extract_if(.., |_, copy| copy.is_staged());
+        effects.disk.extend(staged.map(|(file, _)| file.delete()));
     }
 
     /// Makes the next record wait for these files.
@@ -130,7 +169,7 @@ impl ReplicaFiles {
         for file in files {
             match self.files.get(&file) {
                 Some(FileState::Complete | FileState::Gone) => continue,
-                Some(FileState::Sealing) => {}
+                Some(FileState::Sealing | FileState::Checked(_)) => {}
                 Some(FileState::Mirrored(_)) => self.seal(file, effects),
                 Some(FileState::Fetched(_)) | None => self.ended(file),
             }
@@ -207,19 +246,73 @@ impl ReplicaFiles {
         }
     }
 
-    /// Requests as many pieces as the disk can take.
-    pub fn fetch(&mut self, from: LinkId, effects: &mut Effects) {
-        while self.coming + self.writing.len() < PIECES
+    /// Requests as many pieces and parts as the disk can take. `can_repair`: the active broker sends copies of parts.
+    pub fn request(
+        &mut self,
+        from: LinkId,
+        can_repair: bool,
+        reads: &mut Reads,
+        effects: &mut Effects,
+    ) {
+        while self.coming + self.writing.len() + self.checking.len() < PIECES
             && let Some(file) = self.queue.pop_front()
         {
-            if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) {
-                fetch.asks = Some(fetch.ended);
-                self.coming += 1;
-                let want = FileMessage::Want {
-                    offset: fetch.received,
-                };
-                let want = Message::File(file, want);
-                effects.peers.push(PeerRequest::Say(from, want));
+            match self.files.get_mut(&file) {
+                Some(FileState::Fetched(fetch)) => {
+                    (fetch.asks, fetch.was_needed) =
+                        (Some(fetch.ended), self.lacking.contains(&file));
+                    self.coming += 1;
+                    let offset = fetch.received;
+                    let want = Message::File(file, FileMessage::Want { offset });
+                    effects.peers.push(PeerRequest::Say(from, want));
+                }
+                Some(FileState::Checked(check)) if check.is_reading() || can_repair => {
+                    self.unanswered += usize::from(check.is_reading());
+                    self.checking.insert(file);
+                    check.request(from, reads, effects);
+                }
+                Some(FileState::Checked(check)) => {
+                    let progress = check.without_repair();
+                    self.checked(file, progress, effects);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The disk has read a part of a file that is being verified.
+    pub fn part_read(&mut self, read: FileRead<'_>, effects: &mut Effects) {
+        self.disk_answered();
+        if self.checking.remove(&read.file)
+            && let Some(FileState::Checked(check)) = self.files.get_mut(&read.file)
+        {
+            let progress = check.on_read(read.result);
+            self.checked(read.file, progress, effects);
+        }
+    }
+
+    /// The active broker has sent its copy of a part.
+    pub fn on_copy(&mut self, copy: &PeerCopy, effects: &mut Effects) {
+        if let Some(FileState::Checked(check)) = self.files.get_mut(&copy.file)
+            && check.awaits(copy)
+            && self.checking.remove(&copy.file)
+        {
+            let progress = check.on_copy(copy, effects);
+            self.checked(copy.file, progress, effects);
+        }
+    }
+
+    fn checked(&mut self, file: File, progress: Progress, effects: &mut Effects) {
+        match progress {
+            Progress::GoesOn => self.queue.push_front(file),
+            Progress::Done if self.files[&file].is_staged() => self.seal(file, effects),
+            Progress::Done => {
+                self.files.insert(file, FileState::Complete);
+                self.lacking.remove(&file);
+            }
+            Progress::FetchAgain => {
+                self.files.remove(&file);
+                self.ended(file);
             }
         }
     }
@@ -236,13 +329,13 @@ impl ReplicaFiles {
             return;
         };
         let is_last = ended && bytes.len() < PIECE as usize;
-        if is_last && fetch.received == 0 && bytes.is_empty() {
-            // No intact file is empty: a crash has truncated the original.
-            self.coming += 1;
-            return self.gone(file, effects);
-        }
         fetch.received += bytes.len() as u64;
-        if !bytes.is_empty() {
+        let size = fetch.received;
+        // An original that is empty is damaged, and so is its copy. A missing file would only be unavailable.
+        if !bytes.is_empty() || is_last && size == 0 {
+            if !std::mem::replace(&mut fetch.is_staged, true) {
+                effects.disk.push(Request::File(FileRequest::Stage(file)));
+            }
             self.unanswered += 1;
             self.writing.insert(file);
             effects.disk.push(file.append(offset, bytes));
@@ -253,19 +346,27 @@ impl ReplicaFiles {
             self.ask(file);
         }
         if is_last {
-            self.seal(file, effects);
+            let check = Check::new(file, (size > 0).then_some(size), true);
+            self.files.insert(file, FileState::Checked(check));
+            self.queue.push_front(file);
         }
     }
 
-    /// The active broker has no such file.
+    /// The active broker's journal does not refer to the file.
     pub fn gone(&mut self, file: File, effects: &mut Effects) {
         self.coming = self.coming.saturating_sub(1);
-        if let Some(FileState::Fetched(fetch)) = self.files.get(&file) {
-            if fetch.received > 0 {
-                effects.disk.push(file.delete());
-            }
+        let Some(&FileState::Fetched(fetch)) = self.files.get(&file) else {
+            return;
+        };
+        if fetch.is_staged {
+            effects.disk.push(file.delete());
+        }
+        self.files.remove(&file);
+        if fetch.was_needed {
             self.files.insert(file, FileState::Gone);
             self.lacking.remove(&file);
+        } else if self.lacking.contains(&file) {
+            self.ended(file);
         }
     }
 
@@ -292,7 +393,7 @@ impl ReplicaFiles {
     fn disk_answered(&mut self) {
         let left = self.unanswered.checked_sub(1);
         self.unanswered =
-            left.expect("each completed append or seal of a replica answers a request");
+            left.expect("each completed append, seal or read of a replica answers a request");
     }
 
     /// Deletes a file after the record that ends its use is durable.

@@ -7,9 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_engine::journal::Content;
-use hind_engine::journal::request::{
-    Batch, Completion, PageCompletion, PageRequest, Request, Segment,
-};
+use hind_engine::journal::request::{Batch, Completion, Request, Segment};
 use hind_engine::notice::Notice;
 use hind_engine::queue::Counters;
 use hind_ha::arbiter::Asked;
@@ -51,7 +49,7 @@ pub(crate) struct Broker {
     /// Page files.
     pub(crate) pages: BTreeMap<PageId, Vec<u8>>,
     /// Pages that this process has put on the disk for good.
-    sealed: BTreeSet<PageId>,
+    pub(super) sealed: BTreeSet<PageId>,
     /// What the disk has done about pages and keeps for [`Broker::answer_pages`]; `None`: it answers at once.
     pub(crate) page_answers: Option<Vec<Input>>,
     /// Pages of which something was read, in order.
@@ -184,6 +182,9 @@ impl Broker {
         self.events.clear();
         self.host_commands.clear();
         self.large.forget_waiting();
+        for file in std::mem::take(&mut self.large.staged) {
+            self.remove_file(file);
+        }
         self.sealed.clear();
         self.notices.clear();
         self.hold_disk = false;
@@ -251,6 +252,10 @@ impl Broker {
                 self.complete_large();
                 return;
             }
+            Request::File(request) => match self.common(request) {
+                Some(completion) => completion,
+                None => return,
+            },
             Request::Release(segment) => {
                 self.files.remove(&segment);
                 return;
@@ -332,77 +337,6 @@ impl Broker {
                 self.input(Input::Disk(Completion::Large(completion)));
             }
         }
-    }
-
-    fn page(&mut self, request: PageRequest) -> Option<PageCompletion> {
-        Some(match request {
-            PageRequest::List => PageCompletion::Pages(self.pages.keys().copied().collect()),
-            PageRequest::Append {
-                page,
-                offset,
-                pieces,
-            } => {
-                assert!(!self.sealed.contains(&page), "{page} stands on the disk");
-                let bytes = pieces.concat();
-                let file = self.pages.entry(page).or_default();
-                if offset == 0 {
-                    file.clear();
-                }
-                assert_eq!(file.len() as u64, offset, "appends follow one another");
-                file.extend(&bytes);
-                PageCompletion::Appended(page, bytes.len() as u64)
-            }
-            PageRequest::Seal(page) => {
-                self.sealed.insert(page);
-                PageCompletion::Sealed(page)
-            }
-            PageRequest::Read { page, offset, .. } if self.failing_reads > 0 => {
-                self.failing_reads -= 1;
-                PageCompletion::Unreadable {
-                    page,
-                    offset,
-                    why: "an error of the device".into(),
-                }
-            }
-            PageRequest::Read {
-                page,
-                offset,
-                length,
-            } => match self.pages.get(&page) {
-                Some(file) => {
-                    self.reads.push(page);
-                    let bytes = part(file, offset, length);
-                    self.bytes_read += bytes.len();
-                    PageCompletion::Read {
-                        page,
-                        offset,
-                        bytes,
-                    }
-                }
-                None => PageCompletion::Unreadable {
-                    page,
-                    offset,
-                    why: "no such file".into(),
-                },
-            },
-            PageRequest::Patch {
-                page,
-                offset,
-                bytes,
-            } => {
-                patch(self.pages.entry(page).or_default(), offset, &bytes);
-                return None;
-            }
-            PageRequest::Delete(page) => {
-                self.pages.remove(&page);
-                self.sealed.remove(&page);
-                return None;
-            }
-            PageRequest::SetAside(page) => {
-                self.aside.push(page);
-                PageCompletion::SetAside(page, format!("{page}.damaged"))
-            }
-        })
     }
 
     pub(crate) fn complete_disk(&mut self) {

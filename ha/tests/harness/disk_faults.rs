@@ -3,6 +3,7 @@
 
 use hind_engine::notice::Notice;
 use hind_ha::effect::HostCommand;
+use hind_ha::input::{Input, Operation};
 
 use crate::harness::broker::*;
 
@@ -17,6 +18,11 @@ impl Broker {
             matches!(last, Some(Notice::Damaged(why)) if why.contains(text)),
             "{last:?}"
         );
+    }
+
+    /// As `data give-up`.
+    pub(crate) fn give_up_files(&mut self) {
+        self.input(Input::Operator(Operation::GiveUpFiles));
     }
 
     pub(crate) fn release_disk(&mut self) {

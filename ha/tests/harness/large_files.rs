@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A disk for the bodies of large messages: files that the test looks at, and damages.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use hind_engine::journal::file::File;
 use hind_engine::journal::request::{LargeCompletion, LargeRequest};
 use hind_model::id::LargeId;
 
@@ -15,6 +16,8 @@ pub(crate) struct LargeFiles {
     pub(crate) hold: bool,
     pub(crate) asked: VecDeque<LargeRequest>,
     pub(crate) sealed: Vec<LargeId>,
+    /// The pages and bodies that a crash deletes, because they are not sealed yet.
+    pub(crate) staged: BTreeSet<File>,
     /// The largest read so far.
     pub(crate) read_max: u32,
 }
@@ -52,6 +55,7 @@ impl LargeFiles {
             LargeRequest::Seal(body) => {
                 assert!(self.files.contains_key(&body), "only files are sealed");
                 self.sealed.push(body);
+                self.staged.remove(&File::Body(body));
                 Some(LargeCompletion::Sealed(body))
             }
             LargeRequest::Read {

@@ -15,6 +15,7 @@ pub(crate) mod levels;
 pub(crate) mod management;
 pub(crate) mod merge;
 pub(crate) mod min_in_sync;
+mod page_files;
 pub(crate) mod paging;
 pub(crate) mod pairs;
 pub(crate) mod resources;

@@ -188,6 +188,11 @@ impl Monitor for BrokerMonitor {
         context.is_some_and(|it| it.turn.lacks_cluster_credentials)
     }
 
+    fn unavailable_files(&self) -> usize {
+        let context = self.context.upgrade();
+        context.map_or(0, |it| it.turn.snapshot.unavailable_files())
+    }
+
     fn certificates(&self) -> Vec<ServerCertificate> {
         self.certificates.lock().clone()
     }

@@ -13,8 +13,9 @@ use hind_acceptors::disk::folder::Folder;
 use hind_acceptors::disk::group_commit::DiskQueue;
 use hind_acceptors::disk::volatile::VolatileDisk;
 use hind_acceptors::options::Directories;
+use hind_engine::journal::file::{Directory, File};
 use hind_engine::journal::request::{
-    Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
+    Completion, FileRequest, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
 use hind_model::id::{LargeId, PageId};
 use tempfile::TempDir;
@@ -396,4 +397,105 @@ fn journal_and_bulk_requests_go_to_their_own_queues_in_order() {
         [appended(1, 1), appended(1, 1), sealed(1), appended(2, 1)]
     );
     assert!(failed(Some(last.clone())).contains("hind-large-9.hlm"));
+}
+
+fn common(bulk: &mut Bulk, request: FileRequest) -> Option<Completion> {
+    bulk.execute(Request::File(request))
+}
+
+#[test]
+fn a_staged_file_replaces_the_named_one_only_when_it_is_sealed() {
+    let root = TempDir::new().expect("a directory");
+    let content = || fs::read(root.path().join("paging/hind-page-1.hpg")).expect("it exists");
+    let files = || {
+        fs::read_dir(root.path().join("paging"))
+            .expect("lists")
+            .count()
+    };
+    let stage = |bulk: &mut Bulk| {
+        common(bulk, FileRequest::Stage(File::Page(PageId(1))));
+        assert_eq!(bulk.execute(append(1, 0, b"new")), Some(appended(1, 3)));
+        assert_eq!(
+            (&read(bulk, 1)[..], &content()[..], files()),
+            (&b"new"[..], &b"old"[..], 2)
+        );
+    };
+    let mut bulk = open(root.path());
+    bulk.execute(append(1, 0, b"old"));
+    bulk.execute(seal(1));
+    stage(&mut bulk);
+    // The next process neither lists nor keeps it.
+    let mut bulk = open(root.path());
+    assert_eq!((&read(&mut bulk, 1)[..], files()), (&b"old"[..], 1));
+    stage(&mut bulk);
+    assert_eq!(bulk.execute(seal(1)), Some(sealed(1)));
+    assert_eq!((&content()[..], files()), (&b"new"[..], 1));
+}
+
+/// A shared store's bulk thread does not wait for its volume, so these tests do not either.
+#[test]
+fn no_new_file_goes_into_an_empty_mount_point() {
+    for is_away_at_start in [true, false] {
+        let root = TempDir::new().expect("a directory");
+        let paging = root.path().join("paging");
+        fs::create_dir(&paging).expect("creates");
+        let mut bulk = Bulk::open_shared(&directories(root.path())).expect("opens");
+        if is_away_at_start {
+            common(&mut bulk, FileRequest::Expect(Directory::Paging));
+        } else {
+            common(&mut bulk, FileRequest::Mark(Directory::Paging));
+            assert_eq!(bulk.execute(append(1, 0, b"old")), Some(appended(1, 3)));
+            fs::rename(&paging, root.path().join("away")).expect("renames");
+            fs::create_dir(&paging).expect("creates");
+        }
+        let answer = bulk.execute(append(2, 0, b"new"));
+        assert!(
+            matches!(&answer, Some(Completion::Failed(why)) if why.contains("Mount the volume")),
+            "{answer:?}"
+        );
+        assert_eq!(fs::read_dir(&paging).expect("lists").count(), 0);
+    }
+}
+
+#[test]
+fn a_directory_that_has_files_but_no_marker_takes_new_ones() {
+    let root = TempDir::new().expect("a directory");
+    open(root.path()).execute(append(1, 0, b"old"));
+    let mut bulk = open(root.path());
+    common(&mut bulk, FileRequest::Expect(Directory::Paging));
+    assert_eq!(bulk.execute(append(2, 0, b"new")), Some(appended(2, 3)));
+}
+
+#[test]
+fn a_file_that_has_lost_its_name_is_not_sealed() {
+    let root = TempDir::new().expect("a directory");
+    let mut bulk = Bulk::open_shared(&directories(root.path())).expect("opens");
+    bulk.execute(append(1, 0, b"new"));
+    fs::remove_file(root.path().join("paging/hind-page-1.hpg")).expect("deletes");
+    assert!(matches!(bulk.execute(seal(1)), Some(Completion::Failed(_))));
+}
+
+#[test]
+fn a_probe_tells_a_missing_file_from_an_absent_volume() {
+    let root = TempDir::new().expect("a directory");
+    let mut bulk = open(root.path());
+    bulk.execute(append(1, 0, b"old"));
+    common(&mut bulk, FileRequest::Mark(Directory::Paging));
+    let mut probe = |page| {
+        let (file, offset, length) = (File::Page(PageId(page)), 0, 1);
+        match common(
+            &mut bulk,
+            FileRequest::Probe {
+                file,
+                offset,
+                length,
+            },
+        ) {
+            Some(Completion::Probed(it)) => (it.is_readable, it.is_volume_readable),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!([probe(1), probe(2)], [(true, true), (false, true)]);
+    fs::rename(root.path().join("paging"), root.path().join("away")).expect("renames");
+    assert_eq!(probe(2), (false, false));
 }

@@ -61,6 +61,11 @@ impl Monitor for Attached {
         monitor.is_some_and(|it| it.lacks_cluster_credentials())
     }
 
+    fn unavailable_files(&self) -> usize {
+        let monitor = self.monitor.read().clone();
+        monitor.map_or(0, |it| it.unavailable_files())
+    }
+
     fn measurements(&self) -> Measurements {
         let monitor = self.monitor.read().clone();
         monitor.map(|it| it.measurements()).unwrap_or_default()

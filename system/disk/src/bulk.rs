@@ -3,41 +3,50 @@
 //! deleting a body of 2 GiB never delays a sync of the journal.
 //!
 //! Names: `hind-page-<n>.hpg` and `hind-history-<n>.hpg` in the paging directory, `hind-large-<n>.hlm` in the one of large
-//! messages; a file that was set aside has `.damaged` behind its name; one that waits to be used for another page is `hind-idle-<n>.tmp`, and one
-//! that is deleted bit by bit `hind-doomed-<n>.tmp`.
+//! messages; a file that was set aside has `.damaged` behind its name, and one that is being fetched `.part`; one that waits
+//! to be used for another page is `hind-idle-<n>.tmp`, and one that is deleted bit by bit `hind-doomed-<n>.tmp`. Each
+//! directory has a [marker](crate::volume_marker).
 
 use std::io;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use hind_engine::journal::file::{Directory, File};
 use hind_engine::journal::request::{
-    Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
+    Completion, FileRequest, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Probed,
+    Request,
 };
 use hind_model::id::{LargeId, PageId};
 use parking_lot::{Condvar, Mutex};
 
-use super::folder::Folder;
+use super::folder::{FIND_VOLUME, Folder};
 use super::space::{Account, Claim};
 use super::{Fault, foreign};
 use crate::options::Directories;
 
+const MOUNT: &str = "Mount the volume of this directory, then start the broker again";
+
 /// Executes storage requests on the paging and large-messages directories.
 ///
-/// *Invariants*: requests are executed in order; after the first failure, other than a read of a damaged or missing file,
-/// none is executed any more.
+/// *Invariants*: requests are executed in order; after the first failure, other than that of a read, none is executed any
+/// more.
 #[derive(Debug)]
 pub struct Bulk {
     pages: Folder,
     bodies: Folder,
     page_account: Account,
     body_account: Account,
+    /// How long a write waits for a volume that has gone away.
+    volume_timeout: Duration,
     failed: bool,
 }
 
 impl Bulk {
     /// The bytes of deleted pages that are kept for reuse.
     const IDLE: u64 = 128 << 20;
+    const VOLUME_TIMEOUT: Duration = Duration::from_secs(10);
+    const VOLUME_POLL: Duration = Duration::from_millis(50);
 
     /// Opens the directories of a broker with persistence. They need not exist yet.
     ///
@@ -55,7 +64,11 @@ impl Bulk {
     /// As [`Bulk::open`].
     pub fn open_shared(directories: &Directories) -> io::Result<Self> {
         foreign::refuse_bulk(directories)?;
-        Ok(Self::new(directories, false, 0))
+        Ok(Self {
+            // The paths also stop working when another broker takes the store.
+            volume_timeout: Duration::ZERO,
+            ..Self::new(directories, false, 0)
+        })
     }
 
     /// Opens the directories of a broker without persistence. As in Artemis, it still pages to disk. Files of an earlier
@@ -74,6 +87,7 @@ impl Bulk {
             bodies: Folder::new(bodies, ("hind-large-", ".hlm"), temporary, 0),
             page_account: Account::default(),
             body_account: Account::default(),
+            volume_timeout: Self::VOLUME_TIMEOUT,
             failed: false,
         }
     }
@@ -95,6 +109,7 @@ impl Bulk {
             Request::Large(request) => self.retry(&self.body_account.clone(), |bulk| {
                 Ok(bulk.large(request.clone())?.map(Completion::Large))
             }),
+            Request::File(request) => Account::default().retry(Claim::Data, || self.file(request)),
             other => unreachable!("the journal's disk was to be asked: {other:?}"),
         };
         answer.unwrap_or_else(|fault| Some(self.fail(&fault)))
@@ -106,11 +121,19 @@ impl Bulk {
         account: &Account,
         operation: impl Fn(&mut Self) -> Result<Option<Completion>, Fault>,
     ) -> Result<Option<Completion>, Fault> {
+        let mut waited = Duration::ZERO;
         let answer = account.retry(Claim::Data, || {
             loop {
-                let answer = operation(self);
-                if !(answer.as_ref().is_err_and(Fault::lacks_space) && self.reclaim()?) {
-                    return answer;
+                match operation(self) {
+                    Err(fault) if fault.operation == FIND_VOLUME => {
+                        if waited >= self.volume_timeout {
+                            return Err(fault.advising(MOUNT));
+                        }
+                        thread::sleep(Self::VOLUME_POLL);
+                        waited += Self::VOLUME_POLL;
+                    }
+                    Err(fault) if fault.lacks_space() && self.reclaim()? => {}
+                    answer => return answer,
                 }
             }
         })?;
@@ -189,6 +212,40 @@ impl Bulk {
         self.free_deleted().err().map(|fault| self.fail(&fault))
     }
 
+    fn folder(&mut self, directory: Directory) -> &mut Folder {
+        match directory {
+            Directory::Paging => &mut self.pages,
+            Directory::LargeMessages => &mut self.bodies,
+        }
+    }
+
+    fn file(&mut self, request: FileRequest) -> Result<Option<Completion>, Fault> {
+        let number = |file| match file {
+            File::Page(page) => page.0,
+            File::Body(body) => body.0,
+        };
+        match request {
+            FileRequest::Reopen(file) => self.folder(file.directory()).reopen(number(file)),
+            FileRequest::Stage(file) => self.folder(file.directory()).stage(number(file)),
+            FileRequest::Expect(directory) => self.folder(directory).expect_files()?,
+            FileRequest::Mark(directory) => self.folder(directory).mark(),
+            FileRequest::Probe {
+                file,
+                offset,
+                length,
+            } => {
+                let folder = self.folder(file.directory());
+                let is_readable = folder.read(number(file), offset, length).is_ok();
+                return Ok(Some(Completion::Probed(Probed {
+                    file,
+                    is_readable,
+                    is_volume_readable: is_readable || folder.is_volume_readable(),
+                })));
+            }
+        }
+        Ok(None)
+    }
+
     fn page(&mut self, request: PageRequest) -> Result<Option<PageCompletion>, Fault> {
         let pages = &mut self.pages;
         Ok(Some(match request {
@@ -214,7 +271,7 @@ impl Bulk {
                     offset,
                     bytes,
                 },
-                // The file is intact, and must not be given up as unreadable.
+                // `Account::retry` waits for a descriptor.
                 Err(fault) if fault.lacks_descriptors() => return Err(fault),
                 Err(fault) => PageCompletion::Unreadable {
                     page,
@@ -257,7 +314,7 @@ impl Bulk {
                 body,
                 offset,
                 length,
-            } => match retry_read(&READ_RETRY_PAUSES, || bodies.read(body.0, offset, length)) {
+            } => match bodies.read(body.0, offset, length) {
                 Ok(bytes) => LargeCompletion::Read {
                     body,
                     offset,
@@ -289,25 +346,6 @@ impl Bulk {
     }
 }
 
-/// The pauses between attempts to read a large body. A body that cannot be read is given up, with every message that has
-/// it. Reads of pages are retried by the engine instead, which does not block meanwhile.
-const READ_RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(200)];
-
-/// Retries a failed read, unless the file is missing or no descriptor is free: [`Account::retry`] waits for that.
-fn retry_read<T>(
-    pauses: &[Duration],
-    mut act: impl FnMut() -> Result<T, Fault>,
-) -> Result<T, Fault> {
-    for pause in pauses {
-        match act() {
-            Err(fault) if fault.lacks_descriptors() => return Err(fault),
-            Err(fault) if fault.error.kind() != io::ErrorKind::NotFound => thread::sleep(*pause),
-            result => return result,
-        }
-    }
-    act()
-}
-
 /// The queue of requests from the turn to the bulk thread.
 #[derive(Debug, Default)]
 pub struct BulkQueue {
@@ -325,7 +363,10 @@ struct Waiting {
 
 /// Whether the bulk thread carries the request out, and not the journal's.
 pub fn is_bulk(request: &Request) -> bool {
-    matches!(request, Request::Page(_) | Request::Large(_))
+    matches!(
+        request,
+        Request::Page(_) | Request::Large(_) | Request::File(_)
+    )
 }
 
 impl BulkQueue {
@@ -428,35 +469,4 @@ fn is_append(request: &Request) -> bool {
         request,
         Request::Page(PageRequest::Append { .. }) | Request::Large(LargeRequest::Append { .. })
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_failed_read_is_retried_twice_unless_the_file_is_missing() {
-        let fault = |kind: io::ErrorKind| Fault {
-            operation: "read",
-            path: "f".into(),
-            error: kind.into(),
-        };
-        let tried = |failures: u32, kind| {
-            let mut times = 0;
-            let result = retry_read(&[Duration::ZERO; 2], || {
-                times += 1;
-                match times > failures {
-                    true => Ok(()),
-                    false => Err(fault(kind)),
-                }
-            });
-            (times, result.is_ok())
-        };
-        let [device, gone] = [io::ErrorKind::Other, io::ErrorKind::NotFound];
-        assert_eq!(tried(0, device), (1, true));
-        assert_eq!(tried(1, device), (2, true));
-        assert_eq!(tried(2, io::ErrorKind::OutOfMemory), (3, true));
-        assert_eq!(tried(3, device), (3, false));
-        assert_eq!(tried(1, gone), (1, false));
-    }
 }

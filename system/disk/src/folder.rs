@@ -2,11 +2,11 @@
 //! A directory of numbered files, each written once from its start to its end, then sealed, read and deleted: pages, or
 //! the bodies of large messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::num::NonZeroU64;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -21,9 +21,14 @@ use super::{During, Fault, is_linked, write_gathered};
 use crate::data_directory;
 use crate::lock_file::LockFile;
 use crate::pending_deletion::PendingDeletions;
+use crate::volume_marker::{Content, VolumeMarker};
 
 /// The suffix of a file that was set aside.
 const ASIDE: &str = ".damaged";
+/// The suffix of a file that is being fetched from another broker.
+const STAGED: &str = ".part";
+/// The operation of a [`Fault`] that ends when the volume is mounted again.
+pub(super) const FIND_VOLUME: &str = "find the volume of";
 
 /// A directory of files named `<prefix><number><suffix>`.
 ///
@@ -39,6 +44,9 @@ pub struct Folder {
     /// Held on a temporary directory that has files.
     lock: Option<LockFile>,
     begun: bool,
+    marker: VolumeMarker,
+    /// The files that get their names when they are sealed.
+    staged: BTreeSet<u64>,
     idle: Idle,
     deleted: PendingDeletions,
     recent: RecentFiles,
@@ -85,6 +93,8 @@ impl Folder {
             temporary,
             lock: None,
             begun: false,
+            marker: VolumeMarker::new(path),
+            staged: BTreeSet::new(),
             idle: Idle::new(path, idle_max),
             deleted: PendingDeletions::new(path),
             recent: RecentFiles::default(),
@@ -100,6 +110,38 @@ impl Folder {
         self.numbers()
     }
 
+    /// The journal refers to files of this directory: looks for signs of its volume.
+    pub(super) fn expect_files(&mut self) -> Result<(), Fault> {
+        self.marker.expect(self.has_files()?);
+        Ok(())
+    }
+
+    /// No file is missing: marks the directory as that of its volume.
+    pub(super) fn mark(&mut self) {
+        self.marker.create();
+    }
+
+    /// Whether the directory's volume can be read at all.
+    pub(super) fn is_volume_readable(&self) -> bool {
+        let marker = self.marker.is_readable();
+        marker.unwrap_or_else(|| self.has_files().unwrap_or(false))
+    }
+
+    /// Keeps a file under a temporary name until it is sealed.
+    pub(super) fn stage(&mut self, number: u64) {
+        self.open.remove(&number);
+        self.staged.insert(number);
+    }
+
+    /// Has the next read of a file come from the device. One that is being written keeps its descriptor.
+    pub(super) fn reopen(&mut self, number: u64) {
+        if let Some(open) = self.open.get(&number).filter(|open| !open.unsynced) {
+            // This is only advice.
+            let _ = page_cache::release(&open.file, 0, None);
+            self.open.remove(&number);
+        }
+    }
+
     /// Writes `pieces` at `offset`, which is where the file ends; at 0 the file is created, or emptied. Returns how many
     /// bytes that was.
     pub(super) fn append(
@@ -112,7 +154,7 @@ impl Folder {
         let path = self.file_path(number);
         let open = match offset {
             0 => self.create(number)?,
-            _ => self.opened(number, true)?,
+            _ => self.opened_on_volume(number, true)?,
         };
         if open.end != offset {
             let why = format!(
@@ -132,10 +174,22 @@ impl Folder {
     /// Puts the file and its name on disk.
     pub(super) fn seal(&mut self, number: u64) -> Result<(), Fault> {
         self.begin()?;
-        let path = self.file_path(number);
-        let open = self.opened(number, false)?;
+        let mut path = self.file_path(number);
+        let open = self.opened_on_volume(number, false)?;
         open.sync().during("sync", &path)?;
-        let length = open.end;
+        let (length, written) = (open.end, open.file.metadata().during("stat", &path)?);
+        // A descriptor outlives the mount of its volume, and the file's name.
+        let named = fs::metadata(&path);
+        let named = named.or_else(|error| fs::metadata(self.aside_path(number)).map_err(|_| error));
+        if named.during(FIND_VOLUME, &path)?.ino() != written.ino() {
+            return Err(io::Error::other("another file has its name")).during("seal", &path);
+        }
+        if self.staged.contains(&number) {
+            let name = self.path.join(self.file_name(number));
+            fs::rename(&path, &name).during("rename", &path)?;
+            self.staged.remove(&number);
+            (path, self.unsynced) = (name, true);
+        }
         if is_history(PageId(number)) {
             self.recent.add(path, length);
         }
@@ -161,19 +215,31 @@ impl Folder {
                 Ok(0) => break,
                 Ok(n) => read += n,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error).during("read", &path),
+                Err(error) => {
+                    // The descriptor may be of a volume that has been mounted anew.
+                    self.reopen(number);
+                    return Err(error).during("read", &path);
+                }
             }
         }
         bytes.truncate(read);
         Ok(bytes.into())
     }
 
-    /// Overwrites a part of the file, under whichever of its names, and syncs it. A missing file is created.
+    /// Overwrites a part of the file, under whichever of its names, and syncs it. A missing file is created, unless its
+    /// whole volume has gone away.
     pub(super) fn patch(&mut self, number: u64, offset: u64, bytes: &[u8]) -> Result<(), Fault> {
         self.begin()?;
+        match self.marker.admit(Content::Copy) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            admitted => admitted.during(FIND_VOLUME, &self.path)?,
+        }
         let (mut path, aside) = (self.file_path(number), self.aside_path(number));
         if !path.exists() && aside.exists() {
             path = aside;
+        }
+        if bytes.is_empty() && !matches!(path.try_exists(), Ok(false)) {
+            return Ok(());
         }
         data_directory::create(&self.path).during("create", &self.path)?;
         let mut options = OpenOptions::new();
@@ -202,12 +268,14 @@ impl Folder {
             length => self.deleted.give(&path, length),
         });
         match gone {
-            Ok(()) => {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(error).during("delete", &path)
+            }
+            _ => {
                 self.open.remove(&number);
+                self.staged.remove(&number);
                 Ok(())
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(error) => Err(error).during("delete", &path),
         }
     }
 
@@ -242,7 +310,8 @@ impl Folder {
         }
     }
 
-    /// Before the first request: looks for idle files; what others left in a temporary directory is deleted.
+    /// Before the first request: looks for idle files, and deletes unfinished copies and what others left in a temporary
+    /// directory.
     fn begin(&mut self) -> Result<(), Fault> {
         if self.begun {
             return Ok(());
@@ -259,7 +328,8 @@ impl Folder {
                 self.hold()?;
             }
             let path = entry.path();
-            if page && self.temporary {
+            let staged = name.strip_suffix(STAGED).and_then(|it| self.number(it));
+            if page && self.temporary || staged.is_some() {
                 fs::remove_file(&path).during("delete", &path)?;
             }
             self.idle.find(&entry).during("stat", &path)?;
@@ -289,6 +359,11 @@ impl Folder {
         Ok(numbers)
     }
 
+    fn has_files(&self) -> Result<bool, Fault> {
+        let is_own = |entry: &fs::DirEntry| self.number(entry.file_name().to_str()?);
+        Ok(self.entries()?.iter().any(|it| is_own(it).is_some()))
+    }
+
     /// What is in the directory; nothing if it does not exist.
     fn entries(&self) -> Result<Vec<fs::DirEntry>, Fault> {
         let entries = match fs::read_dir(&self.path) {
@@ -311,6 +386,7 @@ impl Folder {
 
     /// An empty file, old content gone.
     fn create(&mut self, number: u64) -> Result<&mut Open, Fault> {
+        self.find_volume(number)?;
         data_directory::create(&self.path).during("create", &self.path)?;
         self.hold()?;
         let path = self.file_path(number);
@@ -325,6 +401,23 @@ impl Folder {
         let open = self.keep_open(number, file, true, 0)?;
         open.length = length;
         Ok(open)
+    }
+
+    /// Checks that the directory is not the empty mount point of its volume.
+    fn find_volume(&mut self, number: u64) -> Result<(), Fault> {
+        let content = match self.staged.contains(&number) {
+            true => Content::Copy,
+            false => Content::New,
+        };
+        self.marker.admit(content).during(FIND_VOLUME, &self.path)
+    }
+
+    /// As [`Folder::opened`], for an operation that cannot go on without the volume.
+    fn opened_on_volume(&mut self, number: u64, to_write: bool) -> Result<&mut Open, Fault> {
+        if !self.open.contains_key(&number) {
+            self.find_volume(number)?;
+        }
+        self.opened(number, to_write)
     }
 
     /// The file, under whichever of its names.
@@ -392,7 +485,10 @@ impl Folder {
     }
 
     fn file_path(&self, number: u64) -> PathBuf {
-        self.path.join(self.file_name(number))
+        match self.staged.contains(&number) {
+            true => self.path.join(self.file_name(number) + STAGED),
+            false => self.path.join(self.file_name(number)),
+        }
     }
 
     fn file_name(&self, number: u64) -> String {

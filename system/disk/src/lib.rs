@@ -45,6 +45,8 @@ pub mod store_lock;
 mod tail;
 pub mod usage;
 pub mod volatile;
+#[doc(hidden)]
+pub mod volume_marker;
 
 #[doc(hidden)]
 pub use read_at::read_at;
@@ -239,7 +241,7 @@ impl Disk {
             Request::CopyAside(segments) => done.push(self.copy_aside(&segments)),
             Request::DropAside(name) => done.push(self.drop_aside(&name)?),
             Request::Cut { segment, offset } => done.push(self.cut(segment, offset)?),
-            Request::Page(_) | Request::Large(_) => {
+            Request::Page(_) | Request::Large(_) | Request::File(_) => {
                 unreachable!("the queue hands these to the bulk thread")
             }
         }

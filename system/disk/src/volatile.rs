@@ -49,7 +49,7 @@ impl VolatileDisk {
             }
             Request::DropAside(_) => Some(Completion::Dropped),
             Request::Cut { .. } => Some(Completion::Cut),
-            Request::Page(_) | Request::Large(_) => {
+            Request::Page(_) | Request::Large(_) | Request::File(_) => {
                 self.bulk.push(request);
                 None
             }

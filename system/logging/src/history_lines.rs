@@ -18,8 +18,8 @@ pub(super) fn line(event: HistoryEvent) -> Line {
             File::Page(page).name()
         )),
         HistoryEvent::Missing { files, first } => histories::MISSING.line(format!(
-            "{} is missing from the paging directory (missing files of histories: {files}). Stream consumers and replays \
-             skip their messages; put the files back if you have them.",
+            "{} is missing from the paging directory (missing files of histories: {files}). Stream consumers wait for \
+             them, and replays skip their messages. Put the files back, or run `artemis data give-up`.",
             File::Page(first).name()
         )),
         HistoryEvent::Missed { address, consumer, offsets } => histories::MISSED.line(format!(

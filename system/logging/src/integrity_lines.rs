@@ -56,8 +56,9 @@ pub fn line(event: &Integrity) -> Line {
             Line::server_info("The damaged journal file has been replaced; no message was lost.".to_owned())
         }
         Integrity::FileAwaitsPeer { file, what } => integrity::FILE_AWAITING_PEER.line(format!(
-            "{file} is damaged: {what}. Its messages wait for the copy of the other broker of the pair: start or upgrade \
-             that broker. If it is gone for good, `artemis activation force` gives the unreadable messages up."
+            "{file} is damaged: {what}. Its messages wait for the copy of each broker that has been in sync with this one: \
+             start or upgrade those brokers. If their data is gone for good, `artemis data give-up` gives the unreadable \
+             messages up."
         )),
         Integrity::FileRepaired { file, what } => integrity::FILE_REPAIRED.line(format!(
             "{file} was damaged: {what}. Repaired from the other broker of the pair; check the disk."
@@ -66,6 +67,25 @@ pub fn line(event: &Integrity) -> Line {
             "{file} is damaged: {what}. The other broker of the pair has no intact copy, so the messages in that part \
              cannot be delivered. Restore the file from a backup."
         )),
+        Integrity::FilesUnavailable { file, cause, files } => integrity::FILES_UNAVAILABLE.line(format!(
+            "{file} is unavailable: {cause} (unavailable files: {files}). The messages are kept, and are delivered when the \
+             files are back: mount the volume, or check its device and permissions. If the files are lost, \
+             `artemis data give-up` gives their messages up."
+        )),
+        Integrity::FilesAvailable => {
+            integrity::FILES_AVAILABLE.line("No page or large message file is unavailable any more.")
+        }
+        Integrity::FilePassedOver(file) => integrity::FILE_PASSED_OVER.line(format!(
+            "{file} has been unavailable for a minute, although its volume can be read. Its queues deliver later messages \
+             first, and those of the file when it is back. Restore the file, or run `artemis data give-up`."
+        )),
+        Integrity::FilesGivenUp { first: Some(first), count } => integrity::FILES_GIVEN_UP.line(format!(
+            "An operator has given up {first} (files given up: {count}). The unreadable messages are logged and removed \
+             when they would be delivered, unless another broker has a copy."
+        )),
+        Integrity::FilesGivenUp { first: None, .. } => {
+            Line::server_info("No file is unavailable, so `data give-up` has changed nothing.".to_owned())
+        }
         Integrity::StreamRejected { peer, cause } => integrity::STREAM_REJECTED.line(format!(
             "Cannot replicate from the active server {}: {cause}. Closing the link to synchronize again; if this repeats, \
              check the network and that server's disk.",

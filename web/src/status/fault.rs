@@ -61,6 +61,9 @@ pub enum Condition {
     /// The cluster connection is not used, for lack of credentials.
     #[doc(hidden)]
     ClusterCredentials,
+    /// Pages or large bodies cannot be read.
+    #[doc(hidden)]
+    FilesUnavailable,
 }
 
 /// How bad a [`Fault`] is, in rising order.
@@ -96,9 +99,12 @@ impl Condition {
 
     /// All conditions.
     pub(crate) fn every() -> impl Iterator<Item = Self> {
-        Self::ALL
-            .into_iter()
-            .chain([Self::MinInSync, Self::Spare, Self::ClusterCredentials])
+        Self::ALL.into_iter().chain([
+            Self::MinInSync,
+            Self::Spare,
+            Self::ClusterCredentials,
+            Self::FilesUnavailable,
+        ])
     }
 
     /// The name in metrics and health reports.
@@ -120,6 +126,7 @@ impl Condition {
             Self::MinInSync => "min-in-sync",
             Self::Spare => "spare",
             Self::ClusterCredentials => "cluster-credentials",
+            Self::FilesUnavailable => "files-unavailable",
         }
     }
 
@@ -154,15 +161,24 @@ impl Status {
         faults
     }
 
-    /// The current faults with those of the configuration, the worst first.
+    /// The current faults with those that only the monitor knows, the worst first.
     pub(crate) fn all_faults(&self, monitor: &dyn Monitor) -> Vec<Fault> {
         let mut faults = self.faults();
-        if monitor.lacks_cluster_credentials() {
-            let text = format!("{NO_CREDENTIALS} {CREDENTIALS_REMEDY}");
+        let mut add = |condition: Condition, text: String| {
             let place = faults.partition_point(|it| it.severity >= Severity::Degraded);
-            faults.insert(
-                place,
-                Condition::ClusterCredentials.fault(Severity::Degraded, text),
+            faults.insert(place, condition.fault(Severity::Degraded, text));
+        };
+        if let files @ 1.. = monitor.unavailable_files() {
+            let text = format!(
+                "Page or large message files cannot be read (files: {files}), so their messages wait. The log names the cause. \
+                 Mount the volume, or restore the files; if they are lost, run `artemis data give-up`."
+            );
+            add(Condition::FilesUnavailable, text);
+        }
+        if monitor.lacks_cluster_credentials() {
+            add(
+                Condition::ClusterCredentials,
+                format!("{NO_CREDENTIALS} {CREDENTIALS_REMEDY}"),
             );
         }
         faults

@@ -31,6 +31,12 @@ pub trait Monitor: Send + Sync {
         false
     }
 
+    /// How many pages and large bodies are known to be unavailable.
+    #[doc(hidden)]
+    fn unavailable_files(&self) -> usize {
+        0
+    }
+
     /// The certificates of the acceptors and of the web server.
     #[doc(hidden)]
     fn certificates(&self) -> Vec<ServerCertificate> {

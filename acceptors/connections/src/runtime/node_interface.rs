@@ -36,6 +36,11 @@ pub trait NodeInterface: Send {
     fn lacks_cluster_credentials(&self) -> bool {
         false
     }
+    /// How many pages and large bodies are known to be unavailable.
+    #[doc(hidden)]
+    fn unavailable_files(&self) -> usize {
+        0
+    }
     /// The scale-down groups of the nodes in the latest topology.
     fn scale_down_groups(&self) -> ScaleDownGroups {
         ScaleDownGroups::default()
@@ -96,6 +101,10 @@ impl NodeInterface for Node {
 
     fn lacks_cluster_credentials(&self) -> bool {
         Node::lacks_cluster_credentials(self)
+    }
+
+    fn unavailable_files(&self) -> usize {
+        Node::unavailable_files(self)
     }
 
     fn scale_down_groups(&self) -> ScaleDownGroups {

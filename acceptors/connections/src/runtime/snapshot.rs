@@ -16,6 +16,7 @@ pub struct Snapshot(Mutex<Published>);
 #[derive(Debug, Default)]
 struct Published {
     node: NodeStatus,
+    unavailable_files: usize,
     /// Since when acknowledgements wait for a replica that has not advanced.
     replica_awaited: Option<Instant>,
     /// `None` until the first scrape: timing a turn takes another reading of the clock.
@@ -24,13 +25,19 @@ struct Published {
 
 impl Snapshot {
     /// Ends the turn that `began` then.
-    pub fn publish(&self, node: NodeStatus, began: Instant, clock: Clock) {
+    pub fn publish(
+        &self,
+        node: NodeStatus,
+        unavailable_files: usize,
+        began: Instant,
+        clock: Clock,
+    ) {
         let mut published = self.0.lock();
         let awaited = |node: &NodeStatus| node.pair?.awaited;
         if awaited(&node) != awaited(&published.node) {
             published.replica_awaited = awaited(&node).map(|_| began);
         }
-        published.node = node;
+        (published.node, published.unavailable_files) = (node, unavailable_files);
         if let Some(turns) = &mut published.turns {
             turns.record(clock.monotonic().since(began));
         }
@@ -38,6 +45,11 @@ impl Snapshot {
 
     pub fn node(&self) -> NodeStatus {
         self.0.lock().node
+    }
+
+    /// How many pages and large bodies are known to be unavailable.
+    pub fn unavailable_files(&self) -> usize {
+        self.0.lock().unavailable_files
     }
 
     /// Since when acknowledgements wait for a replica that has not advanced.

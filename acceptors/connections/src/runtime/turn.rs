@@ -351,8 +351,9 @@ impl Turn {
             .store(locked.node.may_serve_soon(), Ordering::Relaxed);
         self.footprint
             .store(locked.node.footprint(), Ordering::Relaxed);
-        let status = locked.node.status();
-        self.snapshot.publish(status, now.monotonic, self.clock);
+        let (status, unavailable) = (locked.node.status(), locked.node.unavailable_files());
+        self.snapshot
+            .publish(status, unavailable, now.monotonic, self.clock);
         let waiting = self.inbox.lock().size;
         self.backlog.set(locked.node.backlog() + waiting);
         deferred || moved || !locked.woken.is_empty()

@@ -3,6 +3,7 @@
 
 mod compact;
 mod export;
+mod give_up;
 pub(super) mod location;
 mod print;
 mod recover;
@@ -39,6 +40,8 @@ pub enum Command {
     Compact(Box<location::Directories>),
     /// Rebuild the damaged journal of a stopped broker from its intact records, and list what is lost.
     Recover(Box<recover::RecoverArguments>),
+    /// Give up the messages of pages and large bodies that are missing or cannot be read.
+    GiveUp(Box<super::stop::Arguments>),
 }
 
 #[derive(Debug, Clone, clap::Args)]
@@ -91,6 +94,7 @@ pub fn data(command: &Command) -> Outcome {
         Command::Print(arguments) => print::print(arguments),
         Command::Compact(directories) => compact::compact(directories),
         Command::Recover(arguments) => recover::recover(arguments),
+        Command::GiveUp(broker) => give_up::give_up(broker),
     }
 }
 

@@ -27,6 +27,11 @@ pub fn stop(arguments: &Arguments) -> Outcome {
 impl Arguments {
     /// Writes the marker that the broker looks for in the folder of its broker.xml.
     pub fn mark(&self, marker: &str) -> Outcome {
+        let path = self.marker_path(marker)?;
+        std::fs::write(&path, "").map_err(|error| Failure::io("write", &path, &error))
+    }
+
+    pub fn marker_path(&self, marker: &str) -> Result<PathBuf, Failure> {
         let instance = self.instance.find()?;
         let broker_xml = match &self.broker {
             Some(path) => path.clone(),
@@ -37,7 +42,6 @@ impl Arguments {
             ),
         };
         let folder = broker_xml.parent().unwrap_or(Path::new("."));
-        let path = folder.join(marker);
-        std::fs::write(&path, "").map_err(|error| Failure::io("write", &path, &error))
+        Ok(folder.join(marker))
     }
 }

@@ -201,7 +201,7 @@ fn a_damaged_file_waits_for_an_absent_backup_that_has_it() {
 }
 
 #[test]
-fn damaged_truncated_and_missing_files_are_reported_once_and_skipped() {
+fn damaged_truncated_and_given_up_files_are_reported_once_and_skipped() {
     let mut broker = keeping(ON);
     broker.send_many(1, "q", 0..60);
     let pages = files(&broker);
@@ -218,6 +218,7 @@ fn damaged_truncated_and_missing_files_are_reported_once_and_skipped() {
         first: pages[3],
     };
     assert_eq!(events(&mut broker), [missing]);
+    broker.give_up_files();
     let got = read(&mut broker, "q", "first");
     let (mut expected, mut damaged) = (numbered(0..60), Vec::new());
     for event in events(&mut broker) {

@@ -55,7 +55,7 @@ fn a_missing_page_stops_the_start_and_an_empty_one_costs_only_its_messages() {
 
 #[test]
 fn a_page_that_cannot_be_read_for_a_moment_is_read_again_and_nothing_is_lost() {
-    for failures in 1..=5 {
+    for failures in 1..=7 {
         let mut broker = paging();
         broker.connect(1, "a");
         broker.connect(2, "a");
@@ -69,7 +69,7 @@ fn a_page_that_cannot_be_read_for_a_moment_is_read_again_and_nothing_is_lost() {
         broker.failing_reads = 0;
         broker.consume(2, 1, "other", routing("other"));
         assert_eq!(broker.drain(2, 1), bodies(0..60), "others go on");
-        for (failed, pause) in (1..).zip([50, 250, 1_000, 4_000]) {
+        for (failed, pause) in (1..).zip([50, 250, 1_000, 4_000, 2_000, 2_000, 2_000]) {
             assert_eq!(broker.drain(1, 1), [""; 0], "{failures}");
             broker.failing_reads = u32::from(failed < failures);
             broker.pass(pause);
@@ -83,13 +83,8 @@ fn a_page_that_cannot_be_read_for_a_moment_is_read_again_and_nothing_is_lost() {
         let failed = said(|notice| matches!(notice, Notice::PageReadFailed { .. }));
         assert_eq!(failed, 1, "{failures}");
         let lost = said(|notice| matches!(notice, Notice::PageDamaged { .. }));
-        if failures < 5 {
-            assert_eq!((got, lost), (bodies(0..60), 0));
-            assert!(broker.aside.is_empty());
-        } else {
-            assert!(got.len() < 60 && got.len() > 30, "{}", got.len());
-            assert_eq!((lost, broker.aside.len()), (1, 1));
-        }
+        assert_eq!((got, lost), (bodies(0..60), 0));
+        assert!(broker.aside.is_empty());
         assert_eq!((broker.count("q"), broker.pages_left()), (0, 0));
     }
 }

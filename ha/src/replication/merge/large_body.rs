@@ -27,7 +27,7 @@ pub(super) enum Stage {
     Receiving,
     Sealing,
     Complete,
-    /// The peer's file is missing or damaged.
+    /// The peer's file is damaged, or the peer no longer needs it.
     Gone,
 }
 

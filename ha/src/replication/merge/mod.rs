@@ -21,6 +21,7 @@ mod sender;
 
 use bytes::Bytes;
 use hind_engine::engine::Engine;
+use hind_engine::journal::file::File;
 use hind_engine::journal::request::Completion;
 use hind_engine::journal::{Position, Storage};
 use hind_engine::merge::{Item, Progress, Tail};
@@ -100,27 +101,22 @@ impl Replication {
         left_out
     }
 
-    /// Takes the result of a page read for the merge. Returns any other completion.
-    pub fn on_merge_page_read(
+    /// Takes the bytes of a page that were read for the merge.
+    pub(super) fn on_merge_page_read(
         &mut self,
-        completion: Completion,
+        part: (File, u64),
+        bytes: &Bytes,
         state: &State,
         effects: &mut Effects,
-    ) -> Option<Completion> {
+    ) {
         let is_merging = self.is_merging();
-        let Some(merge) = &mut self.outgoing_merge else {
-            return Some(completion);
-        };
-        let other = merge.on_page_read(completion, state, effects);
-        if other.is_none() && is_merging {
-            merge.send_items(
-                self.pair.level_of(merge.link()),
-                state,
-                &mut self.reads,
-                effects,
-            );
+        if let Some(merge) = &mut self.outgoing_merge
+            && merge.on_page_read(part, bytes, state, effects)
+            && is_merging
+        {
+            let level = self.pair.level_of(merge.link());
+            merge.send_items(level, state, &mut self.reads, effects);
         }
-        other
     }
 }
 

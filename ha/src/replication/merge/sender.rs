@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use hind_engine::journal::Level;
 use hind_engine::journal::file::File;
 use hind_engine::journal::record::Record;
-use hind_engine::journal::request::{Completion, PageCompletion};
 use hind_engine::merge::{Item, MergeAction, MergeSource, Progress, Tail};
 use hind_engine::state::State;
 use hind_model::id::PageId;
@@ -16,7 +16,7 @@ use crate::effect::Effects;
 use crate::event::Integrity;
 use crate::integrity::Startup;
 use crate::peer::{LinkId, Message};
-use crate::reads::{Reader, Reads};
+use crate::reads::{Reads, Remote};
 
 /// The limit on items in flight (M9).
 const WINDOW: u64 = 256;
@@ -119,7 +119,7 @@ impl OutgoingMerge {
                 MergeAction::Give(item) => items.push(item.encode_at(level)),
                 MergeAction::End => {
                     self.ended = true;
-                    items.push(bytes::Bytes::new());
+                    items.push(Bytes::new());
                 }
                 MergeAction::Read {
                     page,
@@ -128,9 +128,8 @@ impl OutgoingMerge {
                 } => {
                     self.sent -= 1;
                     self.reads = Some((page, offset));
-                    let page = File::Page(page);
-                    reads.push(page, Reader::Merge);
-                    effects.disk.push(page.read(offset, length));
+                    let remote = Remote::Merge(self.link, length);
+                    reads.read_for(remote, File::Page(page), offset, effects);
                 }
             }
         }
@@ -138,38 +137,26 @@ impl OutgoingMerge {
         items.for_each(|item| effects.send_to_peer(Some(self.link), item));
     }
 
-    /// Takes the result of a page read for the merge. Returns any other completion.
+    /// Takes the bytes of a page that were read for a merge. Returns whether this merge has waited for them: the read may
+    /// belong to an earlier one whose link broke.
     pub fn on_page_read(
         &mut self,
-        completion: Completion,
+        (file, offset): (File, u64),
+        bytes: &Bytes,
         state: &State,
         effects: &mut Effects,
-    ) -> Option<Completion> {
-        let (part, bytes) = match &completion {
-            Completion::Page(PageCompletion::Read {
-                page,
-                offset,
-                bytes,
-            }) => ((*page, *offset), Some(bytes)),
-            Completion::Page(PageCompletion::Unreadable { page, offset, .. }) => {
-                ((*page, *offset), None)
-            }
-            _ => return Some(completion),
-        };
-        // The read may belong to an earlier merge whose link broke.
-        if self.reads != Some(part) {
-            return Some(completion);
+    ) -> bool {
+        let is_awaited = |it: &mut (PageId, u64)| (File::Page(it.0), it.1) == (file, offset);
+        if self.reads.take_if(is_awaited).is_none() {
+            return false;
         }
-        self.reads = None;
-        if let Completion::Page(PageCompletion::Unreadable { page, why, .. }) = &completion {
-            let (file, cause) = (File::Page(*page).name(), why.clone());
+        if bytes.is_empty() {
+            let (file, cause) = (file.name(), "it is truncated or given up".to_owned());
             Integrity::MergePageUnreadable { file, cause }.log(effects);
         }
-        let walk = self
-            .walk
-            .as_mut()
-            .expect("M9: pages are read only after `Known`");
-        walk.read(bytes, state);
-        None
+        let walk = self.walk.as_mut();
+        let walk = walk.expect("M9: pages are read only after `Known`");
+        walk.read(Some(bytes), state);
+        true
     }
 }

@@ -15,3 +15,4 @@ mod pair_files;
 mod pairs;
 mod sets;
 mod shared_store;
+mod unavailable_files;

@@ -23,7 +23,7 @@ use crate::harness::paging::{bodies, small};
 use crate::harness::pairs::{Pair, is_in_sync, settings, take_over};
 
 /// Addresses page after three messages, but for those of large ones.
-fn paging(primary: bool) -> Settings {
+pub(crate) fn paging(primary: bool) -> Settings {
     let mut settings = settings(primary);
     let large = AddressSettingsOverrides {
         max_size_messages: Some(None),
@@ -39,7 +39,7 @@ fn paging(primary: bool) -> Settings {
 }
 
 /// The body of that number: not two are the same, and each takes several pieces.
-fn large(number: usize) -> Vec<u8> {
+pub(crate) fn large(number: usize) -> Vec<u8> {
     let pattern: Vec<u8> = (0..251).map(|at| (at + number % 200) as u8).collect();
     let mut body = pattern.repeat(2_900);
     body.truncate(700_000 + number);
@@ -86,7 +86,7 @@ pub(crate) fn finish_at(pair: &mut Pair, side: usize, number: usize) {
     assert!(told.contains(&format!("done {ticket}")), "{told:?}");
 }
 
-fn send_paged(pair: &mut Pair, numbers: std::ops::Range<u32>) {
+pub(crate) fn send_paged(pair: &mut Pair, numbers: std::ops::Range<u32>) {
     pair.brokers[0].send_many(1, "q", numbers);
     pair.exchange();
 }
@@ -384,11 +384,12 @@ fn whenever_the_active_one_dies_everything_acknowledged_is_delivered_with_its_co
     }
 }
 
-type Spoil = fn(&mut Vec<u8>);
-const SPOILS: [Spoil; 3] = [|file| file[100] ^= 1, |file| file.truncate(104), Vec::clear];
+pub(crate) type Spoil = fn(&mut Vec<u8>);
+pub(crate) const SPOILS: [Spoil; 3] =
+    [|file| file[100] ^= 1, |file| file.truncate(104), Vec::clear];
 
 /// A pair in sync that holds pages and one large body.
-fn with_files() -> Pair {
+pub(crate) fn with_files() -> Pair {
     let mut pair = Pair::with(paging);
     pair.brokers[0].connect(1, "a");
     send_paged(&mut pair, 0..60);
@@ -422,11 +423,11 @@ fn the_scrub_repairs_a_page_and_a_body_on_either_broker() {
 }
 
 /// Consumes `q` on the primary while the two exchange messages.
-fn drain_paged(pair: &mut Pair) -> Vec<String> {
+pub(crate) fn drain_paged(pair: &mut Pair) -> Vec<String> {
     let mut got = Vec::new();
     for _ in 0..100 {
         got.extend(pair.brokers[0].drain(1, 1));
-        pair.exchange();
+        pair.pass(100);
     }
     got
 }

@@ -17,6 +17,7 @@ use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::id::Ticket;
 
 use crate::harness::broker::*;
+use crate::harness::paging::{bodies, small};
 use crate::harness::pairs::settings;
 
 const A: usize = 0;
@@ -66,6 +67,7 @@ fn address(side: usize) -> Arc<str> {
 impl Layout {
     fn broker(self, side: usize) -> Broker {
         let mut settings = settings(side == A);
+        let _ = settings.engine.address_settings.insert("paged", small());
         let pair = settings.pair.as_mut().expect("a pair");
         (pair.address, pair.peer_address) = (address(side), None);
         pair.isolation = (!self.has_arbiter).then_some(self.isolation);
@@ -545,4 +547,36 @@ fn a_replica_listens_before_its_isolated_peer_disconnects_the_clients() {
     });
     assert!(has_opened && !set.listens(C));
     assert_eq!(set.roles()[A], "active");
+}
+
+#[test]
+fn a_damaged_page_waits_for_the_failed_broker_although_the_new_replica_has_answered() {
+    let mut set = Set::start(Layout {
+        isolation: Available,
+        ..PLAIN
+    });
+    set.brokers[A].connect(1, "a");
+    set.brokers[A].send_many(1, "paged", 0..60);
+    set.exchange();
+    let page = set.brokers[B].pages.values_mut().nth(1);
+    page.expect("it exists").truncate(104);
+    set.kill(&[A]);
+    set.pass(10_000);
+    assert_eq!(set.roles(), ["down", "active", "replica"]);
+    set.brokers[B].connect(1, "a");
+    set.brokers[B].consume(1, 1, "paged", Some(Anycast));
+    let mut got = Vec::new();
+    let mut drain = |set: &mut Set| {
+        for _ in 0..100 {
+            got.extend(set.brokers[B].drain(1, 1));
+            set.pass(100);
+        }
+        got.clone()
+    };
+    let before = drain(&mut set).len() as u64;
+    assert_eq!(set.brokers[B].count("paged"), 60 - before);
+    assert!(before < 30 && set.brokers[B].node.unavailable_files() == 1);
+    set.restart(A);
+    assert_eq!(set.roles(), ["spare", "active", "replica"]);
+    assert_eq!(drain(&mut set), bodies(0..60));
 }

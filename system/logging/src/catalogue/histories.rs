@@ -8,8 +8,8 @@ subject! {
         meaning: "Messages of a history cannot be read from their file. Stream consumers and replays skip them; queues are not affected.",
         action: "Check the disk. In a pair, start the other broker: it supplies an intact copy.";
     MISSING = HIND3202, Error,
-        meaning: "Files of histories are missing from the paging directory. Stream consumers and replays skip their messages.",
-        action: "Put the files back if you have them. To free space, use the limits or `purgeHistory` instead.";
+        meaning: "Files of histories are missing from the paging directory. Stream consumers wait for them, and replays skip their messages.",
+        action: "Put the files back, or run `artemis data give-up`. To free space, use the limits or `purgeHistory` instead.";
     MISSED = HIND3203, Warn,
         meaning: "A stream consumer wants messages that retention has deleted, and goes on at the oldest one. This is logged at most once a second.",
         action: "Raise the limits of the history, or make the consumer faster.";

@@ -24,9 +24,9 @@ subject! {
             passive one copies that of its peer.",
         action: "Do not stop the broker until the repair is logged. Check the disk.";
     FILE_AWAITING_PEER = HIND4206, Error,
-        meaning: "A page or large message file is damaged. Its messages wait for the peer's copy.",
-        action: "Start or upgrade the peer. If it is gone for good, `artemis activation force` gives up the unreadable \
-            messages.";
+        meaning: "A page or large message file is damaged. Its messages wait for the copy of a broker that has not answered.",
+        action: "Start or upgrade every other broker of the pair or set. If its data is gone for good, `artemis data give-up` \
+            gives up the unreadable messages.";
     FILE_REPAIRED = HIND4207, Warn,
         meaning: "A damaged page or large message file was repaired from the peer.",
         action: "Check the disk.";
@@ -63,11 +63,29 @@ subject! {
             link, and the merge starts again.",
         action: "If this repeats, check the network, and run the same version on both brokers.";
     MERGE_PAGE_UNREADABLE = HIND4216, Warn,
-        meaning: "A page file cannot be read for a merge. Its messages are left out, and the data is kept in an \
+        meaning: "A page file that a merge needs is truncated, or was given up. Its messages are left out, and the data is kept in an \
             `oldreplica` directory.",
         action: "Check the disk, and have the unreadable messages sent again.";
     DATA_MISSING = HIND4217, Warn,
         meaning: "This instance has stored data before, but its journal directory now holds none. The broker starts without \
             its messages.",
         action: "If the volume is not mounted, stop the broker and mount it. `run --require-data` refuses such a start.";
+    #[doc(hidden)]
+    FILES_UNAVAILABLE = HIND4218, Error,
+        meaning: "Page or large message files are missing or cannot be read. Their messages are kept, and are delivered when \
+            the files are back. This is logged once a minute.",
+        action: "Mount the volume, or check its device and permissions. If the files are lost, run `artemis data give-up`.";
+    #[doc(hidden)]
+    FILES_AVAILABLE = HIND4219, Info,
+        meaning: "No page or large message file is unavailable any more.";
+    #[doc(hidden)]
+    FILE_PASSED_OVER = HIND4220, Warn,
+        meaning: "A file has been unavailable for a minute, although its volume can be read. Queues deliver later messages \
+            first, and keep those of the file. This is logged at most once a minute.",
+        action: "Restore the file. If it is lost, run `artemis data give-up`.";
+    #[doc(hidden)]
+    FILES_GIVEN_UP = HIND4221, Warn,
+        meaning: "After `data give-up`, the files that were unavailable count as damaged. Their messages are logged and removed \
+            when they would be delivered, unless another broker has a copy.",
+        action: "Have those messages sent again.";
 }

@@ -7,6 +7,8 @@ use crate::failure::{Failure, Outcome};
 use crate::print_line;
 use hind_acceptors::recovery::{self, Gap, Report};
 use hind_acceptors::startup::pairing;
+use hind_config::Settings;
+use std::path::Path;
 
 #[derive(Debug, clap::Args)]
 pub struct RecoverArguments {
@@ -25,7 +27,12 @@ pub fn recover(arguments: &RecoverArguments) -> Outcome {
              for good, add --force; should it return with its data, its messages are delivered a second time",
         ));
     }
-    let report = recovery::recover(&settings, &instance);
+    run(&settings, &instance)
+}
+
+/// Recovers the data of a stopped broker, and prints the report.
+pub(super) fn run(settings: &Settings, instance: &Path) -> Outcome {
+    let report = recovery::recover(settings, instance);
     print(&report.map_err(|error| Failure::new(format!("Cannot recover: {error}")))?)
 }
 

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The file that tells a data directory from the empty mount point of its volume. A file that is written into the mount point
+//! is hidden when the volume returns.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use crate::page_cache;
+
+/// Its name. It is hidden, so that scripts which list or delete the directory's files leave it alone.
+pub const NAME: &str = ".hind-volume";
+const TEXT: &str = "Hind creates files in this directory only while this file is here, which shows that the volume is mounted.\n";
+
+/// The marker of one directory.
+#[derive(Debug)]
+pub(crate) struct VolumeMarker {
+    path: PathBuf,
+    state: State,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum State {
+    /// The directory has no marker that this process knows of, and needs none.
+    Unused,
+    /// The directory had neither a marker nor files, although the journal refers to some.
+    Expected,
+    /// The marker has been there.
+    Seen,
+}
+
+/// What a file that is to be created holds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Content {
+    New,
+    /// A copy of another broker's file. It may go into a directory that has replaced a lost volume.
+    Copy,
+}
+
+impl VolumeMarker {
+    pub fn new(directory: &Path) -> Self {
+        Self {
+            path: directory.join(NAME),
+            state: State::Unused,
+        }
+    }
+
+    /// The journal refers to files in the directory. One that `has_files` without a marker is from an older release or a copy.
+    pub fn expect(&mut self, has_files: bool) {
+        self.state = match (self.path.exists(), has_files) {
+            (true, _) => State::Seen,
+            (false, true) => State::Unused,
+            (false, false) => State::Expected,
+        };
+    }
+
+    /// Creates the marker. On a full disk the directory does without it. It needs no sync: the next start creates it again.
+    pub fn create(&mut self) {
+        if !self.path.exists() {
+            let _ = fs::write(&self.path, TEXT);
+        }
+        self.state = match self.path.exists() {
+            true => State::Seen,
+            false => State::Unused,
+        };
+    }
+
+    /// Checks that a file may be created.
+    pub fn admit(&mut self, content: Content) -> io::Result<()> {
+        match (self.state, content) {
+            (State::Unused, _) | (State::Expected, Content::Copy) => {}
+            _ => {
+                fs::metadata(&self.path)?;
+                self.state = State::Seen;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the volume is mounted and its device can be read. `None` if the directory has no marker to show that.
+    pub fn is_readable(&self) -> Option<bool> {
+        let read = || {
+            let mut file = File::open(&self.path)?;
+            page_cache::release(&file, 0, None)?;
+            file.read(&mut [0])
+        };
+        (self.state != State::Unused).then(|| read().is_ok())
+    }
+}
