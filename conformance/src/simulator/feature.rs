@@ -142,6 +142,7 @@ features! {
     BitRot: Depth, [], "damage to the only copy of a journal file, page or large body";
     SharedStore: Deployment, [Pair], "a shared store in place of replication";
     AllPaired: Deployment, [Pair], "a backup for every node";
+    Outages: Event, [], "passing read errors of pages and large bodies, and absent volumes";
 }
 
 /// Features that have an effect mostly beside others. A run with any of the first, or each run if there are none, gets one of the
@@ -152,6 +153,7 @@ const COMPANIONS: &[(&[Feature], u64, &[Feature])] = {
         (&[], 60, &[Kill, PowerLoss, Stop, Reset]),
         (&[], 50, &[Disable, Disable, Pause, Move, Retry]),
         (&[], 50, &[Amqp, Amqp, Stomp, OpenWire, Mqtt]),
+        (&[Outages], 100, &[Paging, Large]),
         (&[Mirror], 35, &[DualMirror, EarlyClients, SyncMirror]),
         (&[Mirror], 30, &[TakeOver, LoseSource]),
         (&[EarlyClients], 100, &[TakeOver, LoseSource]),

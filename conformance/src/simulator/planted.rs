@@ -98,11 +98,14 @@ pub enum Planted {
     LosesBeforeUnansweredPurge,
     /// A message goes to the end of a queue that may redistribute, and stays on its node.
     ReordersWithoutRedistribution,
+    /// A large body that cannot be read seems to be empty. The same as a broker that takes an absent volume for damage.
+    TakesUnavailableForDamaged,
 }
 
 impl Planted {
     /// Each bug, with the features of the runs that find it.
-    const TABLE: [(Self, &str); 38] = [
+    const TABLE: [(Self, &str); 39] = [
+        (Self::TakesUnavailableForDamaged, "Large,Outages"),
         (
             Self::AcknowledgesBeforeSync,
             "StompInDepth,PowerLoss,DiskErrors",

@@ -442,6 +442,22 @@ fn nothing_acknowledged_is_lost_when_space_or_descriptors_run_out_at_any_request
 }
 
 #[test]
+fn nothing_is_lost_or_reordered_while_files_are_unavailable_for_all_seeds() {
+    let kinds = [
+        ("Outages,Paging,Kill", 10),
+        ("Outages,Paging,Pair,Kill,Partition", 10),
+        ("Outages,Paging,Pair,Kill,LostFiles", 10),
+    ];
+    let outages = Fault::OUTAGES.map(Fault::counter);
+    let expected = Vec::from_iter(
+        outages
+            .into_iter()
+            .chain(["repair.files_unavailable", "repair.file"]),
+    );
+    assert_met(&pass_kinds(&kinds, &expected), &expected);
+}
+
+#[test]
 fn a_past_failure_does_not_return_for_all_seeds() {
     let list = Vec::from_iter(listed(
         include_str!("../../src/simulator/depth/scenarios.txt"),

@@ -41,6 +41,7 @@ const CHANCES: &[(Feature, u64)] = &[
     (BitRot, 60),
     (Exhaustion, 12),
     (LostFiles, 20),
+    (Outages, 40),
 ];
 
 const POLICIES: &[Feature] = &[Block, Fail, Drop];

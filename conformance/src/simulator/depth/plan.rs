@@ -67,6 +67,7 @@ impl Plan {
             (BitRot, Host(BitRot), 1, 1),
             (LostFiles, Host(LostFiles), 2, 4),
             (WipeBackup, Host(WipeBackup), 1, 2),
+            (Outages, Host(Outages), 2, 5),
         ] {
             if features.has(feature) {
                 for _ in 0..random.between(low, high) {

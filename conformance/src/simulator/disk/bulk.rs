@@ -7,15 +7,18 @@
 
 mod damage;
 mod file_request;
+mod volume;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::journal::request::{Completion, LargeCompletion, PageCompletion, Request};
+use hind_engine::journal::file::Directory;
+use hind_engine::journal::request::{self, Completion, LargeCompletion, PageCompletion, Request};
 use hind_model::id::{LargeId, PageId};
 
 pub use self::damage::Damage;
 use self::file_request::FileRequest;
+use self::volume::Volumes;
 use super::fault::{Armed, Fault};
 use super::file::{File, Losses, SECTOR, Survival};
 use super::{Crash, Disk};
@@ -47,8 +50,7 @@ pub struct Bulk {
     before_damage: Vec<(Name, Vec<u8>)>,
     /// The last damage that changed each file, and the content after it.
     after_damage: BTreeMap<Name, (Damage, Vec<u8>)>,
-    /// The files that were deleted while their broker was down. They excuse no loss, because the peer has a copy while it needs one.
-    lost: BTreeSet<Name>,
+    volumes: Volumes,
     random: Random,
 }
 
@@ -103,7 +105,7 @@ impl Bulk {
             damage: Vec::new(),
             before_damage: Vec::new(),
             after_damage: BTreeMap::new(),
-            lost: BTreeSet::new(),
+            volumes: Volumes::default(),
             random,
         }
     }
@@ -117,10 +119,27 @@ impl Bulk {
         if self.operation.is_some() || self.failed {
             return None;
         }
-        let request = self.queue.pop_front()?;
+        let mut request = self.queue.pop_front()?;
+        // These take no time, and cannot fail.
+        while let Request::File(common) = request
+            && !matches!(common, request::FileRequest::Probe { .. })
+        {
+            self.execute_common(common);
+            request = self.queue.pop_front()?;
+        }
         let file_request = FileRequest::from(&request);
+        let outage = match file_request {
+            _ if self.has_outage() => None,
+            FileRequest::List(it) => armed.first(&[Fault::VolumeAway]).zip(Some(it)),
+            FileRequest::Read(it, ..) => armed.first(&Fault::OUTAGES).zip(Some(it.directory())),
+            _ => None,
+        };
+        if let Some((fault, directory)) = outage {
+            armed.hit(fault);
+            self.begin_outage(directory, fault);
+        }
         let fails = armed.exhaustion(&request).or_else(|| match &file_request {
-            FileRequest::List => armed.first(&[Fault::FailedRead]),
+            FileRequest::List(_) => armed.first(&[Fault::FailedRead]),
             FileRequest::Append(_, 0, _) => armed.first(&[Fault::Full, Fault::FailedWrite]),
             FileRequest::Append(..) => armed.first(&[Fault::FailedWrite]),
             FileRequest::Seal(_) => armed.first(&[Fault::FailedSync]),
@@ -128,6 +147,7 @@ impl Bulk {
                 armed.first(damage::faults_of(*name))
             }
             FileRequest::Read(..)
+            | FileRequest::Common(_)
             | FileRequest::Patch(..)
             | FileRequest::Delete(_)
             | FileRequest::SetAside(_) => None,
@@ -139,7 +159,9 @@ impl Bulk {
         let (low, high) = match file_request {
             FileRequest::Append(..) => (2_000, 20_000),
             FileRequest::Seal(_) => (100_000, 2_000_000),
-            FileRequest::Read(..) | FileRequest::List => (5_000, 60_000),
+            FileRequest::Read(..) | FileRequest::List(_) | FileRequest::Common(_) => {
+                (5_000, 60_000)
+            }
             FileRequest::Patch(..) | FileRequest::Delete(_) | FileRequest::SetAside(_) => {
                 (5_000, 500_000)
             }
@@ -158,11 +180,11 @@ impl Bulk {
         match FileRequest::from(&operation.request) {
             // Also a read: its file is intact, and must not be given up as unreadable.
             _ if matches!(fault, Fault::Exhausted(..)) => self.leave_half_done(&operation.request),
+            FileRequest::Read(name, offset, _) if fault == Fault::PageUnreadable => {
+                return Some(unreadable(name, offset, format!("simulated: {fault}")));
+            }
             FileRequest::Read(name, offset, length) => {
-                if self.damage_file(name, offset, length, fault) {
-                    let why = format!("simulated: {fault}");
-                    return Some(unreadable(name, offset, why));
-                }
+                self.damage_file(name, offset, length, fault);
                 return self.execute(&operation.request);
             }
             FileRequest::Append(name, offset, pieces) if fault == Fault::FailedWrite => {
@@ -180,7 +202,9 @@ impl Bulk {
             return None;
         }
         let done = match FileRequest::from(request) {
-            FileRequest::List => Ok(Some(self.list(matches!(request, Request::Page(_))))),
+            FileRequest::List(directory) => Ok(Some(self.list(directory))),
+            FileRequest::Common(request) => Ok(self.execute_common(request)),
+            FileRequest::Patch(name, ..) if self.is_unmounted(name.directory()) => Ok(None),
             FileRequest::Append(name, offset, pieces) => {
                 self.append(name, offset, &pieces).map(Some)
             }
@@ -247,6 +271,7 @@ impl Bulk {
         }
         self.queue.clear();
         self.failed = false;
+        self.forget_volumes();
         for entry in self.files.values_mut() {
             entry.finished = false;
         }
@@ -256,9 +281,10 @@ impl Bulk {
         }
     }
 
-    fn list(&self, of_pages: bool) -> Completion {
-        let names: BTreeSet<Name> = self.files.keys().copied().collect();
-        if of_pages {
+    fn list(&mut self, directory: Directory) -> Completion {
+        let mut names: BTreeSet<Name> = self.files.keys().copied().collect();
+        names.retain(|name| name.directory() == directory && self.is_listed(*name));
+        if directory == Directory::Paging {
             let pages = names.iter().filter_map(|name| match name {
                 Name::Page(page) => Some(*page),
                 Name::Body(_) => None,
@@ -283,6 +309,7 @@ impl Bulk {
     }
 
     fn write(&mut self, name: Name, offset: u64, bytes: Bytes) -> Result<(), String> {
+        self.await_volume(name);
         if offset == 0 {
             self.begin_file(name);
         }
@@ -315,6 +342,7 @@ impl Bulk {
                     .get_or_insert_with(|| format!("{name:?} is sealed and begun anew"));
             }
             Some(_) => {}
+            None if self.is_staged(name) => {}
             None => self.changes.push(Change::Created(name)),
         }
     }
@@ -332,6 +360,8 @@ impl Bulk {
     }
 
     fn seal(&mut self, name: Name) -> Result<Completion, String> {
+        self.await_volume(name);
+        self.commit_staged(name);
         let Some(entry) = self.files.get_mut(&name) else {
             return Err(format!("{name:?} is not there to be sealed"));
         };
@@ -339,14 +369,17 @@ impl Bulk {
         entry.sealed = true;
         entry.finished = true;
         self.changes
-            .retain(|change| change.folder() != name.folder());
+            .retain(|change| change.directory() != name.directory());
         Ok(match name {
             Name::Page(page) => Completion::Page(PageCompletion::Sealed(page)),
             Name::Body(body) => Completion::Large(LargeCompletion::Sealed(body)),
         })
     }
 
-    fn read(&self, name: Name, offset: u64, length: u32) -> Completion {
+    fn read(&mut self, name: Name, offset: u64, length: u32) -> Completion {
+        if self.read_fails(name.directory()) {
+            return unreadable(name, offset, "simulated: an outage".to_owned());
+        }
         let bytes = self.content(name).map(|content| {
             let from = content.len().min(small(offset));
             let to = content.len().min(from + length as usize);
@@ -368,7 +401,8 @@ impl Bulk {
     }
 
     fn delete(&mut self, name: Name) {
-        if self.files.get(&name).is_some_and(|entry| !entry.aside)
+        if !self.delete_staged(name)
+            && self.files.get(&name).is_some_and(|entry| !entry.aside)
             && let Some(entry) = self.files.remove(&name)
         {
             self.changes.push(Change::Deleted(name, entry));
@@ -453,15 +487,18 @@ impl Bulk {
 
 impl Name {
     /// The directory it is in.
-    fn folder(self) -> bool {
-        matches!(self, Self::Page(_))
+    fn directory(self) -> Directory {
+        match self {
+            Self::Page(_) => Directory::Paging,
+            Self::Body(_) => Directory::LargeMessages,
+        }
     }
 }
 
 impl Change {
-    fn folder(&self) -> bool {
+    fn directory(&self) -> Directory {
         match self {
-            Self::Created(name) | Self::Deleted(name, _) | Self::SetAside(name) => name.folder(),
+            Self::Created(name) | Self::Deleted(name, _) | Self::SetAside(name) => name.directory(),
         }
     }
 }

@@ -79,7 +79,9 @@ impl RequestKind {
             Request::Page(Page::Append { .. }) | Large(Body::Append { .. }) => Self::AppendFile,
             Request::Page(Page::Seal(_) | Page::Patch { .. })
             | Large(Body::Seal(_) | Body::Patch { .. }) => Self::SealFile,
-            Request::Page(Page::Read { .. }) | Large(Body::Read { .. }) => Self::ReadFile,
+            Request::Page(Page::Read { .. }) | Large(Body::Read { .. }) | Request::File(_) => {
+                Self::ReadFile
+            }
             Request::Page(Page::Delete(_)) | Large(Body::Delete(_)) => Self::DeleteFile,
             Request::Page(Page::SetAside(_)) | Large(Body::SetAside(_)) => Self::SetFileAside,
         }

@@ -43,6 +43,10 @@ pub enum Fault {
     BodyCut,
     /// The file of the body of a large message is not there any more when it is read.
     BodyGone,
+    /// The next few reads of pages, or of large bodies, fail.
+    ReadErrors,
+    /// The directory of pages, or of large bodies, is an empty mount point for a while.
+    VolumeAway,
 }
 
 impl Fault {
@@ -73,6 +77,9 @@ impl Fault {
     /// The kinds that damage the bodies of large messages.
     pub const OF_BODIES: [Self; 3] = [Self::BodyFlipped, Self::BodyCut, Self::BodyGone];
 
+    /// The kinds that keep intact files from being read for a while.
+    pub const OUTAGES: [Self; 2] = [Self::ReadErrors, Self::VolumeAway];
+
     /// Its counter.
     pub fn counter(self) -> &'static str {
         match self {
@@ -92,6 +99,8 @@ impl Fault {
             Self::BodyFlipped => "fault.body_flipped",
             Self::BodyCut => "fault.body_cut",
             Self::BodyGone => "fault.body_gone",
+            Self::ReadErrors => "fault.read_errors",
+            Self::VolumeAway => "fault.volume_away",
         }
     }
 }
@@ -114,6 +123,8 @@ impl fmt::Display for Fault {
             Self::BodyFlipped => "bit flip in the body of a large message",
             Self::BodyCut => "body of a large message cut short",
             Self::BodyGone => "body of a large message gone",
+            Self::ReadErrors => "reads fail",
+            Self::VolumeAway => "volume not mounted",
         })
     }
 }

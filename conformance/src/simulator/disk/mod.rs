@@ -126,7 +126,7 @@ impl Disk {
     /// Takes a request; it is begun by [`Disk::begin`], or [`Disk::begin_bulk`] if it is about pages or large messages.
     pub fn submit(&mut self, request: Request) {
         match request {
-            Request::Page(_) | Request::Large(_) => self.bulk.submit(request),
+            Request::Page(_) | Request::Large(_) | Request::File(_) => self.bulk.submit(request),
             _ => self.queue.push_back(request),
         }
     }
@@ -248,7 +248,7 @@ impl Disk {
     pub fn serve(&mut self, request: Request) -> Vec<Completion> {
         self.execute(match request {
             Request::Batch(_) | Request::Release(_) => What::Group(vec![request]),
-            Request::Page(_) | Request::Large(_) => {
+            Request::Page(_) | Request::Large(_) | Request::File(_) => {
                 return self.bulk.execute(&request).into_iter().collect();
             }
             other => What::Other(other),
@@ -366,7 +366,7 @@ impl Disk {
             Request::Batch(_) | Request::Release(_) | Request::WriteManifest(_) => {
                 unreachable!("these have no answer of their own")
             }
-            Request::Page(_) | Request::Large(_) => {
+            Request::Page(_) | Request::Large(_) | Request::File(_) => {
                 unreachable!("these are not the journal's")
             }
         })

@@ -142,7 +142,8 @@ impl<D: Deployment> Hosts<D> {
         let is_founded = match notice {
             Notice::Damaged(_) => {
                 damage.may_fail = true;
-                damage.flipped.is_some() || {
+                disk.bulk.end_outage();
+                damage.flipped.is_some() || disk.bulk.has_listed_mount_point() || {
                     let restored = damage.intact.take().inspect(|it| disk.restore(it));
                     disk.bulk.replace_vanished() || restored.is_some()
                 }
@@ -167,8 +168,13 @@ impl<D: Deployment> Hosts<D> {
             Integrity::PeerLostData => "repair.peer_lost_data",
             Integrity::PeerLostRecords => "repair.peer_lost_records",
             Integrity::PrimaryReplaced(_) => "repair.primary_replaced",
+            Integrity::FilesUnavailable { .. } => "repair.files_unavailable",
             _ => "repair.other",
         });
+        // The operator gives up only what is really gone.
+        if matches!(event, Integrity::FilesUnavailable { .. }) {
+            self.machines[at].disk.bulk.replace_vanished();
+        }
         if matches!(event, Integrity::PrimaryReplaced(_)) {
             self.ending(at);
         }

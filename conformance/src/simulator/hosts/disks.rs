@@ -100,7 +100,9 @@ impl<D: Deployment> Hosts<D> {
                 LargeRequest::Append { body, offset, .. }
                 | LargeRequest::Patch { body, offset, .. },
             ) => self.note(at, format_args!("writes body {body} at {offset}")),
-            Request::Page(_) | Request::Large(_) => self.note(at, format_args!("{request:?}")),
+            Request::Page(_) | Request::Large(_) | Request::File(_) => {
+                self.note(at, format_args!("{request:?}"))
+            }
             _ => {}
         }
         if let Request::Page(request) = &request {

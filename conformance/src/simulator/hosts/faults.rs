@@ -65,6 +65,10 @@ impl<D: Deployment> Hosts<D> {
                     self.arm(at, Fault::Exhausted(resource, kind));
                 }
             }
+            Outages => {
+                let outage = self.random.pick(&Fault::OUTAGES);
+                self.arm(at, outage);
+            }
             BitRot => self.arm(at, Fault::BitFlip),
             LostFiles => self.lose_files(at, &Loss::OF_FILES, duration),
             _ => panic!("{fault:?} is no fault"),
@@ -80,6 +84,7 @@ impl<D: Deployment> Hosts<D> {
         for at in 0..self.machines.len() {
             let machine = &mut self.machines[at];
             machine.disk.armed.disarm();
+            machine.disk.bulk.end_outage();
             (machine.actions_left, machine.downtime) = (None, MILLISECOND);
             (machine.damage.tears_next, machine.damage.flips_next) = (false, false);
             machine.resumes_at = self.now;

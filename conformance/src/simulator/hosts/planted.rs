@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use hind_core::codec::{Frame, Packet, Version, channel};
 use hind_engine::journal::request::{Completion, PageCompletion, PageRequest, Request};
 use hind_ha::Node;
@@ -99,7 +99,7 @@ pub(super) fn change_command(planted: Option<Planted>, node: &Node, command: &mu
     }
 }
 
-/// Applies [`Planted::LedgerDrifts`] or [`Planted::ElectsReplacedReplica`] to an input. Returns a forged one that is to follow it.
+/// Applies the bugs that change an input. Returns a forged one that is to follow it.
 pub(super) fn change_input(
     planted: Option<Planted>,
     node: &Node,
@@ -111,6 +111,11 @@ pub(super) fn change_input(
             Input::Disk(Completion::Page(PageCompletion::Appended(_, bytes))),
         ) => {
             *bytes -= 1;
+            None
+        }
+        (Planted::TakesUnavailableForDamaged, Input::Disk(answer @ Completion::Large(_))) => {
+            let read = answer.file_read().filter(|it| it.result.is_err())?;
+            *answer = read.file.was_read(read.offset, Bytes::new());
             None
         }
         (

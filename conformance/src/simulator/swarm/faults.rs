@@ -16,9 +16,9 @@ use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::hosts::is_forwarding;
 use crate::simulator::random::Random;
 
-pub const FAULTS: [Feature; 18] = [
+pub const FAULTS: [Feature; 19] = [
     Kill, PowerLoss, Stop, Reset, Partition, SlowDisk, Suspend, DiskErrors, Exhaustion, LostFiles,
-    Witness, FullDisk, ClockStep, CrashLoop, SplitBrain, Force, ScaleDown, ForgetNode,
+    Witness, FullDisk, ClockStep, CrashLoop, SplitBrain, Force, ScaleDown, ForgetNode, Outages,
 ];
 /// The faults that wait for messages in flight between two nodes.
 const AIMED: [Feature; 5] = [Kill, PowerLoss, Stop, Reset, Partition];

@@ -12,7 +12,7 @@ pub struct Damage {
     pub name: Name,
     /// The kind of damage.
     pub fault: Fault,
-    /// The offset of the flipped bit, the remaining length, or the offset of the failed read.
+    /// The offset of the flipped bit, or the remaining length.
     pub at: u64,
 }
 
@@ -48,10 +48,7 @@ impl Bulk {
 
     /// Records damage that a file has now.
     pub fn note_damage(&mut self, damage: Damage) {
-        // A failed read leaves the content intact, so a copy of it is a good one.
-        if damage.fault != Fault::PageUnreadable
-            && let Some(content) = self.content(damage.name)
-        {
+        if let Some(content) = self.content(damage.name) {
             self.after_damage.insert(damage.name, (damage, content));
         }
         self.damage.push(damage);
@@ -65,16 +62,15 @@ impl Bulk {
             return false;
         }
         let name = random.pick(&names);
-        self.lost.insert(name);
         self.files.remove(&name).is_some()
     }
 
-    /// Whether a broker is right to report the file as damaged or missing.
+    /// Whether a broker is right to report the file as damaged. It never is for a missing one.
     pub fn is_unsound(&self, name: Name) -> bool {
-        self.is_damaged(name) || self.lost.contains(&name) && !self.files.contains_key(&name)
+        self.is_damaged(name) && self.files.contains_key(&name)
     }
 
-    /// Puts an empty file in the place of each body that has vanished, as `hind data recover` does. Returns whether there
+    /// Puts an empty file in the place of each body that has vanished, as `hind data give-up` does. Returns whether there
     /// was any.
     pub fn replace_vanished(&mut self) -> bool {
         let gone = self
@@ -112,31 +108,22 @@ impl Bulk {
         length > 0 && entry.is_some_and(|entry| entry.sealed && entry.file.len() > offset)
     }
 
-    /// Permanently damages the part of a sealed file that is about to be read. Returns whether this read fails.
-    pub(super) fn damage_file(
-        &mut self,
-        name: Name,
-        offset: u64,
-        length: u32,
-        fault: Fault,
-    ) -> bool {
+    /// Permanently damages the part of a sealed file that is about to be read.
+    pub(super) fn damage_file(&mut self, name: Name, offset: u64, length: u32, fault: Fault) {
         let entry = self.files.get_mut(&name);
         let entry = entry.expect("nothing has been carried out since the fault was chosen");
         self.before_damage.push((name, entry.file.read()));
         let end = entry.file.len().min(offset + u64::from(length));
-        let mut at = offset + self.random.below(end - offset);
+        let at = offset + self.random.below(end - offset);
         match fault {
             Fault::PageFlipped | Fault::BodyFlipped => {
                 let bit = self.random.below(8) as u8;
                 entry.file.flip(small(at), bit);
             }
             Fault::PageCut | Fault::BodyCut => entry.file.cut(small(at)),
-            Fault::BodyGone => {
-                self.files.remove(&name);
-            }
-            _ => at = offset,
+            Fault::BodyGone => drop(self.files.remove(&name)),
+            _ => unreachable!("{fault:?} damages no file"),
         }
         self.note_damage(Damage { name, fault, at });
-        fault == Fault::PageUnreadable
     }
 }

@@ -2,13 +2,15 @@
 //! A common form for page requests and large-message requests.
 
 use bytes::Bytes;
-use hind_engine::journal::request::{LargeRequest, PageRequest, Request};
+use hind_engine::journal::file::Directory;
+use hind_engine::journal::request::{self, LargeRequest, PageRequest, Request};
 
 use super::Name;
 
 /// An operation on one file, or the listing of a directory.
 pub(super) enum FileRequest {
-    List,
+    List(Directory),
+    Common(request::FileRequest),
     Append(Name, u64, Vec<Bytes>),
     Seal(Name),
     Read(Name, u64, u32),
@@ -20,7 +22,9 @@ pub(super) enum FileRequest {
 impl From<&Request> for FileRequest {
     fn from(request: &Request) -> Self {
         match request.clone() {
-            Request::Page(PageRequest::List) | Request::Large(LargeRequest::List) => Self::List,
+            Request::Page(PageRequest::List) => Self::List(Directory::Paging),
+            Request::Large(LargeRequest::List) => Self::List(Directory::LargeMessages),
+            Request::File(request) => Self::Common(request),
             Request::Page(PageRequest::Append {
                 page,
                 offset,
