@@ -80,12 +80,15 @@ impl Account {
         claim: Claim,
         mut operation: impl FnMut() -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let mut waited = Duration::ZERO;
+        let (mut waited, mut releases) = (Duration::ZERO, 0);
         loop {
             match operation() {
                 Err(fault) if fault.lacks_space() => {
-                    if !self.0.as_ref().is_some_and(|volume| volume.release(claim)) {
-                        let remedy = "Free space on this file system, then start the broker again";
+                    releases += 1;
+                    let volume = self.0.as_ref().filter(|it| releases <= it.releases_max());
+                    if !volume.is_some_and(|volume| volume.release(claim)) {
+                        let remedy =
+                            "Free space or inodes on this file system, then start the broker again";
                         return Err(fault.advising(remedy));
                     }
                 }
@@ -123,7 +126,7 @@ impl Fault {
         )
     }
 
-    fn advising(self, remedy: &str) -> Self {
+    pub(crate) fn advising(self, remedy: &str) -> Self {
         let error = io::Error::other(format!("{}. {remedy}.", self.error));
         Self { error, ..self }
     }

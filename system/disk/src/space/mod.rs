@@ -9,6 +9,7 @@
 mod account;
 mod merged_copy;
 mod reserve_file;
+mod spare_inodes;
 mod volume;
 
 use std::fmt;
@@ -27,6 +28,7 @@ use super::usage::FreeSpaceLimit;
 use crate::options::Directories;
 pub(super) use account::{Account, Claim};
 use reserve_file::ReserveFile;
+use spare_inodes::SpareInodes;
 use volume::{Shared, Volume};
 
 /// Asks whether another broker is active in place of this one.
@@ -119,6 +121,13 @@ impl Space {
             ..
         } = directories;
         for directory in [journal, paging, large_messages] {
+            let mut inodes = SpareInodes::new(directory);
+            if inodes.is_short() {
+                // One for each fence, if all directories share this file system.
+                for _ in 0..3 {
+                    inodes.release();
+                }
+            }
             let mut reserve = ReserveFile::find(directory)?;
             if let held @ 1.. = reserve.held() {
                 reserve.shrink_to(held.saturating_sub(FEW_BLOCKS))?;

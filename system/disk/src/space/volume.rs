@@ -17,6 +17,7 @@ use super::Standby;
 use super::account::{Claim, is_out_of_space};
 use super::merged_copy;
 use super::reserve_file::ReserveFile;
+use super::spare_inodes::SpareInodes;
 use crate::bulk::BulkQueue;
 use crate::file_pool::FilePool;
 use crate::usage::{self, FreeSpaceLimit};
@@ -49,6 +50,7 @@ pub(super) struct Volume {
     pool: Weak<FilePool>,
     shared: Shared,
     reserve: Mutex<ReserveFile>,
+    inodes: Mutex<SpareInodes>,
     /// The size of the full reserve file.
     target: u64,
     /// The part of the reserve that this run leaves to the next one, so that a broker that ran out of space can start again.
@@ -93,6 +95,7 @@ impl Volume {
             directory: directory.to_owned(),
             pool: pool.map(Arc::downgrade).unwrap_or_default(),
             reserve: Mutex::new(ReserveFile::find(directory)?),
+            inodes: Mutex::new(SpareInodes::new(directory)),
             target: target(usage::usage(directory)?.total, shared.segment_size),
             restart: 0,
             is_over_quota: AtomicBool::new(false),
@@ -108,6 +111,7 @@ impl Volume {
 
     /// Refills the reserve file, measures, and deletes idle files while space is tight.
     pub fn maintain(&self) -> io::Result<DiskSpace> {
+        self.inodes.lock().refill();
         let refilled = self.refill();
         let is_over_quota = refilled.as_ref().is_err_and(is_out_of_space);
         self.is_over_quota.store(is_over_quota, Ordering::Relaxed);
@@ -143,7 +147,17 @@ disks::RESERVE_NOT_ALLOCATED.line(format!(
                 until_refused: u64::MAX,
             });
         }
-        if self.is_over_quota.load(Ordering::Relaxed) {
+        let lacks_inodes = self.inodes.lock().is_short();
+        if lacks_inodes {
+            let directory = self.directory.display();
+            self.warn("inodes", |_| {
+                disks::INODES_SHORT.line(format!(
+                    "The file system of {directory} has almost no free inodes, so it counts as full. Consume messages, or \
+                     delete files there."
+                ))
+            });
+        }
+        if self.is_over_quota.load(Ordering::Relaxed) || lacks_inodes {
             usage.free = 0;
         }
         let space = budget(usage, held, self.target, journal);
@@ -188,6 +202,9 @@ disks::RESERVE_NOT_ALLOCATED.line(format!(
         if self.discard_idle_segment() || self.empty_merged_copy() {
             return true;
         }
+        if self.inodes.lock().is_exhausted() {
+            return !matches!(claim, Claim::Copy) && self.inodes.lock().release();
+        }
         let floor = match claim {
             Claim::State => 0,
             // A backup must still be able to take over and be drained.
@@ -213,6 +230,12 @@ Ok(()) => disks::RESERVE_IN_USE.line(format!(
             )),
         });
         shrunk.is_ok()
+    }
+
+    /// How often one write may draw on the volume. The reserve is refilled meanwhile if the write fails for another reason
+    /// than free space, such as a quota of files.
+    pub fn releases_max(&self) -> u64 {
+        self.target / STEP + 256
     }
 
     fn refill(&self) -> io::Result<()> {

@@ -34,4 +34,9 @@ subject! {
         meaning: "The broker has given up a [backup](../guides/backup.md#when-a-backup-fails), and keeps no files for it any more. \
             Its archive is incomplete.",
         action: "Remove the cause that the line names, and run `hind backup` again.";
+    #[doc(hidden)]
+    INODES_SHORT = HIND4121, Warn,
+        meaning: "A file system under the data directories has almost no free inodes, so addresses follow their \
+            `disk-full-policy`.",
+        action: "Consume messages, or delete files on that file system.";
 }
