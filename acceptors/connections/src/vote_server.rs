@@ -9,14 +9,13 @@ mod offering;
 mod offers;
 mod own_address;
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_disk::atomic_file::replace;
+use hind_disk::atomic_file::{recover, replace};
 use hind_ha::identity::NodeId;
 use hind_ha::peer::codec::Greeting;
 use hind_ha::quorum::codec::{decode_file, decode_question, encode_file, encode_reply};
@@ -259,7 +258,7 @@ pub fn about(path: &Path) -> impl Fn(io::Error) -> io::Error {
 }
 
 fn read(path: &Path) -> io::Result<Vec<(NodeId, Vote)>> {
-    match fs::read(path) {
+    match recover(path) {
         Ok(bytes) => decode_file(&bytes).map_err(|cause| {
             let problem = format!("cannot read vote state {}: {cause}", path.display());
             io::Error::new(io::ErrorKind::InvalidData, problem)

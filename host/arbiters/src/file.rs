@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_disk::atomic_file::replace;
+use hind_disk::data_directory;
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
 use hind_ha::arbiter::{Answer, Question, Register};
 use parking_lot::Mutex;
@@ -31,9 +32,27 @@ const TRUSTED: Duration = Duration::from_secs(3);
 pub(super) struct Manager {
     folder: PathBuf,
     /// The lock, while this process holds it.
-    lock: Arc<Mutex<Option<FileLock>>>,
+    lock: Arc<Mutex<Option<Held>>>,
     /// The last request, which a hung file system may block indefinitely.
     asked: Option<AbortHandle>,
+}
+
+/// The lock of this process.
+struct Held {
+    lock: FileLock,
+    /// The register's name is synced in the folder. The former holder's sync may have failed, and so may this one's.
+    is_synced: bool,
+}
+
+impl Held {
+    /// Makes the register durable before an answer relies on it.
+    fn sync(&mut self, folder: &Path) -> io::Result<()> {
+        if !self.is_synced {
+            data_directory::sync(folder)?;
+            self.is_synced = true;
+        }
+        Ok(())
+    }
 }
 
 impl Manager {
@@ -64,26 +83,31 @@ impl Manager {
     }
 }
 
-fn answer(folder: &Path, held: &mut Option<FileLock>, asked: Request) -> io::Result<Answer> {
+fn answer(folder: &Path, held: &mut Option<Held>, asked: Request) -> io::Result<Answer> {
     let name = &asked.name;
     let path = folder.join(name);
     let kept = folder.join(format!("{name}.register"));
     // A folder that was removed and made again has another lock.
-    held.take_if(|lock| !lock.is_at(&path));
+    held.take_if(|it| !it.lock.is_at(&path));
     let stands = |leased| {
         let register = read(&kept)?;
         Ok(Answer::Stands { register, leased })
     };
     let Question::Set { expected, value } = asked.question else {
+        held.as_mut().map_or(Ok(()), |it| it.sync(folder))?;
         let taken = held.is_none() && FileLock::is_locked(&path)?;
         return stands(taken.then_some(AGAIN));
     };
     if held.is_none() {
-        *held = FileLock::try_lock(&path)?;
+        *held = FileLock::try_lock(&path)?.map(|lock| Held {
+            lock,
+            is_synced: false,
+        });
     }
-    if held.is_none() {
+    let Some(own) = held else {
         return stands(Some(AGAIN));
-    }
+    };
+    own.sync(folder)?;
     let register = read(&kept)?;
     let serves = register
         .as_ref()
@@ -95,7 +119,7 @@ fn answer(folder: &Path, held: &mut Option<FileLock>, asked: Request) -> io::Res
         return stands(None);
     }
     if register.as_ref() != Some(&value) {
-        replace(&kept, &register_to_bytes(&value))?;
+        replace(&kept, &register_to_bytes(&value)).inspect_err(|_| own.is_synced = false)?;
         let sequence = i64::try_from(value.epoch).unwrap_or(i64::MAX);
         replace(&folder.join(format!("ML:{name}")), &sequence.to_be_bytes())?;
     }
@@ -169,6 +193,19 @@ mod tests {
         assert_eq!(answer(folder, &mut b, claim()).expect("works"), done);
         let sequence = folder.join("ML:lock");
         assert_eq!(fs::read(sequence).expect("written"), 2u64.to_be_bytes());
+    }
+
+    #[test]
+    fn after_a_failed_write_the_folder_is_synced_before_the_next_answer() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (folder, mut held) = (folder.path(), None);
+        let (first, second) = (register(1, A), register(2, A));
+        answer(folder, &mut held, set(A, None, &first)).expect("works");
+        fs::create_dir(folder.join("lock.register.new")).expect("creates");
+        answer(folder, &mut held, set(A, Some(&first), &second)).expect_err("cannot write");
+        assert!(held.as_ref().is_some_and(|it| !it.is_synced));
+        answer(folder, &mut held, set(A, Some(&first), &first)).expect("works");
+        assert!(held.is_some_and(|it| it.is_synced));
     }
 
     #[test]

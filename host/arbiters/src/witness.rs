@@ -47,6 +47,10 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
     data_directory::create(&options.data).map_err(about(&options.data))?;
     let _lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
     let path = options.data.join("witness.state");
+    if !path.exists() {
+        // An earlier run may have created the folder, and failed to sync it.
+        data_directory::sync_ancestors(&[&options.data]).map_err(about(&options.data))?;
+    }
     let member = options.member;
     let server = VoteServer::open(VoteServerOptions { path, member }, Clock::start())?;
     let runtime = runtime::Builder::new_current_thread()

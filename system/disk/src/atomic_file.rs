@@ -18,3 +18,11 @@ pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
         None => Ok(()),
     }
 }
+
+/// Reads a file that an earlier process has [replaced](replace), and makes that durable. The process may have ended before
+/// it synced the directory, or because that failed.
+pub fn recover(path: &Path) -> io::Result<Vec<u8>> {
+    let content = fs::read(path)?;
+    path.parent().map_or(Ok(()), crate::data_directory::sync)?;
+    Ok(content)
+}
