@@ -39,7 +39,7 @@ pub(super) struct Assignment {
 }
 
 impl Assignment {
-    /// The assignments beside the host's directories. A file that cannot be read is logged and left out.
+    /// The assignments of this host. A file that cannot be read is logged and left out.
     pub fn load_all(host: &Directories) -> Vec<Self> {
         let load = |index| {
             let path = own_directory(&host.journal, index).join(FILE);
@@ -132,11 +132,15 @@ fn name(index: u16) -> String {
     format!("colocated_backup_{index}1")
 }
 
-/// As in Artemis, the name is appended to the host's directory without a separator.
+/// As in Artemis, the name is appended to the host's directory without a separator. If the parent is read-only, it names a
+/// directory inside. One that exists is used wherever it is.
 fn own_directory(host: &Path, index: u16) -> PathBuf {
-    let mut path = host.components().collect::<PathBuf>().into_os_string();
-    path.push(name(index));
-    path.into()
+    let mut beside = host.components().collect::<PathBuf>().into_os_string();
+    beside.push(name(index));
+    let (beside, inside) = (PathBuf::from(beside), host.join(name(index)));
+    let is_inside =
+        !beside.exists() && (inside.exists() || data_directory::has_read_only_parent(host));
+    if is_inside { inside } else { beside }
 }
 
 fn is_empty(directory: &Path) -> bool {
@@ -235,6 +239,20 @@ mod tests {
         let file = root.path().join("journalcolocated_backup_01").join(FILE);
         let expected = b"HINDCOLO\x01\0\0\0\x11\0\0\0\x02\0\0\0\x01\0\0\0n\x03\0\0\0a:1\0";
         assert_eq!(fs::read(file).expect("exists"), expected);
+        assert_eq!(Assignment::load_all(&host), [assignment]);
+    }
+
+    #[test]
+    fn a_backup_inside_its_hosts_directory_is_found_although_the_parent_is_writable() {
+        let root = tempfile::tempdir().expect("a directory");
+        let host = directories(root.path());
+        let mut assignment = Assignment::unused(&host, primary("n", "a:1")).expect("free");
+        assignment.slot = Some(1);
+        let inside = host.journal.join("colocated_backup_01");
+        fs::create_dir_all(&inside).expect("creates");
+        fs::write(inside.join(FILE), assignment.encode()).expect("writes");
+        let placement = assignment.placement(&host).expect("has a slot");
+        assert_eq!(Path::new(&placement.paths.journal), inside);
         assert_eq!(Assignment::load_all(&host), [assignment]);
     }
 

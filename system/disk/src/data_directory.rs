@@ -19,6 +19,17 @@ pub fn sync_ancestors(paths: &[&Path]) -> io::Result<()> {
     sync_ancestors_with(paths, &mut sync)
 }
 
+/// Whether this process is refused new entries beside a directory, as beside a mount point in a container.
+pub fn has_read_only_parent(path: &Path) -> bool {
+    use rustix::io::Errno;
+    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
+    let access = rustix::fs::access(
+        parent.unwrap_or(Path::new(".")),
+        rustix::fs::Access::WRITE_OK,
+    );
+    matches!(access, Err(Errno::ACCESS | Errno::ROFS | Errno::PERM))
+}
+
 type SyncDirectory<'a> = dyn FnMut(&Path) -> io::Result<()> + 'a;
 
 fn create_with(path: &Path, sync: &mut SyncDirectory<'_>) -> io::Result<()> {
