@@ -102,5 +102,5 @@ def test_a_rejoining_broker_keeps_only_the_newest_saved_journals(hind, limit):
         assert sum(map(len, saved.values())) == 3
         for broker, names in saved.items():
             removed = 0 if limit < 0 else max(0, len(names) - limit)
-            assert {it.name for it in broker.instance.glob("data/oldreplica.*")} == set(names[removed:])
+            assert {it.name for it in broker.instance.glob("data/journal/hind-aside/oldreplica.*")} == set(names[removed:])
             assert broker.log_text().count(REMOVED) == removed

@@ -161,7 +161,7 @@ def test_a_late_tail_is_set_aside_once_and_does_not_stop_the_start(hind: Path, c
     assert drain(broker) == ["early", "next", "next", "next"]
     warnings = [line for line in broker.log_text().splitlines() if "Late tail in hind-data-1.hjn" in line]
     assert len(warnings) == 1 and " WARN " in warnings[0] and "oldreplica.1" in warnings[0]
-    assert (tmp_path / "data" / "oldreplica.1" / "hind-data-1.hjn").read_bytes() == late
+    assert (tmp_path / "data" / "journal" / "hind-aside" / "oldreplica.1" / "hind-data-1.hjn").read_bytes() == late
 
 
 def test_hind_and_artemis_wait_for_each_other_on_one_directory(hind: Path, artemis: Path, create: Create) -> None:

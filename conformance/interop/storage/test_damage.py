@@ -135,7 +135,7 @@ def test_a_pair_repairs_any_single_fault_and_loses_nothing(hind, rounds):
                 copy = other.instance / path.relative_to(victim.instance)
                 wait_until(lambda path=path, copy=copy: content_of(path) == content_of(copy), 60, f"the repair of {path}", pause=0.05)
             assert acknowledged - drain(pair.primary) == set()
-            for directory in victim.instance.glob("data/oldreplica.*"):
+            for directory in victim.instance.glob("data/journal/hind-aside/oldreplica.*"):
                 shutil.rmtree(directory, ignore_errors=True)
     print(f"{count} faults, 0 lost: {dict(seen)}")
 
@@ -157,7 +157,7 @@ def test_a_single_broker_loses_nothing_silently_and_recovers_what_is_intact(star
             assert recovery.returncode == 0, recovery.stderr
             report = recovery.stdout
             print(report)
-            shutil.rmtree(broker.instance / "data" / "damaged.1", ignore_errors=True)
+            shutil.rmtree(broker.instance / "data" / "journal" / "hind-aside" / "damaged.1", ignore_errors=True)
             broker.start()
         lost = acknowledged - drain(broker)
         if lost and "Lost: " not in report:

@@ -54,7 +54,7 @@ pub enum Request {
     /// Sync every segment that exists, and the directory (after a crash, what was read may not be on disk yet).
     /// Answered by [`Completion::Synced`].
     SyncAll,
-    /// Copy this segment and all later ones into a new directory beside the journal's, and sync them. Answered by
+    /// Copy this segment and all later ones into a new directory inside the journal's, and sync them. Answered by
     /// [`Completion::SetAside`].
     SetAside {
         /// The first of them.

@@ -339,14 +339,14 @@ fn segments_read_ahead_come_in_any_order_asked_for_and_never_older_than_what_was
 }
 
 #[test]
-fn a_tail_is_set_aside_whole_beside_the_journal_and_a_copy_that_was_not_finished_is_deleted() {
+fn a_tail_is_set_aside_whole_inside_the_journal_and_a_copy_that_was_not_finished_is_deleted() {
     let mut real = Real::new(options());
     for segment in 1..=3 {
         real.execute(batch(segment, 0, b"tail", segment));
     }
-    let root = real.root.path().to_owned();
+    let root = real.path.join("hind-aside");
     for left in ["oldreplica.4.new", "oldreplica.7", "oldreplica.x"] {
-        fs::create_dir(root.join(left)).expect("creates");
+        fs::create_dir_all(root.join(left)).expect("creates");
     }
     let request = Request::SetAside {
         from: Segment(2),
@@ -358,11 +358,50 @@ fn a_tail_is_set_aside_whole_beside_the_journal_and_a_copy_that_was_not_finished
         names(&root, "oldreplica"),
         ["oldreplica.7", "oldreplica.8", "oldreplica.x"]
     );
+    assert_eq!(names(real.root.path(), ""), ["journal"]);
     let aside = root.join("oldreplica.8");
     assert_eq!(names(&aside, ""), ["hind-data-2.hjn", "hind-data-3.hjn"]);
     let copy = fs::read(aside.join("hind-data-2.hjn")).expect("reads");
     let original = fs::read(real.path.join("hind-data-2.hjn")).expect("reads");
     assert!(copy == original && copy.starts_with(b"tail"));
+}
+
+#[test]
+fn copies_beside_the_journal_and_on_other_volumes_are_numbered_and_dropped_with_the_others() {
+    let mut real = Real::new(options());
+    real.execute(batch(1, 0, b"tail", 1));
+    let root = real.root.path().to_owned();
+    let others = [
+        (root.join("oldreplica.3"), "oldreplica.4"),
+        (
+            real.path.join("paging/hind-aside/oldreplica.5"),
+            "oldreplica.6",
+        ),
+    ];
+    for (other, next) in &others {
+        fs::create_dir_all(other).expect("creates");
+        let done = real.execute(Request::CopyAside(vec![Segment(1)]));
+        assert_eq!(done, [Completion::CopiedAside(Ok((*next).to_owned()))]);
+    }
+    for number in 3..=5 {
+        let done = real.execute(Request::DropAside(format!("oldreplica.{number}")));
+        assert_eq!(done, [Completion::Dropped]);
+    }
+    assert_eq!(names(&root, ""), ["journal"]);
+    assert_eq!(names(&real.path.join("paging/hind-aside"), ""), [""; 0]);
+    assert_eq!(names(&real.path.join("hind-aside"), ""), ["oldreplica.6"]);
+}
+
+#[test]
+fn no_copy_is_dropped_if_an_older_release_has_used_its_name_again() {
+    let mut real = Real::new(options());
+    let both = [real.root.path(), &real.path.join("hind-aside")].map(|it| it.join("oldreplica.1"));
+    for copy in &both {
+        fs::create_dir_all(copy).expect("creates");
+    }
+    let done = real.execute(Request::DropAside("oldreplica.1".into()));
+    assert_eq!(done, [Completion::Dropped]);
+    assert!(both.iter().all(|it| it.is_dir()));
 }
 
 #[test]
@@ -384,7 +423,7 @@ fn files_that_are_set_aside_survive_the_reuse_of_their_originals() {
     bulk.execute(old.delete());
     bulk.execute(new.append(0, Bytes::from("new")));
     for name in ["hind-data-1.hjn", "paging/hind-page-1.hpg"] {
-        let kept = fs::read(root.path().join("oldreplica.1").join(name)).expect("reads");
+        let kept = fs::read(path.join("hind-aside/oldreplica.1").join(name)).expect("reads");
         assert!(kept.starts_with(b"old"), "{name}");
     }
 }

@@ -319,7 +319,7 @@ fn a_fence_deleted_by_hand_stops_the_broker_instead_of_hiding_its_files() {
 }
 
 #[test]
-fn a_late_tail_is_copied_beside_the_journal_and_a_failed_copy_stops_nothing() {
+fn a_late_tail_is_copied_aside_and_a_failed_copy_stops_nothing() {
     let store = Store::new();
     let mut holder = store.take();
     holder.succeed([write(1, 0, "one"), write(2, 0, "two")]);
@@ -334,7 +334,7 @@ fn a_late_tail_is_copied_beside_the_journal_and_a_failed_copy_stops_nothing() {
     );
     let copied = journal(&mut vec![Request::CopyAside(vec![Segment(1)])]);
     assert_eq!(copied, [Completion::CopiedAside(Ok("oldreplica.1".into()))]);
-    let copy = store.root.path().join("oldreplica.1");
+    let copy = store.root.path().join("journal/hind-aside/oldreplica.1");
     assert!(copy.join("hind-data-1.hjn").exists() && !copy.join("hind-data-2.hjn").exists());
 }
 

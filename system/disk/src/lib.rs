@@ -5,9 +5,11 @@
 //! large messages go to [`bulk`]. The same table of tests ([`contract`]) is run against this disk and the simulated one.
 //!
 //! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`, `journal.manifest`,
-//! `space.reserve`; beside it, what was set aside: `oldreplica.<n>`.
+//! `space.reserve`, and what was set aside: `hind-aside/oldreplica.<n>`.
 #![forbid(unsafe_code)]
 
+#[doc(hidden)]
+pub mod aside;
 #[doc(hidden)]
 pub mod atomic_file;
 pub mod bulk;
@@ -63,10 +65,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::journal::Content;
 use hind_engine::journal::request::{Batch, Completion, Request, Segment, Write};
+use hind_engine::journal::{Content, Position};
 
 use crate::options::{Directories, JournalOptions};
+use aside::Aside;
 use file_pool::FilePool;
 use read_ahead::ReadAhead;
 use space::Claim;
@@ -80,14 +83,14 @@ pub struct Disk {
     options: JournalOptions,
     path: PathBuf,
     directory: File,
-    /// Where the pages and large bodies are, which are set aside with the journal.
-    paging: PathBuf,
-    large_messages: PathBuf,
+    aside: Aside,
     /// Files that have been written since the last sync, and the newest one.
     open: BTreeMap<Segment, Open>,
     pool: Arc<FilePool>,
     /// Segments being read in recovery; nothing is written meanwhile.
     ahead: Option<ReadAhead>,
+    /// The records up to here are on the device, by the manifest that recovery has read.
+    synced: Position,
     /// In a shared store: the newest segment that existed when this broker took the lock.
     inherited: Option<Segment>,
     failed: bool,
@@ -157,12 +160,12 @@ impl Disk {
         Ok(Self {
             directory: File::open(&path)?,
             path,
-            paging: directories.paging.clone(),
-            large_messages: directories.large_messages.clone(),
+            aside: Aside::new(directories),
             options,
             open: BTreeMap::new(),
             pool: Arc::new(pool),
             ahead: None,
+            synced: Position(0),
             inherited: None,
             failed: false,
         })
@@ -417,6 +420,10 @@ impl Disk {
             read_ahead::read(segment, &path)
         });
         let content = match content {
+            // Before the first write, the segment is of an earlier run, whose last sync may have failed.
+            Ok(content) if self.open.is_empty() => {
+                read_ahead::confirm(content, segment, &path, self.synced).during("verify", &path)?
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Content::of(segment, Bytes::new())
             }

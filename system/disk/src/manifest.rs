@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The reads and writes that guard the journal: `journal.manifest`, and the reads of the scrub.
 
-use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read as _};
 use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 
@@ -30,13 +30,20 @@ impl Disk {
         Ok(())
     }
 
-    pub(super) fn read_manifest(&self) -> Result<Completion, Fault> {
+    /// Reads from the device: the last run may have ended before its sync of the file, or because that failed.
+    pub(super) fn read_manifest(&mut self) -> Result<Completion, Fault> {
         let path = self.path.join(Manifest::FILE_NAME);
-        match fs::read(&path) {
-            Ok(bytes) => Ok(Completion::Manifest(Some(bytes.into()))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Completion::Manifest(None)),
-            Err(error) => Err(error).during("read", &path),
-        }
+        let mut file = match File::open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Ok(Completion::Manifest(None));
+            }
+            file => file.during("read", &path)?,
+        };
+        page_cache::sync_and_release(&file).during("sync", &path)?;
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).during("read", &path)?;
+        self.synced = Manifest::decode(&bytes).unwrap_or_default().synced;
+        Ok(Completion::Manifest(Some(bytes.into())))
     }
 
     /// Fails only for a lack of descriptors, which says nothing about the file.

@@ -20,6 +20,18 @@ pub fn release(file: &File, offset: u64, length: Option<NonZeroU64>) -> io::Resu
     Ok(())
 }
 
+/// Syncs a file and drops it from the cache, so that the next read shows what the device has.
+///
+/// After a failed write-back, Linux keeps the unwritten bytes in its cache, marked clean. A later sync succeeds without
+/// writing them, also in another process. The whole file is dropped, because a range would spare the large folios at its ends.
+///
+/// # Errors
+/// The sync fails.
+pub(crate) fn sync_and_release(file: &File) -> io::Result<()> {
+    file.sync_data()?;
+    release(file, 0, None)
+}
+
 /// The newest files of histories, which readers are likely to want. Older ones leave the cache: they would fill all memory, and
 /// the kernel spends more on taking fresh memory than on copying into it.
 #[derive(Debug, Default)]

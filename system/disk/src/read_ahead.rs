@@ -5,13 +5,16 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read as _};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
-use hind_engine::journal::Content;
 use hind_engine::journal::request::Segment;
+use hind_engine::journal::{Content, Position};
+
+use crate::page_cache;
 
 /// Threads that read: applying a segment takes a third of the time that reading and decoding one does.
 const READERS: usize = 2;
@@ -93,6 +96,31 @@ fn read_all(files: Vec<(Segment, PathBuf)>, out: &SyncSender<Read>) {
 pub fn read(segment: Segment, path: &Path) -> io::Result<Content> {
     let bytes = Buffers::default().read(path)?;
     Ok(Content::of(segment, bytes))
+}
+
+/// The `content` of a segment, as far as the device has it. A run that continues the journal must not build on records that
+/// are only in the page cache. Those up to `synced` are known to be on the device, so usually one batch is read again, or none.
+///
+/// # Errors
+/// The file cannot be opened, synced or read.
+#[doc(hidden)]
+pub fn confirm(
+    content: Content,
+    segment: Segment,
+    path: &Path,
+    synced: Position,
+) -> io::Result<Content> {
+    let Some(unproven) = content.unproven(synced) else {
+        return Ok(content);
+    };
+    let file = File::open(path)?;
+    page_cache::sync_and_release(&file)?;
+    let mut stored = vec![0; unproven.len()];
+    match file.read_exact_at(&mut stored, unproven.start as u64) {
+        Ok(()) if stored == content[unproven] => Ok(content),
+        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
+        _ => read(segment, path),
+    }
 }
 
 /// Memory for segments, used again and again.

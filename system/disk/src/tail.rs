@@ -1,41 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Setting journal records aside in a directory of their own, and truncating the journal.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use hind_engine::journal::Manifest;
 use hind_engine::journal::request::{Completion, Segment};
+use hind_engine::journal::{Manifest, Position};
 
+use super::aside::{Unfinished, sync};
 use super::{Disk, During, Fault};
 
-/// The suffix of a directory whose copy is incomplete.
-const UNFINISHED: &str = ".new";
-
-/// Where copies are put: beside the journal's directory.
-pub(super) fn beside(journal: &Path) -> PathBuf {
-    match journal.parent() {
-        // The path of a shared store leads through its fence directory.
-        _ if journal.ends_with("..") => journal.join(".."),
-        Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
-        _ => PathBuf::from("."),
-    }
-}
-
 impl Disk {
-    /// Deletes a copy. Should the process die over it, what is left counts as one that was never finished.
     pub(super) fn drop_aside(&self, name: &str) -> Result<Completion, Fault> {
-        let directory = beside(&self.path).join(name);
-        let unfinished = beside(&self.path).join(format!("{name}{UNFINISHED}"));
-        match fs::rename(&directory, &unfinished) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            renamed => {
-                renamed.during("rename", &directory)?;
-                fs::remove_dir_all(&unfinished).during("delete", &unfinished)?;
-            }
-        }
-        Ok(Completion::Dropped)
+        self.aside.delete(name).map(|()| Completion::Dropped)
     }
 
     /// Copies the segments from this one on.
@@ -47,15 +25,13 @@ impl Disk {
 
     /// Copies these segments to `oldreplica.<n>`. A failure stops nothing, and its partial copy does not keep the space.
     pub(super) fn copy_aside(&self, segments: &[Segment]) -> Completion {
-        const STEM: &str = "oldreplica";
-        Completion::CopiedAside(self.copy(segments, STEM).map_err(|fault| {
-            let _ = next_number(&beside(&self.path), STEM);
-            fault.to_string()
-        }))
+        let copied = self.copy(segments, "oldreplica");
+        Completion::CopiedAside(copied.map_err(|fault| fault.to_string()))
     }
 
     fn copy(&self, segments: &[Segment], stem: &str) -> Result<String, Fault> {
-        self.fill_aside(stem, |aside| {
+        self.aside.create(stem, |unfinished| {
+            let aside = unfinished.part_in(&self.path)?;
             for &segment in segments {
                 copy(
                     &self.segment_path(segment),
@@ -69,7 +45,8 @@ impl Disk {
     /// Keeps the whole data directory. Hard links take no space, and the originals are deleted next.
     pub(super) fn set_aside_all(&mut self, stem: &str) -> Result<Completion, Fault> {
         self.sync()?;
-        let name = self.fill_aside(stem, |aside| {
+        let name = self.aside.create(stem, |unfinished| {
+            let aside = unfinished.part_in(&self.path)?;
             for segment in self.segments()? {
                 link(
                     &self.segment_path(segment),
@@ -82,35 +59,17 @@ impl Disk {
                 }
             }
             let pages = ["hind-page-", hind_engine::journal::file::HISTORY_PREFIX];
-            link_all(&self.paging, &pages, &aside.join("paging"))?;
+            link_all(&self.aside.paging, &pages, unfinished, &aside, "paging")?;
+            let bodies = &self.aside.large_messages;
             link_all(
-                &self.large_messages,
+                bodies,
                 &["hind-large-"],
-                &aside.join("large-messages"),
+                unfinished,
+                &aside,
+                "large-messages",
             )
         });
         name.map(Completion::SetAside)
-    }
-
-    /// Makes `<stem>.<n>` beside the journal's directory. The name is there only with everything in it.
-    fn fill_aside(
-        &self,
-        stem: &str,
-        fill: impl FnOnce(&Path) -> Result<(), Fault>,
-    ) -> Result<String, Fault> {
-        let beside = &beside(&self.path);
-        let name = format!(
-            "{stem}.{}",
-            next_number(beside, stem).during("list", beside)?
-        );
-        let unfinished = beside.join(format!("{name}{UNFINISHED}"));
-        fs::create_dir(&unfinished).during("create", &unfinished)?;
-        // An incomplete copy must not keep the volume full. If it cannot be deleted, the next attempt does that.
-        fill(&unfinished).inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))?;
-        sync(&unfinished)?;
-        fs::rename(&unfinished, beside.join(&name)).during("rename", &unfinished)?;
-        sync(beside)?;
-        Ok(name)
     }
 
     /// Ends the log at this byte. Whenever the process dies over it, what is left is a log that ends there or later: the
@@ -119,6 +78,7 @@ impl Disk {
         self.ahead = None;
         self.sync()?;
         self.open.clear();
+        self.synced = Position(0);
         // Numbers will be used again: no file may hold anything that was written under them.
         self.pool.clear().during("clear the pool of", &self.path)?;
         self.sync_directory()?;
@@ -152,8 +112,15 @@ fn link(from: &Path, to: &Path) -> Result<(), Fault> {
     }
 }
 
-/// Links the files of a directory whose names begin with `prefix` into a new one, if there are any.
-fn link_all(from: &Path, prefixes: &[&str], to: &Path) -> Result<(), Fault> {
+/// Links the files of a directory whose names begin with one of `prefixes`, if there are any, into a new `folder`. That is
+/// in `aside`, or in a part of the copy on their own volume.
+fn link_all(
+    from: &Path,
+    prefixes: &[&str],
+    copy: &Unfinished,
+    aside: &Path,
+    folder: &str,
+) -> Result<(), Fault> {
     let entries = match fs::read_dir(from) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         entries => entries.during("list", from)?,
@@ -162,42 +129,27 @@ fn link_all(from: &Path, prefixes: &[&str], to: &Path) -> Result<(), Fault> {
     let mut names = names.during("list", from)?;
     let is_wanted = |name: &str| prefixes.iter().any(|it| name.starts_with(it));
     names.retain(|name| name.to_str().is_some_and(is_wanted));
-    if names.is_empty() {
+    let Some(first) = names.first() else {
         return Ok(());
-    }
-    fs::create_dir(to).during("create", to)?;
+    };
+    let to = match is_on_other_volume(&from.join(first), aside)? {
+        true => copy.part_in(from)?.join(folder),
+        false => aside.join(folder),
+    };
+    fs::create_dir(&to).during("create", &to)?;
     for name in names {
         link(&from.join(&name), &to.join(&name))?;
     }
-    sync(to)
+    sync(&to)
 }
 
-fn sync(path: &Path) -> Result<(), Fault> {
-    let file = File::open(path).during("open", path)?;
-    file.sync_all().during("sync", path)
-}
-
-/// The number above those of all directories of this kind. Copies that were never finished are deleted.
-fn next_number(beside: &Path, stem: &str) -> io::Result<u64> {
-    let mut next = 1;
-    for entry in fs::read_dir(beside)? {
-        let entry = entry?;
-        let name = entry.file_name();
-        let Some(number) = name
-            .to_str()
-            .and_then(|name| name.strip_prefix(stem)?.strip_prefix('.'))
-        else {
-            continue;
-        };
-        let whole = number.strip_suffix(UNFINISHED);
-        let Ok(number) = whole.unwrap_or(number).parse::<u64>() else {
-            continue;
-        };
-        if whole.is_some() {
-            fs::remove_dir_all(entry.path())?;
-        } else {
-            next = next.max(number + 1);
-        }
+/// Tries a link, because two mounts of one file system have the same device number.
+fn is_on_other_volume(file: &Path, directory: &Path) -> Result<bool, Fault> {
+    let probe = directory.join("probe");
+    match fs::hard_link(file, &probe) {
+        Ok(()) => fs::remove_file(&probe)
+            .during("delete", &probe)
+            .map(|()| false),
+        Err(error) => Ok(error.kind() == io::ErrorKind::CrossesDevices),
     }
-    Ok(next)
 }

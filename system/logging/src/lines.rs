@@ -341,7 +341,7 @@ fn late_tail(tail: &LateTail, copy: Result<String, String>) -> Line {
     let files: Vec<_> = tail.segments.iter().map(|it| it.file_name()).collect();
     let copy = match copy {
         Ok(directory) => format!(
-            "A copy is in {directory} beside the journal directory; delete it when you no longer need it."
+            "A copy is in hind-aside/{directory} in the journal directory; delete it when you no longer need it."
         ),
         Err(error) => format!("No copy could be kept: {error}."),
     };

@@ -7,8 +7,9 @@ use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
 use crate::print_line;
 use hind_acceptors::arbiter::{self, Answer, ArbiterOptions};
+use hind_acceptors::disk::aside::Aside;
 use hind_acceptors::identity::{BrokerId, Mark, NodeState, TailState};
-use hind_acceptors::startup::pairing;
+use hind_acceptors::startup::{assembly, pairing};
 use hind_instance::configuration::{Configuration, Overrides};
 use std::path::{Path, PathBuf};
 
@@ -85,7 +86,9 @@ fn list(arguments: &ListArguments) -> Outcome {
     let (state, instance, configuration) = state(&arguments.broker)?;
     let arbiter = pairing::arbiter(&configuration.loaded.settings, &instance.directory);
     if arguments.local || !arguments.remote {
-        list_local(&state);
+        let directories =
+            assembly::directories(&configuration.loaded.settings, &instance.directory);
+        list_local(&state, &Aside::new(&directories));
     }
     match arbiter {
         _ if arguments.local && !arguments.remote => Ok(()),
@@ -139,7 +142,7 @@ fn list_remote(
     Ok(())
 }
 
-fn list_local(state: &NodeState) {
+fn list_local(state: &NodeState, aside: &Aside) {
     let holds = match state.mark {
         Mark::Sole => "everything: no other broker can hold newer messages",
         Mark::In => {
@@ -165,6 +168,9 @@ fn list_local(state: &NodeState) {
             tail.directory,
             tail.branch.epoch
         );
+        for directory in aside.find(&tail.directory) {
+            print_line!("          in {}", directory.display());
+        }
     }
 }
 

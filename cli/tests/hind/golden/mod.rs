@@ -280,6 +280,8 @@ fn the_pair_of_every_level_synchronizes_without_merging_again_and_keeps_its_set_
         let tail = files(&level.join("backup/oldreplica.1"));
         assert!(!tail.is_empty());
         assert!(tail == files(&of_backup.path("i/data/oldreplica.1")));
-        assert!(!of_backup.path("i/data/oldreplica.2").exists());
+        assert!(!of_backup.path("i/data/journal/hind-aside").exists());
+        let listed = of_backup.artemis(&["activation", "list", "--local"]);
+        assert!(listed.out.contains("/data/oldreplica.1\n"), "{listed:?}");
     }
 }

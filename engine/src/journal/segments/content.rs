@@ -121,6 +121,36 @@ impl Content {
         }
     }
 
+    /// The bytes of records that may never have been synced: those after the last record that `synced`, the header or a note
+    /// covers. If there is no such record, they include the header. Notes at the end do not count by themselves.
+    #[doc(hidden)]
+    pub fn unproven(&self, synced: Position) -> Option<Range<usize>> {
+        let end_of = |record: &Verified| record.offset + record_size(record.head.payload);
+        let mut synced = synced.max(self.header?.synced);
+        // Whatever follows the last record in sequence and its notes is from an earlier use of the file.
+        let place = |record: &Verified| (record.head.position, record.head.branch);
+        let last = self.in_order().last().map(place);
+        let (mut start, mut end) = (0, None);
+        for record in self
+            .records
+            .iter()
+            .rev()
+            .skip_while(|it| Some(place(it)) != last)
+        {
+            match &record.record {
+                Some(Record::Synced(note)) => synced = synced.max(note.synced),
+                _ if record.head.position > synced => end = end.or(Some(end_of(record))),
+                _ => {
+                    start = end_of(record);
+                    break;
+                }
+            }
+        }
+        let end = end.or((start == 0).then_some(HEADER))?;
+        // The padding of the last record need not be in the file.
+        Some(start..end.min(self.bytes.len()))
+    }
+
     /// The records without the notes, up to the first one that is out of sequence.
     fn in_order(&self) -> impl Iterator<Item = &Verified> {
         let header = self.header.as_ref();
@@ -161,5 +191,44 @@ impl fmt::Debug for Content {
             .field("bytes", &self.bytes.len())
             .field("records", &self.records.len())
             .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::journal::request::Batch;
+    use crate::journal::{Branch, JournalSettings, Storage};
+
+    /// Adds a batch to the file of a segment, and returns the new length.
+    fn write(file: &mut Vec<u8>, batch: Option<Batch>, storage: &mut Storage) -> usize {
+        let batch = batch.expect("a batch");
+        file.extend(batch.writes.iter().flat_map(|it| it.pieces.concat()));
+        storage.on_stored(batch.end);
+        file.len()
+    }
+
+    #[test]
+    fn only_the_records_after_the_last_proof_of_a_sync_are_unproven() {
+        let unproven = |file: &[u8], synced| {
+            Content::of(Segment(1), Bytes::copy_from_slice(file)).unproven(Position(synced))
+        };
+        let (mut storage, mut file) = (Storage::new(JournalSettings::default()), Vec::new());
+        let branch = |epoch| Branch { epoch, holder: 1 };
+        assert_eq!(unproven(&file, 0), None);
+
+        storage.begin(branch(1), Vec::new());
+        let first = write(&mut file, storage.take_batch(), &mut storage);
+        assert_eq!(unproven(&file[..HEADER], 0), Some(0..HEADER));
+        assert_eq!(unproven(&file, 0), Some(0..first));
+
+        // The second batch begins with a note that covers the first.
+        storage.begin(branch(2), Vec::new());
+        let second = write(&mut file, storage.take_batch(), &mut storage);
+        assert_eq!(unproven(&file, 0), Some(first..second));
+        assert_eq!(unproven(&file, 2), None);
+
+        write(&mut file, storage.seal(), &mut storage);
+        assert_eq!(unproven(&file, 0), None);
     }
 }

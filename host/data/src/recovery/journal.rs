@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use hind_disk::Disk;
+use hind_disk::aside::Aside;
 use hind_disk::lock_file::LockFile;
 use hind_engine::journal::request::{Completion, Request, Segment};
 use hind_engine::journal::{Content, Level, Manifest, ManifestError, Position, Replay, Storage};
@@ -167,10 +168,10 @@ impl Journal {
         )
     }
 
-    pub fn set_aside(&mut self) -> io::Result<PathBuf> {
+    pub fn set_aside(&mut self, directories: &Directories) -> io::Result<PathBuf> {
         let directory = "damaged".to_owned();
         match self.ask(Request::SetAsideAll { directory })? {
-            Some(Completion::SetAside(name)) => Ok(self.path.with_file_name(name)),
+            Some(Completion::SetAside(name)) => Ok(Aside::new(directories).path(&name)),
             other => unreachable!("a copy is answered by its name: {other:?}"),
         }
     }

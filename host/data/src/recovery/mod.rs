@@ -57,7 +57,7 @@ pub fn recover(settings: &Settings, instance: &Path) -> io::Result<Report> {
         let state = state.map_or_else(new_identity, Ok)?;
         let rebuild = Rebuild::new(new, state, &node, &directories);
         restored = rebuild.run(&mut old, segments, manifest, &mut report)?;
-        report.kept_in = Some(old.set_aside()?);
+        report.kept_in = Some(old.set_aside(&directories)?);
         old.commit_replacement()?;
     }
     files::check(&restored, &directories, &mut report)?;

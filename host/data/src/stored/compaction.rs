@@ -49,7 +49,7 @@ pub fn compact(settings: &Settings, instance: &Path) -> io::Result<Compacted> {
         state,
         mut storage,
         ..
-    } = StoredData::read(settings, directories, Vec::new())?;
+    } = StoredData::read(settings, directories, Vec::new(), true)?;
     let has_peer = identity.mark != Mark::Sole || identity.peer.is_some();
     if has_peer || pairing::pair_settings(settings).is_some() {
         // A new epoch that the peer has not agreed to would look like a split brain.

@@ -98,10 +98,16 @@ impl StoredData {
                 locks.extend(lock_shared(directory)?);
             }
         }
-        Self::read(settings, directories, locks)
+        Self::read(settings, directories, locks, false)
     }
 
-    fn read(settings: &Settings, directories: Directories, locks: Vec<File>) -> io::Result<Self> {
+    /// `continues`: the caller appends to the journal, so only what the device has counts.
+    fn read(
+        settings: &Settings,
+        directories: Directories,
+        locks: Vec<File>,
+        continues: bool,
+    ) -> io::Result<Self> {
         let path = &directories.journal;
         let manifest = read_if_present(&path.join(Manifest::FILE_NAME))?.unwrap_or_default();
         let identity = read_if_present(&path.join(NODE_STATE))?;
@@ -113,7 +119,11 @@ impl StoredData {
         let mut storage = Storage::new(node.journal);
         let read = &mut |segment: Segment| {
             let file = path.join(segment.file_name());
-            read_ahead::read(segment, &file).map_err(|error| unreadable(&file, &error))
+            let content = read_ahead::read(segment, &file).and_then(|content| match continues {
+                true => read_ahead::confirm(content, segment, &file, manifest.synced),
+                false => Ok(content),
+            });
+            content.map_err(|error| unreadable(&file, &error))
         };
         let segments = segments(path)?;
         if let Some(why) = journal::replay(read, &segments, &manifest, &mut state, &mut storage)? {

@@ -3,28 +3,35 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use hind_ha::identity::{NodeState, TailState};
 
-/// Deletes the files of the oldest copy that `node.state` lists as merged, and returns its path. `None` if no such copy has
-/// files.
+use crate::aside::Aside;
+
+/// Deletes the files on the file system of `full` that belong to the oldest copy that `node.state` lists as merged, and
+/// returns their directory. `None` if no such copy has files there.
 ///
 /// The empty directory stays. `node.state` still names it, so its number must not go to a new copy with unmerged records.
-pub(super) fn empty_oldest(journal: &Path) -> io::Result<Option<PathBuf>> {
-    let state = match fs::read(journal.join("node.state")) {
+pub(super) fn empty_oldest(aside: &Aside, full: &Path) -> io::Result<Option<PathBuf>> {
+    let state = match fs::read(aside.journal.join("node.state")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         bytes => NodeState::decode(&bytes?).map_err(|error| io::Error::other(error.to_string()))?,
     };
-    let beside = crate::tail::beside(journal);
+    let device = fs::metadata(full)?.dev();
     for copy in &state.set_aside {
         // Release 0.1.0 lists a name twice if an operator deleted the directory and its number was used again.
         let mut entries = state.set_aside.iter();
         let is_merged =
             entries.all(|it| it.directory != copy.directory || it.state == TailState::Merged);
-        let directory = beside.join(&copy.directory);
-        if is_merged && empty(&directory)? {
-            return Ok(Some(directory));
+        if !is_merged {
+            continue;
+        }
+        for directory in aside.find_to_delete(&copy.directory) {
+            if fs::metadata(&directory)?.dev() == device && empty(&directory)? {
+                return Ok(Some(directory));
+            }
         }
     }
     Ok(None)
@@ -54,23 +61,32 @@ mod tests {
     use hind_ha::identity::{BrokerId, SetAside};
 
     use super::*;
+    use crate::options::Directories;
 
     #[test]
     fn only_copies_that_are_merged_under_every_entry_of_their_name_are_emptied() {
         let data = tempfile::tempdir().expect("a directory");
         let journal = data.path().join("journal");
         fs::create_dir(&journal).expect("creates");
-        assert_eq!(empty_oldest(&journal).expect("no state"), None);
+        let aside = Aside::new(&Directories {
+            journal: journal.clone(),
+            paging: data.path().join("paging"),
+            large_messages: data.path().join("large-messages"),
+            ..Directories::default()
+        });
+        assert_eq!(empty_oldest(&aside, &journal).expect("no state"), None);
         let mut state = NodeState::first_standby(BrokerId([1; 16]));
-        for (number, tail) in [
-            (1, TailState::Cut),
-            (2, TailState::Merged),
-            (3, TailState::Parked),
-            (4, TailState::Merged),
-            (2, TailState::MergingFrom(Position(1))),
+        let (former, place) = (data.path(), &*journal.join("hind-aside"));
+        for (place, number, tail) in [
+            (place, 1, TailState::Cut),
+            (place, 2, TailState::Merged),
+            (place, 3, TailState::Parked),
+            (former, 4, TailState::Merged),
+            (place, 5, TailState::Merged),
+            (place, 2, TailState::MergingFrom(Position(1))),
         ] {
             let directory = format!("oldreplica.{number}");
-            let paging = data.path().join(&directory).join("paging");
+            let paging = place.join(&directory).join("paging");
             fs::create_dir_all(&paging).expect("creates");
             fs::write(paging.join("page"), "x").expect("writes");
             state.set_aside.push(SetAside {
@@ -82,12 +98,13 @@ mod tests {
             });
         }
         fs::write(journal.join("node.state"), state.encode()).expect("writes");
-        let emptied = data.path().join("oldreplica.4");
-        assert_eq!(
-            empty_oldest(&journal).expect("reads"),
-            Some(emptied.clone())
-        );
-        assert_eq!(fs::read_dir(emptied).expect("stays").count(), 0);
-        assert_eq!(empty_oldest(&journal).expect("reads"), None);
+        let other_volume = Path::new("/dev");
+        assert_eq!(empty_oldest(&aside, other_volume).expect("reads"), None);
+        for emptied in [former.join("oldreplica.4"), place.join("oldreplica.5")] {
+            let found = empty_oldest(&aside, &journal).expect("reads");
+            assert_eq!(found, Some(emptied.clone()));
+            assert_eq!(fs::read_dir(emptied).expect("stays").count(), 0);
+        }
+        assert_eq!(empty_oldest(&aside, &journal).expect("reads"), None);
     }
 }

@@ -22,6 +22,7 @@ use std::sync::{Arc, OnceLock};
 use hind_ha::input::DiskSpace;
 use tokio::sync::Notify;
 
+use super::aside::Aside;
 use super::bulk::{Bulk, BulkQueue};
 use super::file_pool::FilePool;
 use super::usage::FreeSpaceLimit;
@@ -79,6 +80,7 @@ impl Space {
             due: Arc::clone(&self.due),
             standby,
             bulk: Arc::clone(queue),
+            aside: Aside::new(directories),
         };
         let mut volumes: Vec<(u64, Arc<Volume>)> = Vec::new();
         let mut account = |directory: &Path, pool| -> io::Result<Account> {

@@ -18,6 +18,7 @@ use super::account::{Claim, is_out_of_space};
 use super::merged_copy;
 use super::reserve_file::ReserveFile;
 use super::spare_inodes::SpareInodes;
+use crate::aside::Aside;
 use crate::bulk::BulkQueue;
 use crate::file_pool::FilePool;
 use crate::usage::{self, FreeSpaceLimit};
@@ -40,6 +41,7 @@ pub(super) struct Shared {
     pub due: Arc<Notify>,
     pub standby: Standby,
     pub bulk: Arc<BulkQueue>,
+    pub aside: Aside,
 }
 
 /// One file system.
@@ -265,21 +267,17 @@ Ok(()) => disks::RESERVE_IN_USE.line(format!(
     fn empty_merged_copy(&self) -> bool {
         // The lock keeps two threads from deleting the same files.
         let _reserve = self.reserve.lock();
-        // Copies are kept on the journal's volume.
-        if self.pool.strong_count() == 0 {
-            return false;
-        }
-        let emptied = merged_copy::empty_oldest(&self.directory);
-        let journal = self.directory.display();
+        let emptied = merged_copy::empty_oldest(&self.shared.aside, &self.directory);
+        let full = self.directory.display();
         let line = match &emptied {
             Ok(None) => return false,
             Ok(Some(copy)) => disks::MERGED_COPY_DELETED.line(format!(
-                "No space is left on the file system of {journal}: deleted the files in {}. The other broker of the pair had \
+                "No space is left on the file system of {full}: deleted the files in {}. The other broker of the pair had \
                  all their acknowledged messages. Give the broker more space if you want to keep such copies.",
                 copy.display()
             )),
             Err(error) => disks::MERGED_COPY_NOT_DELETED.line(format!(
-                "No space is left on the file system of {journal}, and the broker cannot delete its merged copies: {error}. \
+                "No space is left on the file system of {full}, and the broker cannot delete its merged copies: {error}. \
                  Delete those that `activation list` shows as merged."
             )),
         };
@@ -339,6 +337,10 @@ mod tests {
             due: Arc::default(),
             standby: Standby::new(|| false),
             bulk: Arc::default(),
+            aside: Aside::new(&crate::options::Directories {
+                journal: directory.to_owned(),
+                ..Default::default()
+            }),
         };
         Arc::new(Volume::open(directory, None, shared).expect("opens"))
     }

@@ -15,11 +15,11 @@ subject! {
         meaning: "A file system is full, and the reserve file cannot be shrunk. The write fails, and the broker stops.",
         action: "Free disk space, check the permissions of `space.reserve`, and start the broker again.";
     MERGED_COPY_DELETED = HIND4104, Warn,
-        meaning: "The journal's file system is full, so an `oldreplica.N` directory was emptied. The peer had all its \
+        meaning: "A file system is full, so an `oldreplica.N` directory was emptied. The peer had all its \
             acknowledged messages.",
         action: "Give the broker more space if you want to keep such copies.";
     MERGED_COPY_NOT_DELETED = HIND4105, Warn,
-        meaning: "The journal's file system is full, and the merged `oldreplica.N` directories cannot be emptied.",
+        meaning: "A file system is full, and the merged `oldreplica.N` directories cannot be emptied.",
         action: "Delete those that `artemis activation list` shows as merged.";
     STORE_UNAVAILABLE = HIND4106, Warn,
         meaning: "A lock file of the shared store cannot be opened, locked or written. The broker retries, and cannot \

@@ -5,8 +5,9 @@ use super::location;
 use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
 use crate::print_line;
+use hind_acceptors::disk::aside::Aside;
 use hind_acceptors::recovery::{self, Gap, Report};
-use hind_acceptors::startup::pairing;
+use hind_acceptors::startup::{assembly, pairing};
 use hind_config::Settings;
 use std::path::Path;
 
@@ -33,10 +34,14 @@ pub fn recover(arguments: &RecoverArguments) -> Outcome {
 /// Recovers the data of a stopped broker, and prints the report.
 pub(super) fn run(settings: &Settings, instance: &Path) -> Outcome {
     let report = recovery::recover(settings, instance);
-    print(&report.map_err(|error| Failure::new(format!("Cannot recover: {error}")))?)
+    let report = report.map_err(|error| Failure::new(format!("Cannot recover: {error}")))?;
+    print(
+        &report,
+        &Aside::new(&assembly::directories(settings, instance)),
+    )
 }
 
-fn print(report: &Report) -> Outcome {
+fn print(report: &Report, aside: &Aside) -> Outcome {
     match &report.damage {
         Some(damage) => print_line!("Found: {damage}"),
         None => print_line!("The journal is intact, and was not changed."),
@@ -87,6 +92,13 @@ fn print(report: &Report) -> Outcome {
             "The damaged journal is kept in {}; delete it when you no longer need it.",
             directory.display()
         );
+        let name = directory.file_name().unwrap_or_default().to_string_lossy();
+        for part in aside.find(&name).iter().filter(|it| *it != directory) {
+            print_line!(
+                "Its pages or large messages are kept in {}; delete that too.",
+                part.display()
+            );
+        }
     }
     print_line!("The broker can be started.");
     Ok(())
