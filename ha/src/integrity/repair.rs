@@ -32,6 +32,8 @@ pub(crate) struct Repairs {
     abandoned: bool,
     /// The last file that was logged as beyond repair. The engine reads a damaged part twice.
     beyond_repair: Option<File>,
+    /// The last file that was logged as repaired. A missing file is repaired part by part.
+    repaired: Option<File>,
 }
 
 #[derive(Debug)]
@@ -115,7 +117,11 @@ impl Repairs {
         answer: Completion,
         state: &State,
     ) -> Option<Completion> {
-        let read = answer.file_read().filter(|_| has_file(state, part.file));
+        // The length of a page that is not sealed is unknown, so a copy that lags would pass for a truncated file.
+        let read = answer.file_read().filter(|it| match it.result {
+            Ok(_) => has_file(state, part.file),
+            Err(_) => state.needs(part.file),
+        });
         let reading = read.map_or(Reading::Intact(None), |it| part.judge(it.result));
         let is_behind = self.held.iter().any(|it| it.part.file == part.file);
         if matches!(reading, Reading::Intact(_)) && !is_behind {
@@ -188,8 +194,10 @@ impl Repairs {
         } = copy;
         if let Some(what) = held.fault().cloned().filter(|_| has_file(state, file)) {
             effects.disk.push(file.patch(offset, bytes.clone()));
-            let file = file.name();
-            Integrity::FileRepaired { file, what }.log(effects);
+            if self.repaired.replace(file) != Some(file) || offset == 0 {
+                let file = file.name();
+                Integrity::FileRepaired { file, what }.log(effects);
+            }
         }
         held.reading = Reading::Intact(());
         match &mut held.answer {

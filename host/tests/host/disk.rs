@@ -256,6 +256,26 @@ fn a_failed_write_names_the_file_and_nothing_is_carried_out_after_it() {
 }
 
 #[test]
+fn no_journal_file_goes_into_an_empty_mount_point() {
+    let state = Request::WriteState(Bytes::from_static(b"state"));
+    let manifest = Request::WriteManifest(Bytes::from_static(b"manifest"));
+    for request in [batch(1, 0, b"first", 1), state, manifest] {
+        let root = TempDir::new().expect("a directory");
+        let journal = root.path().join("journal");
+        fs::create_dir(&journal).expect("creates");
+        let mut disk = open(&journal, options());
+        fs::rename(&journal, root.path().join("away")).expect("renames");
+        fs::create_dir(&journal).expect("creates");
+        let answer = disk.execute(request);
+        assert!(
+            matches!(&answer[..], [Completion::Failed(why)] if why.contains("unmounted")),
+            "{answer:?}"
+        );
+        assert_eq!(names(&journal, ""), [""; 0]);
+    }
+}
+
+#[test]
 fn artemis_files_are_not_hidden_behind_an_empty_broker() {
     for file in [
         "activemq-data-1.amq",

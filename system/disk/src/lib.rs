@@ -312,6 +312,7 @@ impl Disk {
             let file = match existing {
                 Ok(file) => file,
                 Err(error) if error.kind() == io::ErrorKind::NotFound && first_write => {
+                    self.check_volume().during("create", &path)?;
                     let file = self.pool.take(&path).during("create", &path)?;
                     self.sync_directory()?;
                     file
@@ -349,7 +350,20 @@ impl Disk {
     }
 
     fn sync_directory(&self) -> Result<(), Fault> {
+        self.check_volume().during("sync", &self.path)?;
         self.directory.sync_all().during("sync", &self.path)
+    }
+
+    /// Checks that the journal's path still leads to the directory that was opened. A file that is created in the empty mount
+    /// point of the volume would be hidden when that returns.
+    fn check_volume(&self) -> io::Result<()> {
+        let identity = |meta: fs::Metadata| (meta.dev(), meta.ino());
+        match identity(fs::metadata(&self.path)?) == identity(self.directory.metadata()?) {
+            true => Ok(()),
+            false => Err(io::Error::other(
+                "the journal's volume was unmounted or replaced",
+            )),
+        }
     }
 
     fn release(&mut self, segment: Segment) -> Result<(), Fault> {
@@ -366,6 +380,7 @@ impl Disk {
 
     fn write_state(&self, state: &Bytes) -> Result<Completion, Fault> {
         let path = self.path.join("node.state");
+        self.check_volume().during("write", &path)?;
         let fresh = self.path.join("node.state.new");
         let mut file = File::create(&fresh).during("create", &fresh)?;
         file.write_all(state).during("write", &fresh)?;

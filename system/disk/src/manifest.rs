@@ -18,6 +18,7 @@ impl Disk {
     /// Writes in place: that needs no free space, and one sync instead of the two of a rename.
     pub(super) fn write_manifest(&self, bytes: &[u8]) -> Result<(), Fault> {
         let path = self.path.join(Manifest::FILE_NAME);
+        self.check_volume().during("write", &path)?;
         let mut options = OpenOptions::new();
         let file = options.write(true).create(true).truncate(false).open(&path);
         let file = file.during("open", &path)?;

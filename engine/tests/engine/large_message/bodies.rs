@@ -481,6 +481,8 @@ fn a_damaged_body_is_never_begun_or_goes_no_further_and_the_next_message_comes()
         open(&mut broker, 2, 1, &delivery);
         next(&mut broker, 2, 1);
         next(&mut broker, 2, 1);
+        assert_eq!(lost(&broker), [""; 0], "until the second read");
+        broker.pass(50);
         assert_eq!(windows(&mut broker, 2).len(), given);
         assert_eq!(broker.told(2), ["download 1 failed"]);
         let lost = lost(&broker);

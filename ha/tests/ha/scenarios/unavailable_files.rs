@@ -21,7 +21,7 @@ use crate::harness::merge::{available, heal};
 use crate::harness::paging::bodies;
 use crate::harness::pairs::{Pair, is_in_sync, take_over};
 
-/// A broker without a peer that has 60 messages in `q`, most of them paged, and so many large ones. It is side 0.
+/// A broker without a peer that has 120 messages in `q`, most of them paged, and so many large ones. It is side 0.
 fn single(large_messages: usize) -> Broker {
     let alone = Settings {
         pair: None,
@@ -29,7 +29,7 @@ fn single(large_messages: usize) -> Broker {
     };
     let mut pair = Pair::with(|_| alone.clone());
     pair.brokers[0].connect(1, "a");
-    send_paged(&mut pair, 0..60);
+    send_paged(&mut pair, 0..120);
     for number in 1..=large_messages {
         upload(&mut pair, number);
         finish(&mut pair, number);
@@ -66,7 +66,7 @@ fn a_queue_keeps_its_order_however_long_the_volume_of_its_pages_is_away() {
     let volume = take(&mut broker.pages);
     broker.consume(1, 1, "q", Some(Anycast));
     let mut got = drain_for(&mut broker, 150);
-    assert_eq!((&got, broker.count("q")), (&bodies(0..3), 57));
+    assert_eq!((&got, broker.count("q")), (&bodies(0..3), 117));
     assert_eq!(broker.node.unavailable_files(), 1);
     assert_eq!(
         logged(&broker, |it| matches!(
@@ -77,7 +77,7 @@ fn a_queue_keeps_its_order_however_long_the_volume_of_its_pages_is_away() {
     );
     broker.pages = volume;
     got.extend(drain_for(&mut broker, 3));
-    assert_eq!((got, broker.node.unavailable_files()), (bodies(0..60), 0));
+    assert_eq!((got, broker.node.unavailable_files()), (bodies(0..120), 0));
     assert_eq!(logged(&broker, |it| *it == Integrity::FilesAvailable), 1);
     nothing_is_lost(&broker);
 }
@@ -93,8 +93,11 @@ fn a_queue_passes_over_one_unavailable_page_after_a_minute_and_returns_to_it() {
         let before = got.len();
         assert_eq!(got, bodies(0..before as u32));
         got.extend(drain_for(&mut broker, 60));
-        assert!(got.contains(&"m59".to_owned()) && got.len() < 60, "{got:?}");
-        assert_eq!(broker.count("q"), 60 - got.len() as u64);
+        assert!(
+            got.contains(&"m119".to_owned()) && got.len() < 120,
+            "{got:?}"
+        );
+        assert_eq!(broker.count("q"), 120 - got.len() as u64);
         assert_eq!(
             logged(&broker, |it| matches!(it, Integrity::FilePassedOver(_))),
             1
@@ -102,7 +105,7 @@ fn a_queue_passes_over_one_unavailable_page_after_a_minute_and_returns_to_it() {
         broker.pages.insert(page, file);
         let late = drain_for(&mut broker, 12);
         let after = got.split_off(before);
-        assert_eq!([got, late, after].concat(), bodies(0..60));
+        assert_eq!([got, late, after].concat(), bodies(0..120));
         assert_eq!((broker.count("q"), broker.pages.len()), (0, 0));
         nothing_is_lost(&broker);
     }
@@ -133,6 +136,7 @@ fn the_message_of_one_unavailable_body_is_postponed_after_a_minute() {
     let (body, file) = broker.large.files.pop_first().expect("two bodies");
     broker.consume(2, 1, "large", Some(Anycast));
     let first = deliveries(&mut broker).remove(0);
+    broker.told(2);
     request(&mut broker, 1, &first);
     (0..59).for_each(|_| broker.pass(1_000));
     assert_eq!(broker.told(2), [""; 0]);
@@ -173,7 +177,7 @@ fn one_read_with_wrong_bytes_is_no_damage() {
         bytes,
     })));
     got.extend(broker.drain(1, 1));
-    assert_eq!(got, bodies(0..60));
+    assert_eq!(got, bodies(0..120));
 
     broker.consume(2, 1, "large", Some(Anycast));
     let delivery = deliveries(&mut broker).remove(0);
@@ -218,7 +222,7 @@ fn an_operator_gives_up_every_missing_file_at_once_and_no_other() {
     broker.connect(1, "a");
     broker.consume(1, 1, "q", Some(Anycast));
     let got = broker.drain(1, 1);
-    assert!(got.len() > 30 && got.len() < 50, "{got:?}");
+    assert!(got.len() > 60 && got.len() < 100, "{got:?}");
     assert_eq!((broker.count("q"), &broker.aside), (0, &lost));
 }
 
@@ -233,7 +237,7 @@ fn a_primary_that_starts_alone_without_its_volume_keeps_the_messages() {
     pair.pass(5_000);
     let primary = &mut pair.brokers[0];
     assert!(
-        primary.node.unavailable_files() > 5,
+        primary.node.unavailable_files() > 2,
         "before any consumer asks"
     );
     primary.connect(1, "a");

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use hind_disk::foreign::{self, named};
-use hind_disk::read_at;
+use hind_disk::{read_at, volume_marker};
 use hind_migration::{Directory, Entry, FileName, Source};
 use hind_startup::options::Directories;
 
@@ -32,7 +32,9 @@ impl Files<'_> {
 impl Source for Files<'_> {
     fn list(&mut self, directory: Directory, folder: &str) -> io::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        let is_foreign = |name: &str| !name.starts_with("hind-") && name != "lost+found";
+        let is_foreign = |name: &str| {
+            !name.starts_with("hind-") && !["lost+found", volume_marker::NAME].contains(&name)
+        };
         for path in foreign::find(&self.path(directory).join(folder), is_foreign)? {
             let meta = fs::metadata(&path).map_err(named("read", &path))?;
             let name = path.file_name().unwrap_or_default().to_string_lossy();

@@ -13,7 +13,7 @@ use hind_disk::data_directory;
 use hind_engine::journal::file::{FIRST_HISTORY_PAGE, File, HISTORY_PREFIX, is_history};
 use hind_engine::journal::index_set::IndexSet;
 use hind_engine::journal::page::Entries;
-use hind_engine::journal::part::Part;
+use hind_engine::journal::part::{Part, Reading};
 use hind_engine::state::State;
 use hind_model::id::{LargeId, PageId};
 use hind_startup::options::Directories;
@@ -21,7 +21,7 @@ use hind_startup::options::Directories;
 use super::{LostMessages, Report};
 
 /// Lists the messages that damaged files have lost. A missing file is replaced by an empty one: the broker then starts,
-/// and treats it as any damaged file.
+/// and treats it as any damaged file. A file that cannot be read is listed without messages, because it may be intact.
 pub(super) fn check(
     state: &State,
     directories: &Directories,
@@ -29,16 +29,20 @@ pub(super) fn check(
 ) -> io::Result<()> {
     let mut bodies = BTreeMap::new();
     for file in state.files() {
-        let path = path(file, directories);
-        let is_missing = !path.exists();
-        if is_missing {
-            path.parent().map_or(Ok(()), data_directory::create)?;
-            fs::File::create(&path)?.sync_all()?;
-        }
-        let why = match verify(file, state, directories)? {
+        let is_missing = replace_if_missing(file, directories)?;
+        let why = match verify(file, state, directories) {
             _ if is_missing => "the file was missing".to_owned(),
-            Some(why) => why,
-            None => continue,
+            Reading::Intact(()) => continue,
+            Reading::Damaged(why) => why,
+            Reading::Unavailable(why) => {
+                report.lost_messages.push(LostMessages {
+                    file: file.name(),
+                    queue: None,
+                    count: 0,
+                    why,
+                });
+                continue;
+            }
         };
         match file {
             File::Page(page) => lost_in_page(page, &why, state, directories, report)?,
@@ -49,16 +53,32 @@ pub(super) fn check(
     Ok(())
 }
 
-/// The file, under the name that a broker gives a damaged one if it has that.
-pub(crate) fn path(file: File, directories: &Directories) -> PathBuf {
+/// Returns whether the file was missing. No error of the disk can make this empty a file that exists.
+fn replace_if_missing(file: File, directories: &Directories) -> io::Result<bool> {
+    let (usual, aside) = names(file, directories);
+    if usual.try_exists()? || aside.try_exists()? {
+        return Ok(false);
+    }
+    usual.parent().map_or(Ok(()), data_directory::create)?;
+    fs::File::create_new(&usual)?.sync_all()?;
+    Ok(true)
+}
+
+/// The file's usual path, and that which a broker gives a damaged one.
+fn names(file: File, directories: &Directories) -> (PathBuf, PathBuf) {
     let directory = match file {
         File::Page(_) => &directories.paging,
         File::Body(_) => &directories.large_messages,
     };
-    let (usual, aside) = (
+    (
         directory.join(file.name()),
         directory.join(file.name() + ".damaged"),
-    );
+    )
+}
+
+/// The file, under the name that a broker gives a damaged one if it has that.
+pub(crate) fn path(file: File, directories: &Directories) -> PathBuf {
+    let (usual, aside) = names(file, directories);
     if !usual.exists() && aside.exists() {
         aside
     } else {
@@ -66,22 +86,23 @@ pub(crate) fn path(file: File, directories: &Directories) -> PathBuf {
     }
 }
 
-/// What is wrong with the file, if anything.
-fn verify(file: File, state: &State, directories: &Directories) -> io::Result<Option<String>> {
-    let opened = fs::File::open(path(file, directories))?;
-    let size = opened.metadata()?.len();
-    let mut next = Some(Part::first(file, state.file_size(file)));
-    while let Some(part) = next {
-        let mut bytes = vec![0; size.saturating_sub(part.offset).min(part.length.into()) as usize];
-        let read = opened
-            .read_exact_at(&mut bytes, part.offset)
-            .map_err(|error| error.to_string());
-        match read.and_then(|()| part.verify(&bytes.into())) {
-            Ok(following) => next = following,
-            Err(why) => return Ok(Some(why)),
+fn verify(file: File, state: &State, directories: &Directories) -> Reading<()> {
+    let read_all = || -> io::Result<Reading<()>> {
+        let opened = fs::File::open(path(file, directories))?;
+        let size = opened.metadata()?.len();
+        let mut next = Some(Part::first(file, state.file_size(file)));
+        while let Some(part) = next {
+            let mut bytes =
+                vec![0; size.saturating_sub(part.offset).min(part.length.into()) as usize];
+            opened.read_exact_at(&mut bytes, part.offset)?;
+            match part.verify(&bytes.into()) {
+                Ok(following) => next = following,
+                Err(why) => return Ok(Reading::Damaged(why)),
+            }
         }
-    }
-    Ok(None)
+        Ok(Reading::Intact(()))
+    };
+    read_all().unwrap_or_else(|error| Reading::Unavailable(error.to_string()))
 }
 
 fn lost_in_page(
@@ -148,7 +169,7 @@ fn lost_bodies(bodies: BTreeMap<LargeId, String>, state: &State, report: &mut Re
 /// The pages of queues and histories that have a file, ascending.
 pub(super) fn pages(directories: &Directories) -> io::Result<Vec<PageId>> {
     let mut pages = Vec::new();
-    if directories.paging.is_dir() {
+    if directories.paging.try_exists()? {
         for entry in fs::read_dir(&directories.paging)? {
             let name = entry?.file_name();
             let id = |(prefix, first): (&str, u64)| {

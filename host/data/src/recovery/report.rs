@@ -56,7 +56,7 @@ pub struct LostMessages {
     pub file: String,
     /// The queue; `None` for the page of a history, and for a body whose message is in a page, retained, or in a prepared transaction.
     pub queue: Option<String>,
-    /// The number of lost messages.
+    /// The number of lost messages; 0 if the file cannot be read, and may be intact.
     pub count: u64,
     /// What is wrong with the file.
     pub why: String,

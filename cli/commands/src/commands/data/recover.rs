@@ -55,6 +55,14 @@ fn print(report: &Report, aside: &Aside) -> Outcome {
         );
     }
     for lost in &report.lost_messages {
+        if lost.count == 0 {
+            print_line!(
+                "Not verified: {}: {}. The broker keeps its messages.",
+                lost.file,
+                lost.why
+            );
+            continue;
+        }
         let queue = lost.queue.as_ref().map_or(String::new(), |it| {
             format!(" of queue {}", it.escape_debug())
         });

@@ -194,6 +194,7 @@ fn the_replacement_of_a_lost_file_does_not_return_to_its_source() {
     let oldest = *other.pages.keys().min().expect("a file");
     other.pages.remove(&oldest);
     other.restart();
+    other.give_up_files();
     assert!(history(&mut other).len() < 30);
     one.restart();
     link_both(&mut one, &mut other);
