@@ -26,7 +26,7 @@ const PROBES_MAX: usize = 64;
 /// As much as any reader reads at once, unless a message is larger.
 const PROBE_LENGTH: u32 = 1024 * 1024;
 /// How long a file holds its queues while its volume can be read.
-const HOLD_MAX: Duration = Duration::from_secs(60);
+const HOLD_MAX: Duration = Duration::from_secs(30);
 /// How long a damaged file is listed after its last reader has stopped asking for it.
 const DAMAGE_LISTED: Duration = Duration::from_secs(60);
 /// The shortest time between two log lines of one kind.
@@ -367,9 +367,9 @@ impl UnavailableFiles {
         self.is_logged = false;
         for directory in BTreeSet::from_iter(files.iter().map(|it| it.directory())) {
             self.unmarked.remove(&directory);
-            effects
-                .disk
-                .push(Request::File(FileRequest::Mark(directory)));
+            // The first makes the disk forget a marker that has gone with its volume.
+            let adoption = [FileRequest::Expect(directory), FileRequest::Mark(directory)];
+            effects.disk.extend(adoption.map(Request::File));
         }
         for file in files {
             self.remove(file, engine, effects);

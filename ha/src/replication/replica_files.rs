@@ -398,6 +398,7 @@ impl ReplicaFiles {
 
     /// Deletes a file after the record that ends its use is durable.
     pub fn delete(&mut self, file: File, effects: &mut Effects) {
+        self.checking.remove(&file);
         if self
             .files
             .remove(&file)

@@ -447,6 +447,7 @@ fn no_new_file_goes_into_an_empty_mount_point() {
             assert_eq!(bulk.execute(append(1, 0, b"old")), Some(appended(1, 3)));
             fs::rename(&paging, root.path().join("away")).expect("renames");
             fs::create_dir(&paging).expect("creates");
+            common(&mut bulk, FileRequest::Mark(Directory::Paging));
         }
         let answer = bulk.execute(append(2, 0, b"new"));
         assert!(

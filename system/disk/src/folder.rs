@@ -154,7 +154,11 @@ impl Folder {
         let path = self.file_path(number);
         let open = match offset {
             0 => self.create(number)?,
-            _ => self.opened_on_volume(number, true)?,
+            _ if self.open.contains_key(&number) => self.opened(number, true)?,
+            _ => {
+                self.find_volume(number)?;
+                self.opened(number, true)?
+            }
         };
         if open.end != offset {
             let why = format!(
@@ -175,7 +179,9 @@ impl Folder {
     pub(super) fn seal(&mut self, number: u64) -> Result<(), Fault> {
         self.begin()?;
         let mut path = self.file_path(number);
-        let open = self.opened_on_volume(number, false)?;
+        // The volume may have gone away between the first check and the file's creation.
+        self.find_volume(number)?;
+        let open = self.opened(number, false)?;
         open.sync().during("sync", &path)?;
         let (length, written) = (open.end, open.file.metadata().during("stat", &path)?);
         // A descriptor outlives the mount of its volume, and the file's name.
@@ -410,14 +416,6 @@ impl Folder {
             false => Content::New,
         };
         self.marker.admit(content).during(FIND_VOLUME, &self.path)
-    }
-
-    /// As [`Folder::opened`], for an operation that cannot go on without the volume.
-    fn opened_on_volume(&mut self, number: u64, to_write: bool) -> Result<&mut Open, Fault> {
-        if !self.open.contains_key(&number) {
-            self.find_volume(number)?;
-        }
-        self.opened(number, to_write)
     }
 
     /// The file, under whichever of its names.

@@ -54,8 +54,12 @@ impl VolumeMarker {
         };
     }
 
-    /// Creates the marker. On a full disk the directory does without it. It needs no sync: the next start creates it again.
+    /// Creates the marker, unless it has been there: then its volume has gone away since. On a full disk the directory does
+    /// without it. It needs no sync, because the next start creates it again.
     pub fn create(&mut self) {
+        if self.state == State::Seen {
+            return;
+        }
         if !self.path.exists() {
             let _ = fs::write(&self.path, TEXT);
         }

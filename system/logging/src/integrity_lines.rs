@@ -76,7 +76,7 @@ pub fn line(event: &Integrity) -> Line {
             integrity::FILES_AVAILABLE.line("No page or large message file is unavailable any more.")
         }
         Integrity::FilePassedOver(file) => integrity::FILE_PASSED_OVER.line(format!(
-            "{file} has been unavailable for a minute, although its volume can be read. Its queues deliver later messages \
+            "{file} has been unavailable for 30 s, although its volume can be read. Its queues deliver later messages \
              first, and those of the file when it is back. Restore the file, or run `artemis data give-up`."
         )),
         Integrity::FilesGivenUp { first: Some(first), count } => integrity::FILES_GIVEN_UP.line(format!(

@@ -83,13 +83,13 @@ fn a_queue_keeps_its_order_however_long_the_volume_of_its_pages_is_away() {
 }
 
 #[test]
-fn a_queue_passes_over_one_unavailable_page_after_a_minute_and_returns_to_it() {
+fn a_queue_passes_over_one_unavailable_page_after_a_while_and_returns_to_it() {
     for selector in ["", "missing IS NULL"] {
         let mut broker = single(0);
         let page = *broker.pages.keys().nth(1).expect("several pages");
         let file = broker.pages.remove(&page).expect("it exists");
         broker.consume_with(1, 1, "q", Some(Anycast), |it| it.selector = selector.into());
-        let mut got = drain_for(&mut broker, 55);
+        let mut got = drain_for(&mut broker, 28);
         let before = got.len();
         assert_eq!(got, bodies(0..before as u32));
         got.extend(drain_for(&mut broker, 60));
@@ -131,14 +131,14 @@ fn a_download_waits_for_its_volume_and_reconnecting_uses_up_no_attempts() {
 }
 
 #[test]
-fn the_message_of_one_unavailable_body_is_postponed_after_a_minute() {
+fn the_message_of_one_unavailable_body_is_postponed_after_a_while() {
     let mut broker = single(2);
     let (body, file) = broker.large.files.pop_first().expect("two bodies");
     broker.consume(2, 1, "large", Some(Anycast));
     let first = deliveries(&mut broker).remove(0);
     broker.told(2);
     request(&mut broker, 1, &first);
-    (0..59).for_each(|_| broker.pass(1_000));
+    (0..29).for_each(|_| broker.pass(1_000));
     assert_eq!(broker.told(2), [""; 0]);
     (0..5).for_each(|_| broker.pass(1_000));
     assert_eq!(

@@ -80,7 +80,7 @@ subject! {
         meaning: "No page or large message file is unavailable any more.";
     #[doc(hidden)]
     FILE_PASSED_OVER = HIND4220, Warn,
-        meaning: "A file has been unavailable for a minute, although its volume can be read. Queues deliver later messages \
+        meaning: "A file has been unavailable for 30 s, although its volume can be read. Queues deliver later messages \
             first, and keep those of the file. This is logged at most once a minute.",
         action: "Restore the file. If it is lost, run `artemis data give-up`.";
     #[doc(hidden)]
