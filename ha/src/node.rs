@@ -226,7 +226,7 @@ impl Node {
             .advance_links(is_serving, &self.engine, now.monotonic, effects);
         self.checkpoint_if_due(now.monotonic, effects);
         self.scrub_if_due(now.monotonic, effects);
-        self.unavailable.advance(now.monotonic, effects);
+        (self.unavailable).advance(now.monotonic, &mut self.engine, effects);
     }
 
     /// See [`Storage::supply_checksums`].

@@ -25,7 +25,7 @@ use crate::paging::search::forget_left_behind;
 use crate::plugin_log::{Change, log_consumer};
 use crate::queue::Queue;
 use crate::queue::browse::Browser;
-use crate::queue::consumer::{Consumer, Settled};
+use crate::queue::consumer::{Consumer, Settled, Unsettled};
 use crate::queue::role_filter::RoleFilter;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::deliver_reserved;
@@ -412,6 +412,7 @@ pub(crate) fn close_consumer(
         return;
     };
     router.clients.count_forwarded(key.0, &consumer);
+    let unsent = waiting_for_file(router.clients, key, &consumer.unsettled);
     let mut unsettled = consumer.unsettled.drain();
     if failed && let Some(naming) = &consumer.naming {
         link_consumer::keep_in_doubt(router, queue_id, naming, &mut unsettled, turn);
@@ -426,6 +427,19 @@ pub(crate) fn close_consumer(
     } else {
         Outcome::Released
     };
+    if outcome == Outcome::Failed && unsent > 0 {
+        // A client that keeps reconnecting during an outage must not use up their delivery attempts.
+        let unsent = Vec::from_iter(unsettled.drain(unsettled.len().saturating_sub(unsent)..));
+        settle_messages(
+            router,
+            Some(key.0),
+            queue_id,
+            &unsent,
+            Outcome::Released,
+            false,
+            turn,
+        );
+    }
     leave_queue(
         router,
         purges,
@@ -435,6 +449,19 @@ pub(crate) fn close_consumer(
         outcome,
         turn,
     );
+}
+
+/// How many of a consumer's newest deliveries have not reached its client, because the body of the first is unavailable.
+fn waiting_for_file(clients: &Clients, key: ConsumerKey, unsettled: &Unsettled) -> usize {
+    let downloads = clients
+        .get(key.0)
+        .into_iter()
+        .flat_map(|it| it.downloads.values());
+    let waiting = downloads.filter(|it| it.consumer == key.1 && it.waits_for_file);
+    let first = waiting.map(|it| it.delivery).min();
+    first.map_or(0, |first| {
+        unsettled.deliveries().filter(|it| *it >= first).count()
+    })
 }
 
 /// Applies `outcome` to the unsettled messages of a consumer that will not resume. If it was the last one, the queue

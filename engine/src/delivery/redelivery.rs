@@ -37,13 +37,12 @@ pub(super) fn redeliver(
     let Some(entry) = queue.entry(message) else {
         return;
     };
-    // A client that reconnects because a file is unavailable must not use up the attempts of messages that it may never have
-    // received. They only count as redelivered.
-    let client = from.and_then(|it| router.clients.get(it));
-    let counts = !client.is_some_and(|it| it.waits_for_file);
-    let attempts = (entry.attempts + u32::from(counts)).max(1);
-    let is_last = |max| counts && max > 0 && attempts >= max;
-    if settings.max_delivery_attempts.is_some_and(is_last) {
+    let attempts = entry.attempts + 1;
+
+    if settings
+        .max_delivery_attempts
+        .is_some_and(|max| max > 0 && attempts >= max)
+    {
         return dead_letter(
             router,
             from,

@@ -150,6 +150,7 @@ impl LargeMessages {
             next: 0,
             begun: false,
             held: 0,
+            waits_for_file: false,
         };
         client.downloads.insert(id, download);
         store.bodies_mut().acquire(open.body.id);
@@ -304,8 +305,11 @@ impl LargeMessages {
                 }
             }
         }
-        if let Some(client) = clients.get_mut(from) {
-            client.waits_for_file = is_waiting;
+        if let Some(download) = clients
+            .get_mut(from)
+            .and_then(|it| it.downloads.get_mut(&id))
+        {
+            download.waits_for_file = is_waiting;
         }
     }
 

@@ -29,7 +29,7 @@ const PROBE_LENGTH: u32 = 1024 * 1024;
 const HOLD_MAX: Duration = Duration::from_secs(30);
 /// How long a damaged file is listed after its last reader has stopped asking for it.
 const DAMAGE_LISTED: Duration = Duration::from_secs(60);
-/// The shortest time between two log lines of one kind.
+/// The time between two log lines about one outage. A new outage is logged sooner.
 const LOG_PERIOD: Duration = Duration::from_secs(60);
 
 /// The files that are in use and unavailable.
@@ -242,23 +242,28 @@ impl UnavailableFiles {
     }
 
     /// The end of a turn: begins a round of probes if that is due.
-    pub fn advance(&mut self, now: Instant, effects: &mut Effects) {
+    pub fn advance(&mut self, now: Instant, engine: &mut Engine, effects: &mut Effects) {
         if self.probe_at.take_if(|at| *at <= now).is_none() || self.files.is_empty() {
             return;
         }
         self.probe_at = Some(now.after(PROBE_PERIOD));
-        self.log(now, effects);
+        self.log(now, engine.state(), effects);
         if self.probing == 0 {
-            (0..PROBES_MAX.min(self.files.len())).for_each(|_| self.probe_next(effects));
+            (0..PROBES_MAX.min(self.files.len())).for_each(|_| self.probe_next(engine, effects));
         }
     }
 
-    fn log(&mut self, now: Instant, effects: &mut Effects) {
+    fn log(&mut self, now: Instant, state: &State, effects: &mut Effects) {
         let mut unreadable = self.files.iter().filter_map(|(file, it)| match &it.cause {
-            Cause::Unreadable(why) => Some((file, why)),
-            Cause::AwaitsCopy(_) => None,
+            Cause::Unreadable(why) if has_file(state, *file) => Some((file, why)),
+            _ => None,
         });
-        if self.logged_at.is_none_or(|at| now.since(at) >= LOG_PERIOD)
+        let period = if self.is_logged {
+            LOG_PERIOD
+        } else {
+            LOG_PERIOD / 6
+        };
+        if self.logged_at.is_none_or(|at| now.since(at) >= period)
             && let Some((file, why)) = unreadable.next()
         {
             let (file, cause, files) = (file.name(), why.clone(), self.files.len());
@@ -267,7 +272,8 @@ impl UnavailableFiles {
         }
     }
 
-    fn probe_next(&mut self, effects: &mut Effects) {
+    /// Probes the next file in turn, or forgets it if it is no longer in use.
+    fn probe_next(&mut self, engine: &mut Engine, effects: &mut Effects) {
         let after = self.probed.map_or(Bound::Unbounded, Bound::Excluded);
         let mut files = self
             .files
@@ -275,7 +281,10 @@ impl UnavailableFiles {
             .chain(&self.files);
         if let Some((&file, outage)) = files.next() {
             self.probed = Some(file);
-            self.probe(file, outage.offset, outage.length, effects);
+            match has_file(engine.state(), file) {
+                true => self.probe(file, outage.offset, outage.length, effects),
+                false => self.remove(file, engine, effects),
+            }
         }
     }
 
@@ -322,7 +331,7 @@ impl UnavailableFiles {
             self.remove(file, engine, effects);
             if self.probing < self.files.len() {
                 // A volume returns with all its files.
-                self.probe_next(effects);
+                self.probe_next(engine, effects);
             }
             return;
         }

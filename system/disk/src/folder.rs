@@ -179,7 +179,6 @@ impl Folder {
     pub(super) fn seal(&mut self, number: u64) -> Result<(), Fault> {
         self.begin()?;
         let mut path = self.file_path(number);
-        // The volume may have gone away between the first check and the file's creation.
         self.find_volume(number)?;
         let open = self.opened(number, false)?;
         open.sync().during("sync", &path)?;
@@ -403,6 +402,9 @@ impl Folder {
             Some(idle) => idle,
             None => (create(&path).during("create", &path)?, 0),
         };
+        // If the volume has gone away just now, the file would make its mount point look like a data directory.
+        self.find_volume(number)
+            .inspect_err(|_| drop(fs::remove_file(&path)))?;
         self.unsynced = true;
         let open = self.keep_open(number, file, true, 0)?;
         open.length = length;

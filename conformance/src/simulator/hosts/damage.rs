@@ -5,7 +5,9 @@
 
 use hind_engine::journal::request::Segment;
 use hind_engine::notice::Notice;
+use hind_ha::Node;
 use hind_ha::integrity::Integrity;
+use hind_ha::pair::Role;
 use hind_model::id::PageId;
 
 use super::{Deployment, Hosts, Machine};
@@ -60,6 +62,7 @@ impl<D: Deployment> Hosts<D> {
             return;
         }
         self.machines[at].downtime = downtime;
+        let unreplicated = self.unreplicated_files(at);
         self.crash(at, Crash::Kill);
         if let Some(partner) = self.partner(at).filter(|_| self.random.chance(40)) {
             self.crash(partner, Crash::Kill);
@@ -69,10 +72,31 @@ impl<D: Deployment> Hosts<D> {
         if damage.flipped.is_none()
             && disk.apply_loss(loss, damage.old_copy.as_ref(), &mut self.random)
         {
+            let is_lost =
+                |it: &Name| intact.bulk.content(*it).is_some() && disk.bulk.content(*it).is_none();
+            if loss == Loss::FileDeleted && unreplicated.iter().any(is_lost) {
+                return disk.restore(&intact);
+            }
             (damage.intact, damage.has_lost_files) = (Some(intact), true);
             damage.is_overruled |= matches!(loss, Loss::Wiped | Loss::Restored);
             self.count_fault(at, loss.counter());
         }
+    }
+
+    /// The files of an active broker that its replica's stored journal may not refer to yet. The replica deletes its copy of
+    /// such a file when it joins again, so the loss of the other one needs an operator.
+    fn unreplicated_files(&self, at: usize) -> Vec<Name> {
+        let node_of = |at: usize| Some(self.machines[at].process.as_ref()?.node());
+        let is_replica = |it: &&Node| matches!(it.role(), Some(Role::Replica { .. }));
+        let machines = self.machines_of(self.machines[at].broker.node);
+        let replica = machines.into_iter().filter_map(node_of).find(is_replica);
+        let (Some(own), Some(replica)) = (node_of(at).filter(|it| !is_replica(it)), replica) else {
+            return Vec::new();
+        };
+        let is_stored = replica.storage().stored() == replica.storage().appended();
+        let files = own.engine().state().files().into_iter();
+        let unknown = files.filter(|it| !is_stored || !replica.engine().state().needs(*it));
+        unknown.map(Name::from).collect()
     }
 
     /// A process has ended. Flips a bit whose damage recovery must detect, if that is due and the journal has one.
@@ -171,10 +195,6 @@ impl<D: Deployment> Hosts<D> {
             Integrity::FilesUnavailable { .. } => "repair.files_unavailable",
             _ => "repair.other",
         });
-        // The operator gives up only what is really gone.
-        if matches!(event, Integrity::FilesUnavailable { .. }) {
-            self.machines[at].disk.bulk.replace_vanished();
-        }
         if matches!(event, Integrity::PrimaryReplaced(_)) {
             self.ending(at);
         }

@@ -52,8 +52,6 @@ pub struct Client {
     pub downloads: BTreeMap<DownloadId, Download>,
     /// How many downloads are running; the others wait.
     pub(crate) downloading: usize,
-    /// Whether its last read of a large body has found the file unavailable. Its later deliveries may wait behind that one.
-    pub(crate) waits_for_file: bool,
     /// The MQTT session that it is attached to.
     pub client_session: Option<ClientSessionId>,
     /// Whether its subscriptions need the permission to create durable queues, even for non-durable ones.

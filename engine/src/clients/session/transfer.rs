@@ -24,6 +24,8 @@ pub struct Download {
     pub(crate) begun: bool,
     /// Requested windows that wait until another download of the client ends.
     pub(crate) held: u32,
+    /// Whether its last read has found the file unavailable. The consumer's later deliveries wait behind it.
+    pub(crate) waits_for_file: bool,
 }
 
 /// A large body being received from a client. It is aborted when the connection closes.

@@ -251,10 +251,10 @@ fn a_browser_goes_on_behind_a_part_of_a_page_that_cannot_be_read() {
         open.credit = Credit::messages(3);
     });
     broker.told(1);
-    broker.failing_reads = 5;
+    broker.failing_reads = 8;
     broker.give(1, 1, 100);
-    for _ in 0..5 {
-        broker.pass(5_000);
+    for _ in 0..7 {
+        broker.pass(1_000);
     }
     let told = broker.told(1);
     assert_eq!(

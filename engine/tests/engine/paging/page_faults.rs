@@ -55,7 +55,7 @@ fn a_missing_page_stops_the_start_and_an_empty_one_costs_only_its_messages() {
 
 #[test]
 fn a_page_that_cannot_be_read_for_a_moment_is_read_again_and_nothing_is_lost() {
-    for failures in 1..=7 {
+    for failures in 1..=10 {
         let mut broker = paging();
         broker.connect(1, "a");
         broker.connect(2, "a");
@@ -69,7 +69,7 @@ fn a_page_that_cannot_be_read_for_a_moment_is_read_again_and_nothing_is_lost() {
         broker.failing_reads = 0;
         broker.consume(2, 1, "other", routing("other"));
         assert_eq!(broker.drain(2, 1), bodies(0..60), "others go on");
-        for (failed, pause) in (1..).zip([50, 250, 1_000, 4_000, 2_000, 2_000, 2_000]) {
+        for (failed, pause) in (1..).zip([50, 250].into_iter().chain([1_000; 8])) {
             assert_eq!(broker.drain(1, 1), [""; 0], "{failures}");
             broker.failing_reads = u32::from(failed < failures);
             broker.pass(pause);

@@ -73,15 +73,18 @@ impl Bulk {
     /// Puts an empty file in the place of each body that has vanished, as `hind data give-up` does. Returns whether there
     /// was any.
     pub fn replace_vanished(&mut self) -> bool {
-        let gone = self
-            .damage
-            .iter()
-            .filter(|it| it.fault == Fault::BodyGone && !self.files.contains_key(&it.name));
-        let names: Vec<Name> = gone.map(|it| it.name).collect();
-        for name in &names {
-            self.patch(*name, 0, Bytes::new());
-        }
+        let mut names = Vec::from_iter(self.damage.iter().map(|it| it.name));
+        names.retain(|name| self.replace_if_vanished(*name));
         !names.is_empty()
+    }
+
+    pub(super) fn replace_if_vanished(&mut self, name: Name) -> bool {
+        let is_gone = |it: &Damage| (it.name, it.fault) == (name, Fault::BodyGone);
+        let has_vanished = self.damage.iter().any(is_gone) && !self.files.contains_key(&name);
+        if has_vanished {
+            self.patch(name, 0, Bytes::new());
+        }
+        has_vanished
     }
 
     /// Flips a bit of a sealed file, or cuts it short.

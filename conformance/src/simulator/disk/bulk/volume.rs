@@ -10,7 +10,7 @@ use hind_engine::journal::request::{Completion, FileRequest, Probed};
 
 use super::{Bulk, Entry, Fault, Name};
 
-/// With the probes, too few for one read to fail five times: then a browser or a listing would skip the file.
+/// Too few for one read to fail for five seconds: then a browser or a listing would skip the file.
 const FAILURES_MAX: u64 = 7;
 
 /// What a process knows of its directories, and what keeps it from reading them.
@@ -146,6 +146,8 @@ impl Bulk {
                 self.volumes.staged.insert(file.into(), named);
             }
             FileRequest::Probe { file, .. } => {
+                // The operator gives up only what is really gone.
+                self.replace_if_vanished(file.into());
                 let is_volume_readable = !self.read_fails(file.directory());
                 return Some(Completion::Probed(Probed {
                     file,
