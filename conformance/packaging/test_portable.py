@@ -89,7 +89,7 @@ def send(broker, writer):
             for size in SIZES:
                 headers = [f"destination:{queue}", "destination-type:ANYCAST", "persistent:true", f"content-length:{size}"]
                 client.confirm("SEND", *headers, body=body(writer, size))
-    for pattern in ["paging/**/*.*", "large-messages/*"]:
+    for pattern in ["paging/hind-*", "large-messages/hind-*"]:
         wait_until(lambda pattern=pattern: any((broker.instance / "data").glob(pattern)), 120, pattern)
 
 

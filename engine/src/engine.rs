@@ -83,7 +83,7 @@ use crate::history::retention::Retention;
 use crate::journal::record::Record;
 use crate::journal::{Liveness, Position};
 use crate::keys::{ConsumerKey, SessionKey};
-use crate::large_message::{LargeMessages, delete_large, find_large_files};
+use crate::large_message::{LargeMessages, delete_large};
 use crate::lifetime::scan::Scans;
 use crate::links::bridge::Bridges;
 use crate::links::federation::Sites;
@@ -245,7 +245,7 @@ impl Engine {
         self.replayed(turn.storage.live());
         self.store.resume_ids(turn);
         self.store.state_mut().refresh_address_settings();
-        find_large_files(&mut self.store, turn);
+        self.large.find_files(&mut self.store, turn);
         self.store.state_mut().recount();
         self.store.state_mut().reserve_acknowledged();
         self.store.restore_replaced_values(turn);

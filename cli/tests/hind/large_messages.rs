@@ -131,7 +131,11 @@ impl Link {
 
 /// The files in the folder of large messages.
 fn files(place: &Place) -> usize {
-    std::fs::read_dir(place.path("i/data/large-messages")).map_or(0, Iterator::count)
+    let entries = std::fs::read_dir(place.path("i/data/large-messages"));
+    let entries = entries.into_iter().flatten().flatten();
+    entries
+        .filter(|it| it.file_name() != ".hind-volume")
+        .count()
 }
 
 fn wait_for_files(place: &Place, count: usize) {

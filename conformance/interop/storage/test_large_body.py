@@ -104,7 +104,7 @@ def receive_amqp(broker, size, seed):
 
 def files(broker):
     folder = broker.instance / "data" / "large-messages"
-    return sorted(path.name for path in folder.iterdir()) if folder.exists() else []
+    return sorted(path.name for path in folder.glob("hind-*")) if folder.exists() else []
 
 
 @pytest.fixture(scope="module")

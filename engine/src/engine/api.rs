@@ -227,7 +227,9 @@ impl Engine {
 
     /// Allocates an id for the body of a large message that is being merged.
     pub fn body_to_merge(&mut self, turn: &mut Turn<'_>) -> LargeId {
-        body_to_merge(&mut self.store, turn)
+        let body = body_to_merge(&mut self.store, turn);
+        self.large.note_merged(body);
+        body
     }
 
     /// Merges one item from the peer. If it has a large body, that must already be stored locally under the id `body`.

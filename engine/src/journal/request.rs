@@ -111,7 +111,7 @@ pub enum FileRequest {
     /// The journal refers to files in this directory. If it has neither files nor a marker, it may be an empty mount point:
     /// create only staged files there, until the marker is back or [`FileRequest::Mark`] follows. No answer.
     Expect(Directory),
-    /// No file of this directory is missing: give it the marker, and create files only while that is there. No answer.
+    /// No file of this directory is missing: give it the marker unless it has had one, and create files only while that is there. No answer.
     Mark(Directory),
 }
 

@@ -39,6 +39,8 @@ pub use crate::clients::session::transfer::{Download, Upload};
 pub(crate) struct LargeMessages {
     /// Uploads that have not been sent, by their file.
     uploading: OrderedMap<LargeId, UploadKey>,
+    /// Until the files are listed at the start: the bodies that a merge has begun to write.
+    merged_before_listing: Option<Vec<LargeId>>,
     /// Reads in progress, in the order of their requests.
     reads: VecDeque<Read>,
     stalls: Stalls,
@@ -88,21 +90,31 @@ impl LargeMessages {
     }
 
     /// Deletes unreferenced files, which a crash has left behind.
-    fn large_files_found(&self, state: &State, files: &[LargeId], turn: &mut Turn<'_>) {
+    fn large_files_found(&mut self, state: &State, files: &[LargeId], turn: &mut Turn<'_>) {
         // The listing predates this run's files, and an id that the journal lost in a crash may be in use again.
+        let merged = self.merged_before_listing.take().unwrap_or_default();
         for file in files {
-            if state.large_count(*file) == 0 && !self.uploading.contains_key(file) {
+            let is_written = self.uploading.contains_key(file) || merged.contains(file);
+            if state.large_count(*file) == 0 && !is_written {
                 let delete = LargeRequest::Delete(*file);
                 turn.storage.ask(Request::Large(delete));
             }
         }
     }
-}
 
-/// Requests the list of body files after replay, in order to delete the unreferenced ones.
-pub(crate) fn find_large_files(store: &mut Store, turn: &mut Turn<'_>) {
-    store.state_mut().take_unneeded_bodies();
-    turn.storage.ask(Request::Large(LargeRequest::List));
+    /// Requests the list of body files after replay, in order to delete the unreferenced ones.
+    pub(crate) fn find_files(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
+        store.state_mut().take_unneeded_bodies();
+        self.merged_before_listing = Some(Vec::new());
+        turn.storage.ask(Request::Large(LargeRequest::List));
+    }
+
+    /// A merge begins to write this body. Nothing refers to it until it is complete.
+    pub(crate) fn note_merged(&mut self, body: LargeId) {
+        if let Some(merged) = &mut self.merged_before_listing {
+            merged.push(body);
+        }
+    }
 }
 
 /// Deletes each unreferenced body as soon as that state is durable. Runs at the end of a turn.

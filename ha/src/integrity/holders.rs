@@ -7,16 +7,10 @@ use std::sync::Arc;
 use hind_engine::journal::file::{FIRST_HISTORY_PAGE, File};
 
 use crate::identity::{BrokerId, NodeState};
-use crate::peer::{Hello, LinkId};
+use crate::pair::Source;
+use crate::peer::Hello;
 
 const REMEMBERED_MAX: usize = 256;
-
-/// A linked broker that can be asked for its copies.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Source {
-    pub link: LinkId,
-    pub broker: BrokerId,
-}
 
 /// The brokers that this one has met since it started, with their addresses, in the order of their last `Hello`.
 #[derive(Debug, Default)]

@@ -22,7 +22,7 @@ use hind_engine::state::State;
 
 pub use crate::event::Integrity;
 pub(crate) use checkpoint::Checkpoint;
-pub(crate) use holders::{Holders, Source};
+pub(crate) use holders::Holders;
 pub(crate) use repair::{PeerCopy, Repairs, Round, RoundContext, ask};
 pub(crate) use scrub::Scrub;
 pub(crate) use startup::Startup;

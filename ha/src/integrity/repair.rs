@@ -15,9 +15,10 @@ use hind_engine::journal::request::Completion;
 use hind_engine::state::State;
 use hind_model::time::Instant;
 
-use super::{Holders, Integrity, Scrub, Source, UnavailableFiles, has_file};
+use super::{Holders, Integrity, Scrub, UnavailableFiles, has_file};
 use crate::effect::Effects;
 use crate::identity::NodeState;
+use crate::pair::Source;
 use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
 
 /// How long a read waits for the answers. A broker that cannot read its own copy does not answer.

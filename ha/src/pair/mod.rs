@@ -70,6 +70,7 @@ use network_check::Check;
 #[doc(hidden)]
 pub use options::PairOptions;
 pub use order::{Order, View};
+pub(crate) use partner::Source;
 use port::Port;
 use probe::Probe;
 use refusal_log::RefusalLog;

@@ -5,9 +5,15 @@ use hind_engine::journal::{Level, Position};
 
 use super::order::View;
 use super::{Pair, Progress, Role};
-use crate::identity::{NodeState, common_end};
-use crate::integrity::Source;
+use crate::identity::{BrokerId, NodeState, common_end};
 use crate::peer::{LinkId, PeerRole};
+
+/// A linked broker that can be asked for its copies of files.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Source {
+    pub link: LinkId,
+    pub broker: BrokerId,
+}
 
 impl Pair {
     /// The links of the accepted brokers other than the partner.

@@ -7,6 +7,7 @@
 mod feed;
 mod file_replication;
 mod merge;
+mod repairs;
 mod replica;
 mod replica_check;
 mod replica_files;
@@ -22,9 +23,8 @@ use hind_engine::state::State;
 use hind_model::time::Instant;
 
 use crate::effect::Effects;
-use crate::identity::NodeState;
 use crate::input::Input;
-use crate::integrity::{Holders, PeerCopy, Repairs, Round, Scrub};
+use crate::integrity::{Holders, Repairs, Scrub};
 use crate::pair::{Pair, PairOptions, Progress, Role};
 use crate::peer::{FileMessage, LinkId, Message, PeerEvent};
 use crate::reads::Reads;
@@ -460,55 +460,5 @@ impl Replication {
         effects: &mut Effects,
     ) -> bool {
         self.stream.end_if_stored(storage, state, effects)
-    }
-}
-
-/// Repairs from the peer, on both brokers.
-impl Replication {
-    /// The reads of files that are in flight, to which the scrub adds its own.
-    pub fn reads(&mut self) -> &mut Reads {
-        &mut self.reads
-    }
-
-    pub fn holders(&self) -> &Holders {
-        &self.holders
-    }
-
-    /// Stops waiting for absent brokers.
-    pub fn abandon_repairs(&mut self) {
-        self.repairs.abandon();
-    }
-
-    /// Another broker has sent its copy of a part of a file.
-    pub fn on_peer_copy(
-        &mut self,
-        now: Instant,
-        copy: PeerCopy,
-        state: &State,
-        scrub: &mut Scrub,
-        effects: &mut Effects,
-    ) {
-        if self.followed() == Some(copy.link) {
-            self.stream.on_copy(&copy, effects);
-        }
-        self.repairs.on_peer_copy(now, copy, state, scrub, effects);
-    }
-
-    /// The end of a turn: repeats the failed reads for other brokers, and begins the round of repairs if any read is held.
-    pub fn begin_repairs(
-        &mut self,
-        now: Instant,
-        identity: &NodeState,
-        end: Position,
-        effects: &mut Effects,
-    ) -> Option<Round> {
-        self.reads
-            .retry(now, |link| self.pair.is_accepted(link), effects);
-        self.repairs
-            .begin_round(now, || self.pair.sources(identity, end))
-    }
-
-    pub fn end_repairs(&mut self, round: Round) {
-        self.repairs.end_round(round);
     }
 }

@@ -55,37 +55,15 @@ pub fn line(event: &Integrity) -> Line {
         Integrity::JournalRewritten => {
             Line::server_info("The damaged journal file has been replaced; no message was lost.".to_owned())
         }
-        Integrity::FileAwaitsPeer { file, what } => integrity::FILE_AWAITING_PEER.line(format!(
-            "{file} is damaged: {what}. Its messages wait for the copy of each broker that has been in sync with this one: \
-             start or upgrade those brokers. If their data is gone for good, `artemis data give-up` gives the unreadable \
-             messages up."
-        )),
+        Integrity::FileAwaitsPeer { file, what } => awaits_copy(file, what),
         Integrity::FileRepaired { file, what } => integrity::FILE_REPAIRED.line(format!(
             "{file} was damaged: {what}. Repaired from the other broker of the pair; check the disk."
         )),
-        Integrity::FileBeyondRepair { file, what } => integrity::FILE_BEYOND_REPAIR.line(format!(
-            "{file} is damaged: {what}. The other broker of the pair has no intact copy, so the messages in that part \
-             cannot be delivered. Restore the file from a backup."
-        )),
-        Integrity::FilesUnavailable { file, cause, files } => integrity::FILES_UNAVAILABLE.line(format!(
-            "{file} is unavailable: {cause} (unavailable files: {files}). The messages are kept, and are delivered when the \
-             files are back: mount the volume, or check its device and permissions. If the files are lost, \
-             `artemis data give-up` gives their messages up."
-        )),
-        Integrity::FilesAvailable => {
-            integrity::FILES_AVAILABLE.line("No page or large message file is unavailable any more.")
-        }
-        Integrity::FilePassedOver(file) => integrity::FILE_PASSED_OVER.line(format!(
-            "{file} has been unavailable for 30 s, although its volume can be read. Its queues deliver later messages \
-             first, and those of the file when it is back. Restore the file, or run `artemis data give-up`."
-        )),
-        Integrity::FilesGivenUp { first: Some(first), count } => integrity::FILES_GIVEN_UP.line(format!(
-            "An operator has given up {first} (files given up: {count}). The unreadable messages are logged and removed \
-             when they would be delivered, unless another broker has a copy."
-        )),
-        Integrity::FilesGivenUp { first: None, .. } => {
-            Line::server_info("No file is unavailable, so `data give-up` has changed nothing.".to_owned())
-        }
+        Integrity::FileBeyondRepair { file, what } => beyond_repair(file, what),
+        Integrity::FilesUnavailable { file, cause, files } => unavailable(file, cause, *files),
+        Integrity::FilesAvailable => integrity::FILES_AVAILABLE.line("No page or large message file is unavailable any more."),
+        Integrity::FilePassedOver(file) => passed_over(file),
+        Integrity::FilesGivenUp { first, count } => given_up(first.as_deref(), *count),
         Integrity::StreamRejected { peer, cause } => integrity::STREAM_REJECTED.line(format!(
             "Cannot replicate from the active server {}: {cause}. Closing the link to synchronize again; if this repeats, \
              check the network and that server's disk.",
@@ -125,4 +103,43 @@ pub fn line(event: &Integrity) -> Line {
             address.escape_debug()
         )),
     }
+}
+
+fn unavailable(file: &str, cause: &str, files: usize) -> Line {
+    integrity::FILES_UNAVAILABLE.line(format!(
+        "{file} is unavailable: {cause} (unavailable files: {files}). The messages are kept, and are delivered when the files \
+         are back: mount the volume, or check its device and permissions. If the files are lost, `artemis data give-up` gives \
+         their messages up."
+    ))
+}
+
+fn passed_over(file: &str) -> Line {
+    integrity::FILE_PASSED_OVER.line(format!(
+        "{file} has been unavailable for 30 s, although its volume can be read. Its queues deliver later messages first, and \
+         those of the file when it is back. Restore the file, or run `artemis data give-up`."
+    ))
+}
+
+fn given_up(first: Option<&str>, count: usize) -> Line {
+    let Some(first) = first else {
+        return Line::server_info("No file is unavailable, so none is given up.".to_owned());
+    };
+    integrity::FILES_GIVEN_UP.line(format!(
+        "An operator has given up {first} (files given up: {count}). The unreadable messages are logged and removed when they \
+         would be delivered, unless another broker has a copy."
+    ))
+}
+
+fn awaits_copy(file: &str, what: &str) -> Line {
+    integrity::FILE_AWAITING_PEER.line(format!(
+        "{file} is damaged: {what}. Its messages wait for the copy of each broker that has been in sync with this one: start or \
+         upgrade those brokers. If their data is gone for good, `artemis data give-up` gives the unreadable messages up."
+    ))
+}
+
+fn beyond_repair(file: &str, what: &str) -> Line {
+    integrity::FILE_BEYOND_REPAIR.line(format!(
+        "{file} is damaged: {what}. The other broker of the pair has no intact copy, so the messages in that part cannot be \
+         delivered. Restore the file from a backup."
+    ))
 }

@@ -118,7 +118,7 @@ def test_mutated_commands_are_answered_or_close_their_connection(port):
 def test_an_unfinished_message_of_a_gibibyte_is_not_held_in_memory(broker, port):
     def stored():
         size = 0
-        for file in (broker.instance / "data" / "large-messages").rglob("*"):
+        for file in (broker.instance / "data" / "large-messages").rglob("hind-*"):
             with suppress(FileNotFoundError):
                 size += file.stat().st_size
         return size

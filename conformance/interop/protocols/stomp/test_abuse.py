@@ -158,7 +158,7 @@ def abandoned(broker, randomness):
             client.socket.sendall(b"SEND\ndestination:abuse.big\n" + head)
             for _ in range(192):
                 client.socket.sendall(megabyte)
-    wait_until(lambda: not folder.exists() or not any(folder.iterdir()), seconds=60, what="an empty large-messages folder")
+    wait_until(lambda: not folder.exists() or not any(folder.glob("hind-*")), seconds=60, what="an empty large-messages folder")
     return "2 bodies of 192 MiB"
 
 

@@ -644,3 +644,29 @@ fn a_file_whose_number_the_log_has_lost_is_deleted_and_the_number_used_again() {
     assert_eq!(broker.large.only().len(), SIZE + 4 * 4);
     assert!(broker.large.files.contains_key(&number));
 }
+
+#[test]
+fn a_late_listing_does_not_delete_a_body_that_a_merge_writes_under_a_leftover_number() {
+    use hind_engine::journal::request::{Completion, LargeCompletion, LargeRequest};
+    let mut broker = Broker::with(&[]);
+    broker.hold_state = true;
+    broker.crash_and_come_up();
+    broker.large.hold = true;
+    broker.input(Input::Disk(Completion::StateWritten));
+    let mut effects = hind_ha::effect::Effects::default();
+    let allocate = |engine: &mut hind_engine::engine::Engine,
+                    turn: &mut hind_engine::engine::Turn<'_>| {
+        engine.body_to_merge(turn)
+    };
+    let merged = broker
+        .node
+        .operate(broker.now, &mut effects, allocate)
+        .expect("it serves");
+    broker.carry_out(effects);
+    let other = LargeId(merged.0 + 1);
+    broker.large.asked.clear();
+    broker.input(Input::Disk(Completion::Large(LargeCompletion::Files(
+        vec![merged, other],
+    ))));
+    assert_eq!(broker.large.asked, [LargeRequest::Delete(other)]);
+}
