@@ -30,10 +30,11 @@ impl Node {
         match completion {
             Completion::Stored(position) => {
                 let asked = self.storage.on_stored(position);
+                // A segment that the manifest still names must stay, or the next start would miss it.
                 if self.is_running() {
                     self.checkpoint.note_files(&self.storage, effects);
+                    self.ask_disk(asked, effects);
                 }
-                self.ask_disk(asked, effects);
             }
             Completion::State(state) => self.recovery().state_read(state, effects),
             Completion::Manifest(manifest) => self.startup.manifest_read(manifest),

@@ -525,3 +525,28 @@ fn a_broker_without_node_state_and_its_copy_rebuilds_its_history_and_doubles_not
         heals(&mut pair, 0..40);
     }
 }
+
+#[test]
+fn a_batch_that_is_stored_after_a_failure_releases_no_segment_of_the_manifest() {
+    use hind_engine::journal::request::Completion;
+    let mut broker = Broker::start(small(Settings::default()));
+    broker.connect(1, "a");
+    broker.consume(1, 1, "q", Some(Anycast));
+    // Each round ends with the failure, so one of them meets the batch that allows a release.
+    for _ in 0..MESSAGES {
+        broker.hold_disk = true;
+        broker.send(1, message("q", &"x".repeat(2_000)), Some(Anycast));
+        broker.send(
+            1,
+            request("queue.q", &Ask::Operation("removeAllMessages", "")),
+            None,
+        );
+        broker.input(Input::Disk(Completion::Failed(
+            "cannot write a page".into(),
+        )));
+        broker.release_disk();
+        broker.crash_and_restart();
+        broker.connect(1, "a");
+    }
+    assert!(!broker.files.contains_key(&Segment(1)));
+}
