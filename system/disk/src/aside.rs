@@ -175,7 +175,7 @@ fn highest_number(place: &Path, stem: &str) -> io::Result<u64> {
     Ok(highest)
 }
 
-fn allow_missing(result: io::Result<()>) -> io::Result<()> {
+pub(crate) fn allow_missing(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result,

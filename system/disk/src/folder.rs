@@ -18,6 +18,7 @@ use crate::page_cache::{self, RecentFiles};
 
 use super::idle::Idle;
 use super::{During, Fault, is_linked, write_gathered};
+use crate::aside::allow_missing;
 use crate::data_directory;
 use crate::lock_file::LockFile;
 use crate::pending_deletion::PendingDeletions;
@@ -396,7 +397,7 @@ impl Folder {
         self.hold()?;
         let path = self.file_path(number);
         if is_linked(&path) {
-            fs::remove_file(&path).during("delete", &path)?;
+            allow_missing(fs::remove_file(&path)).during("delete", &path)?;
         }
         let (file, length) = match self.idle.take(&path).during("create", &path)? {
             Some(idle) => idle,

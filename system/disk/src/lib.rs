@@ -370,12 +370,21 @@ impl Disk {
         self.ahead = None;
         self.open.remove(&segment);
         let path = self.segment_path(segment);
-        if is_linked(&path) || path.exists() && self.is_inherited(segment) {
-            self.pool.delete(&path).during("delete", &path)?;
-        } else if path.exists() {
-            self.pool.give(&path).during("recycle", &path)?;
+        let released = match is_linked(&path) || self.is_inherited(segment) {
+            true => self.pool.delete(&path).during("delete", &path),
+            false => self.pool.give(&path).during("recycle", &path),
+        };
+        match released {
+            // A file that stayed while later ones go would leave a gap, so only a listing proves that it was lost.
+            Err(fault) if fault.error.kind() == io::ErrorKind::NotFound => {
+                self.check_volume().during("release", &path)?;
+                match self.segments()?.contains(&segment) {
+                    true => Err(fault),
+                    false => Ok(()),
+                }
+            }
+            released => released,
         }
-        Ok(())
     }
 
     fn write_state(&self, state: &Bytes) -> Result<Completion, Fault> {
@@ -518,9 +527,12 @@ fn sync_file(file: &File, datasync: bool) -> io::Result<()> {
     }
 }
 
-/// Whether the file has another name, as after it was set aside: then it must not be reused or truncated.
+/// Whether the file may have another name, as after it was set aside: then it must not be reused or truncated.
 fn is_linked(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|meta| meta.nlink() > 1)
+    match fs::metadata(path) {
+        Ok(meta) => meta.nlink() > 1,
+        Err(error) => error.kind() != io::ErrorKind::NotFound,
+    }
 }
 
 #[doc(hidden)]

@@ -54,8 +54,9 @@ impl Disk {
                 )?;
             }
             for name in ["node.state", Manifest::FILE_NAME] {
-                if self.path.join(name).exists() {
-                    copy(&self.path.join(name), &aside.join(name))?;
+                let path = self.path.join(name);
+                if path.try_exists().during("stat", &path)? {
+                    copy(&path, &aside.join(name))?;
                 }
             }
             let pages = ["hind-page-", hind_engine::journal::file::HISTORY_PREFIX];
@@ -107,7 +108,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), Fault> {
 /// Links the file, or copies it where that is impossible, as across volumes. One that has just been deleted is skipped.
 fn link(from: &Path, to: &Path) -> Result<(), Fault> {
     match fs::hard_link(from, to) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound && from.exists() => copy(from, to),
+        Err(_) if from.try_exists().during("stat", from)? => copy(from, to),
         _ => Ok(()),
     }
 }

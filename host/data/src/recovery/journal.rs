@@ -230,7 +230,7 @@ impl Journal {
 
     /// Completes a [`commit_replacement`](Self::commit_replacement) that was interrupted, if there is one.
     pub fn finish_replacement(&mut self) -> io::Result<()> {
-        match self.path.join(COMPLETE).is_dir() {
+        match self.path.join(COMPLETE).try_exists()? {
             true => self.replace(),
             false => Ok(()),
         }
