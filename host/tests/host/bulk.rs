@@ -500,3 +500,45 @@ fn a_probe_tells_a_missing_file_from_an_absent_volume() {
     fs::rename(root.path().join("paging"), root.path().join("away")).expect("renames");
     assert_eq!(probe(2), (false, false));
 }
+
+#[test]
+fn the_files_of_a_volume_that_was_replaced_are_not_read_when_it_returns() {
+    // With `Expect`, the broker has gone on with the same files, from its peer or given up.
+    for (restarts, is_expected) in [(false, false), (true, false), (true, true)] {
+        let root = TempDir::new().expect("a directory");
+        let directories = Directories {
+            journal: root.path().to_owned(),
+            ..directories(root.path())
+        };
+        let start_and_write = |content: &[u8], is_expected| {
+            fs::create_dir(&directories.paging).expect("creates");
+            let mut bulk = Bulk::open(&directories).expect("opens");
+            if is_expected {
+                common(&mut bulk, FileRequest::Expect(Directory::Paging));
+            }
+            common(&mut bulk, FileRequest::Mark(Directory::Paging));
+            bulk.execute(append(1, 0, content));
+            assert_eq!(bulk.execute(seal(1)), Some(sealed(1)));
+            common(&mut bulk, FileRequest::Reopen(File::Page(PageId(1))));
+            bulk
+        };
+        let rename =
+            |from: &str, to: &str| fs::rename(root.path().join(from), root.path().join(to));
+        start_and_write(b"old", false);
+        rename("paging", "volume").expect("renames");
+        let mut bulk = start_and_write(b"new", is_expected);
+        rename("paging", "mount-point").expect("renames");
+        rename("volume", "paging").expect("renames");
+        if restarts {
+            bulk = Bulk::open(&directories).expect("opens");
+        }
+        let answer = bulk
+            .execute(File::Page(PageId(1)).read(0, 3))
+            .expect("an answer");
+        let is_read = answer.file_read().expect("a read").result.is_ok();
+        assert_eq!(
+            (is_read, directories.paging.join("hind-aside").exists()),
+            (is_expected, !is_expected)
+        );
+    }
+}

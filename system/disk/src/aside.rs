@@ -9,7 +9,7 @@ use crate::options::Directories;
 use crate::{During, Fault};
 
 /// The folder in a data directory that holds the copies. Directly in a data directory, `oldreplica.N` is Artemis's.
-const FOLDER: &str = "hind-aside";
+pub(crate) const FOLDER: &str = "hind-aside";
 /// The suffix of a copy that is incomplete.
 const UNFINISHED: &str = ".new";
 

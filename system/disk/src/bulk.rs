@@ -82,9 +82,15 @@ impl Bulk {
 
     fn new(directories: &Directories, temporary: bool, idle_max: u64) -> Self {
         let (pages, bodies) = (&directories.paging, &directories.large_messages);
+        let mut pages = Folder::new(pages, ("hind-page-", ".hpg"), temporary, idle_max);
+        let mut bodies = Folder::new(bodies, ("hind-large-", ".hlm"), temporary, 0);
+        if !temporary && !directories.journal.as_os_str().is_empty() {
+            pages.keep_history(&directories.journal);
+            bodies.keep_history(&directories.journal);
+        }
         Self {
-            pages: Folder::new(pages, ("hind-page-", ".hpg"), temporary, idle_max),
-            bodies: Folder::new(bodies, ("hind-large-", ".hlm"), temporary, 0),
+            pages,
+            bodies,
             page_account: Account::default(),
             body_account: Account::default(),
             volume_timeout: Self::VOLUME_TIMEOUT,
@@ -228,7 +234,7 @@ impl Bulk {
             FileRequest::Reopen(file) => self.folder(file.directory()).reopen(number(file)),
             FileRequest::Stage(file) => self.folder(file.directory()).stage(number(file)),
             FileRequest::Expect(directory) => self.folder(directory).expect_files()?,
-            FileRequest::Mark(directory) => self.folder(directory).mark(),
+            FileRequest::Mark(directory) => self.folder(directory).mark()?,
             FileRequest::Probe {
                 file,
                 offset,

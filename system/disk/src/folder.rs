@@ -22,6 +22,7 @@ use crate::aside::allow_missing;
 use crate::data_directory;
 use crate::lock_file::LockFile;
 use crate::pending_deletion::PendingDeletions;
+use crate::volume_history::{self, VolumeHistory};
 use crate::volume_marker::{Content, VolumeMarker};
 
 /// The suffix of a file that was set aside.
@@ -105,21 +106,40 @@ impl Folder {
         }
     }
 
+    /// Records the directory's volumes in this journal directory.
+    pub(super) fn keep_history(&mut self, journal: &Path) {
+        self.marker
+            .keep_history(VolumeHistory::new(journal, self.prefix));
+    }
+
     /// The numbers of all files, those set aside included, ascending.
     pub(super) fn list(&mut self) -> Result<Vec<u64>, Fault> {
         self.begin()?;
+        self.recognise_volume()?;
         self.numbers()
     }
 
     /// The journal refers to files of this directory: looks for signs of its volume.
     pub(super) fn expect_files(&mut self) -> Result<(), Fault> {
+        self.recognise_volume()?;
         self.marker.expect(self.has_files()?);
         Ok(())
     }
 
     /// No file is missing: marks the directory as that of its volume.
-    pub(super) fn mark(&mut self) {
+    pub(super) fn mark(&mut self) -> Result<(), Fault> {
         self.marker.create();
+        self.recognise_volume()
+    }
+
+    /// Sets the files aside if the directory is on a volume that has been replaced, and has returned.
+    fn recognise_volume(&mut self) -> Result<(), Fault> {
+        let (path, names) = (&self.path, (self.prefix, self.suffix));
+        let recognised = self.marker.recognise(|id| {
+            self.open.retain(|_, open| open.unsynced);
+            volume_history::set_aside(path, id, |name| number(names, name).is_some())
+        });
+        recognised.during("check the volume of", &self.path)
     }
 
     /// Whether the directory's volume can be read at all.
@@ -236,6 +256,7 @@ impl Folder {
     /// whole volume has gone away.
     pub(super) fn patch(&mut self, number: u64, offset: u64, bytes: &[u8]) -> Result<(), Fault> {
         self.begin()?;
+        self.recognise_volume()?;
         match self.marker.admit(Content::Copy) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             admitted => admitted.during(FIND_VOLUME, &self.path)?,
@@ -382,12 +403,7 @@ impl Folder {
 
     /// The number in the name of one of the folder's files.
     fn number(&self, name: &str) -> Option<u64> {
-        let name = name.strip_suffix(ASIDE).unwrap_or(name);
-        let name = name.strip_suffix(self.suffix)?;
-        match name.strip_prefix(HISTORY_PREFIX) {
-            Some(number) => FIRST_HISTORY_PAGE.0.checked_add(number.parse().ok()?),
-            None => name.strip_prefix(self.prefix)?.parse().ok(),
-        }
+        number((self.prefix, self.suffix), name)
     }
 
     /// An empty file, old content gone.
@@ -414,6 +430,7 @@ impl Folder {
 
     /// Checks that the directory is not the empty mount point of its volume.
     fn find_volume(&mut self, number: u64) -> Result<(), Fault> {
+        self.recognise_volume()?;
         let content = match self.staged.contains(&number) {
             true => Content::Copy,
             false => Content::New,
@@ -425,6 +442,7 @@ impl Folder {
     fn opened(&mut self, number: u64, to_write: bool) -> Result<&mut Open, Fault> {
         let fits = |open: &Open| open.writable || !to_write;
         if !self.open.get(&number).is_some_and(fits) {
+            self.recognise_volume()?;
             let path = self.file_path(number);
             let mut options = OpenOptions::new();
             options.read(true).write(to_write);
@@ -544,6 +562,16 @@ impl Open {
             self.writing_back = self.end;
         }
         Ok(())
+    }
+}
+
+/// The number in the name of a file with this prefix and suffix.
+fn number((prefix, suffix): (&str, &str), name: &str) -> Option<u64> {
+    let name = name.strip_suffix(ASIDE).unwrap_or(name);
+    let name = name.strip_suffix(suffix)?;
+    match name.strip_prefix(HISTORY_PREFIX) {
+        Some(number) => FIRST_HISTORY_PAGE.0.checked_add(number.parse().ok()?),
+        None => name.strip_prefix(prefix)?.parse().ok(),
     }
 }
 

@@ -47,6 +47,7 @@ pub mod store_lock;
 mod tail;
 pub mod usage;
 pub mod volatile;
+mod volume_history;
 #[doc(hidden)]
 pub mod volume_marker;
 

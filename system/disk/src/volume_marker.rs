@@ -4,9 +4,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use hind_system::entropy;
+
 use crate::page_cache;
+use crate::volume_history::VolumeHistory;
 
 /// Its name. It is hidden, so that scripts which list or delete the directory's files leave it alone.
 pub const NAME: &str = ".hind-volume";
@@ -17,6 +21,10 @@ const TEXT: &str = "Hind creates files in this directory only while this file is
 pub(crate) struct VolumeMarker {
     path: PathBuf,
     state: State,
+    /// `None` unless the directory belongs to a journal.
+    history: Option<VolumeHistory>,
+    /// The device and inode of the marker whose id was last recorded.
+    recorded: Option<(u64, u64)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,6 +50,54 @@ impl VolumeMarker {
         Self {
             path: directory.join(NAME),
             state: State::Unused,
+            history: None,
+            recorded: None,
+        }
+    }
+
+    pub fn keep_history(&mut self, history: VolumeHistory) {
+        self.history = Some(history);
+    }
+
+    /// Records which volume the directory is on, if that has changed. If this one had been replaced by another,
+    /// `set_files_aside` is first called with its id.
+    pub fn recognise(
+        &mut self,
+        set_files_aside: impl FnOnce(&str) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let Some(history) = &self.history else {
+            return Ok(());
+        };
+        let identity = match fs::metadata(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            meta => meta.map(|it| Some((it.dev(), it.ino())))?,
+        };
+        if identity != self.recorded {
+            let content = fs::read(&self.path)?;
+            let id = content
+                .strip_prefix(TEXT.as_bytes())
+                .and_then(|it| str::from_utf8(it).ok());
+            let is_id = |it: &&str| it.len() == 16 && it.bytes().all(|it| it.is_ascii_hexdigit());
+            if let Some(id) = id.map(str::trim).filter(is_id) {
+                if history.is_replaced(id)? {
+                    set_files_aside(id)?;
+                }
+                history.set_current(id)?;
+            }
+            self.recorded = identity;
+        }
+        Ok(())
+    }
+
+    /// A directory that continues with the files of a lost volume keeps its id, so that the volume is of use if it returns.
+    fn new_id(&self) -> io::Result<String> {
+        let history = self
+            .history
+            .as_ref()
+            .filter(|_| self.state == State::Expected);
+        match history.map(VolumeHistory::current).transpose()?.flatten() {
+            Some(id) => Ok(id),
+            None => Ok(format!("{:016x}", entropy::seed()?)),
         }
     }
 
@@ -61,7 +117,9 @@ impl VolumeMarker {
             return;
         }
         if !self.path.exists() {
-            let _ = fs::write(&self.path, TEXT);
+            let _ = self
+                .new_id()
+                .and_then(|id| fs::write(&self.path, format!("{TEXT}{id}\n")));
         }
         self.state = match self.path.exists() {
             true => State::Seen,

@@ -39,4 +39,9 @@ subject! {
         meaning: "A file system under the data directories has almost no free inodes, so addresses follow their \
             `disk-full-policy`.",
         action: "Consume messages, or delete files on that file system.";
+    #[doc(hidden)]
+    VOLUME_RETURNED = HIND4122, Warn,
+        meaning: "The volume of the paging or large-messages directory has returned after the broker had used its empty mount \
+            point. The volume's files are outdated, and are moved to `hind-aside`.",
+        action: "On a single broker, copy the newer files from below the mount onto the volume. A pair fetches them by itself.";
 }
