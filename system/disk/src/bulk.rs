@@ -185,13 +185,23 @@ impl Bulk {
         self.reclaim().err().map(|fault| self.fail(&fault))
     }
 
-    /// How long the thread may sleep before it frees the next portion of deleted files; `None` if there are none.
+    /// How long the thread may sleep before it frees the next portion of deleted files or looks for a returning volume.
     fn pause(&self) -> Option<Duration> {
         let pause = match self.is_tight() && !self.failed {
             true => Duration::ZERO,
             false => PAUSE,
         };
-        self.pending_deletion().map(|_| pause)
+        let watches = !self.failed && (self.pages.is_substitute() || self.bodies.is_substitute());
+        (self.pending_deletion().map(|_| pause)).or(watches.then_some(PAUSE))
+    }
+
+    /// Looks for a returning volume between requests, which is answered only if there is one.
+    fn check_volumes(&mut self) -> Option<Completion> {
+        if self.failed {
+            return None;
+        }
+        let checked = (self.pages.check_substitute()).and_then(|()| self.bodies.check_substitute());
+        checked.err().map(|fault| self.fail(&fault))
     }
 
     fn fail(&mut self, fault: &Fault) -> Completion {
@@ -458,6 +468,7 @@ pub fn start(
                         answer(std::mem::take(&mut done));
                     }
                 }
+                done.extend(bulk.check_volumes());
                 if bulk.is_tight() {
                     done.extend(bulk.shed());
                 } else if idle || bulk.pending_deletion() > Some(PENDING_DELETION_MAX) {

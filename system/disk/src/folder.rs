@@ -132,6 +132,24 @@ impl Folder {
         self.recognise_volume()
     }
 
+    /// Whether a volume may return that has been replaced.
+    pub(super) fn is_substitute(&self) -> bool {
+        self.marker.is_substitute
+    }
+
+    /// Fails if such a volume has returned. A replica must then not stay in sync, and an active broker must give way.
+    pub(super) fn check_substitute(&mut self) -> Result<(), Fault> {
+        if self.marker.is_substitute {
+            // An error proves nothing, and the next check follows.
+            let _ = self.recognise_volume();
+        }
+        match self.marker.is_hidden {
+            true => Err(io::Error::other("its returning volume hides newer files"))
+                .during("use", &self.path),
+            false => Ok(()),
+        }
+    }
+
     /// Sets the files aside if the directory is on a volume that has been replaced, and has returned.
     fn recognise_volume(&mut self) -> Result<(), Fault> {
         let (path, names) = (&self.path, (self.prefix, self.suffix));

@@ -34,20 +34,34 @@ impl VolumeHistory {
         self.folder.join(format!("{}{id}{suffix}", self.prefix))
     }
 
-    /// The id of the volume that was in use last.
-    pub fn current(&self) -> io::Result<Option<String>> {
+    /// The recorded ids, each with its suffix.
+    fn entries(&self) -> io::Result<Vec<String>> {
         let entries = match fs::read_dir(&self.folder) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
         };
+        let mut ids = Vec::new();
         for entry in entries {
             let name = entry?.file_name();
-            let id = name.to_str().and_then(|it| it.strip_prefix(self.prefix));
-            if let Some(id) = id.filter(|it| !it.ends_with(REPLACED)) {
-                return Ok(Some(id.to_owned()));
-            }
+            ids.extend(
+                name.to_str()
+                    .and_then(|it| it.strip_prefix(self.prefix))
+                    .map(str::to_owned),
+            );
         }
-        Ok(None)
+        Ok(ids)
+    }
+
+    /// The id of the volume that was in use last.
+    pub fn current(&self) -> io::Result<Option<String>> {
+        Ok(self
+            .entries()?
+            .into_iter()
+            .find(|it| !it.ends_with(REPLACED)))
+    }
+
+    pub fn has_replaced_any(&self) -> io::Result<bool> {
+        Ok(self.entries()?.iter().any(|it| it.ends_with(REPLACED)))
     }
 
     pub fn is_replaced(&self, id: &str) -> io::Result<bool> {
@@ -56,10 +70,10 @@ impl VolumeHistory {
 
     /// Notes that this volume is in use from now on.
     pub fn set_current(&self, id: &str) -> io::Result<()> {
-        match self.current()? {
+        match &self.current()? {
             Some(current) if current == id => return Ok(()),
             Some(former) => {
-                fs::rename(self.path(&former, ""), self.path(&former, REPLACED))?;
+                fs::rename(self.path(former, ""), self.path(former, REPLACED))?;
                 allow_missing(fs::remove_file(self.path(id, REPLACED)))?;
                 data_directory::sync(&self.folder)?;
             }

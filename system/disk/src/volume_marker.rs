@@ -25,6 +25,10 @@ pub(crate) struct VolumeMarker {
     history: Option<VolumeHistory>,
     /// The device and inode of the marker whose id was last recorded.
     recorded: Option<(u64, u64)>,
+    /// Whether the directory is used in place of another volume, which may yet return.
+    pub is_substitute: bool,
+    /// Whether that volume has returned, and hides files of this process.
+    pub is_hidden: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,6 +56,8 @@ impl VolumeMarker {
             state: State::Unused,
             history: None,
             recorded: None,
+            is_substitute: false,
+            is_hidden: false,
         }
     }
 
@@ -80,9 +86,11 @@ impl VolumeMarker {
             let is_id = |it: &&str| it.len() == 16 && it.bytes().all(|it| it.is_ascii_hexdigit());
             if let Some(id) = id.map(str::trim).filter(is_id) {
                 if history.is_replaced(id)? {
+                    self.is_hidden = self.recorded.is_some();
                     set_files_aside(id)?;
                 }
                 history.set_current(id)?;
+                self.is_substitute = history.has_replaced_any()?;
             }
             self.recorded = identity;
         }

@@ -138,6 +138,9 @@ def drain_full_disk(workload: Workload) -> None:
 
 def end(workload: Workload, ending: Ending, victim: Node) -> None:
     deployment = workload.deployment
+    if victim.volume.hides_own_marker():
+        # Until it has noticed, a replica lacks the hidden files, and the loss of its peer would be a second fault.
+        deployment.wait(lambda: not victim.runs() or victim.started_after_healing, "the stop of a broker whose files are hidden")
     if ending == Ending.RESTART and victim.should_run:
         deployment.stop(victim)
     if ending == Ending.LATE_POWER_LOSS:

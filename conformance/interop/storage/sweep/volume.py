@@ -12,6 +12,7 @@ from pathlib import Path
 CLONE_NEWNS, CLONE_NEWUSER = 0x20000, 0x10000000
 RECURSIVELY_PRIVATE = 0x4000 | 0x40000
 DETACH = 2
+MARKER = ".hind-volume"
 # With less than 128 MiB to spare, a broker keeps no idle files and so makes other calls.
 TMPFS_OPTIONS = b"size=224m,nr_inodes=400"
 
@@ -80,6 +81,12 @@ class Volume:
             (self.data / directory).rename(self.path / "unmounted")
             (self.data / directory).mkdir(exist_ok=True)
             self.unmounted = directory
+
+    def hides_own_marker(self) -> bool:
+        """Whether the returned volume hides a mount point that the broker has taken for a new disk."""
+        markers = {it.read_bytes() for it in self.data.glob(f"*/{MARKER}")}
+        hidden = self.path / "unmounted" / MARKER
+        return hidden.exists() and hidden.read_bytes() not in markers
 
     def heal(self) -> None:
         shutil.rmtree(self.foreign, ignore_errors=True)
