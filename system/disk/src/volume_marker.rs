@@ -7,6 +7,7 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use hind_logging::catalogue::disks;
 use hind_system::entropy;
 
 use crate::page_cache;
@@ -125,6 +126,7 @@ impl VolumeMarker {
             return;
         }
         if !self.path.exists() {
+            self.warn_if_replacing();
             let _ = self
                 .new_id()
                 .and_then(|id| fs::write(&self.path, format!("{TEXT}{id}\n")));
@@ -133,6 +135,21 @@ impl VolumeMarker {
             true => State::Seen,
             false => State::Unused,
         };
+    }
+
+    /// A directory that has had a marker may be an empty mount point now.
+    fn warn_if_replacing(&self) {
+        let history = self
+            .history
+            .as_ref()
+            .filter(|_| self.state == State::Unused);
+        if history.is_some_and(|it| matches!(it.current(), Ok(Some(_)))) {
+            disks::VOLUME_REPLACED.log(format_args!(
+                "{} is missing, so the broker takes its directory for a new one, and writes to it. If the directory's volume is \
+                 not mounted, stop the broker now and mount it: the volume would hide the new files.",
+                self.path.display()
+            ));
+        }
     }
 
     /// Checks that a file may be created.

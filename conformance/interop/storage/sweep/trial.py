@@ -21,6 +21,7 @@ from storage.sweep.workload import Replicated, Workload
 from storage.sweep.workloads import WORKLOADS
 
 HISTORY_SHORTENED = "HIND3204"
+MOUNT_POINT_USED = "HIND4123"
 
 
 class Trial(NamedTuple):
@@ -96,7 +97,7 @@ def play(workload: Workload, fault: Fault | None) -> None:
     if fault and deployment.injector.is_faulty:
         victim = next(node for node in deployment.nodes if node.name == fault.operation.node)
         outlast(workload, fault, victim)
-        deployment.injector.heal()
+        heal(workload, victim)
         victim.note("healed")
         end(workload, fault.ending, victim)
     deployment.injector.heal()
@@ -115,6 +116,16 @@ def outlast(workload: Workload, fault: Fault, victim: Node) -> None:
         # A service manager does not wait for the disk.
         with suppress(Interrupted):
             workload.bring_up()
+
+
+def heal(workload: Workload, victim: Node) -> None:
+    deployment = workload.deployment
+    if victim.volume.has_marked_mount_point() and not isinstance(workload, Replicated):
+        # No peer has the files that the volume would hide.
+        if not any(MOUNT_POINT_USED in node.log(whole=True) for node in deployment.nodes):
+            raise Violation("silent", "a broker has written to a mount point without a warning")
+        victim.volume.keep_mount_point()
+    deployment.injector.heal()
 
 
 def must_drain(workload: Workload, victim: Node) -> bool:

@@ -88,6 +88,14 @@ class Volume:
         hidden = self.path / "unmounted" / MARKER
         return hidden.exists() and hidden.read_bytes() not in markers
 
+    def has_marked_mount_point(self) -> bool:
+        return self.unmounted is not None and (self.data / self.unmounted / MARKER).exists()
+
+    def keep_mount_point(self) -> None:
+        """The volume never returns."""
+        shutil.rmtree(self.path / "unmounted")
+        self.unmounted = None
+
     def heal(self) -> None:
         shutil.rmtree(self.foreign, ignore_errors=True)
         if self.unmounted:

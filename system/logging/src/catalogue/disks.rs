@@ -44,4 +44,9 @@ subject! {
         meaning: "The volume of the paging or large-messages directory has returned after the broker had used its empty mount \
             point. The volume's files are outdated, and are moved to `hind-aside`.",
         action: "On a single broker, copy the newer files from below the mount onto the volume. A pair fetches them by itself.";
+    #[doc(hidden)]
+    VOLUME_REPLACED = HIND4123, Warn,
+        meaning: "The paging or large-messages directory has lost its file `.hind-volume`, and no message is missing from it. \
+            The broker takes it for a new directory.",
+        action: "If its volume is not mounted, stop the broker and mount it.";
 }
