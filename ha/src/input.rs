@@ -94,6 +94,9 @@ pub enum Input {
     ConnectionRouter(Box<RouterReport>),
     /// An operator's request.
     Operator(Operation),
+    /// An operator gives up the messages of the pages and large bodies that are unavailable now.
+    #[doc(hidden)]
+    GiveUpFiles,
     /// A management query. [`Node::take_answers`](crate::Node::take_answers) has its answer after this turn or a later one.
     Query(Box<QueryRequest>),
     /// A deadline may have passed.
@@ -125,7 +128,4 @@ pub enum Operation {
     Stop,
     /// Become active although the peer may hold newer messages.
     Force,
-    /// Give up the messages of the pages and large bodies that are unavailable now.
-    #[doc(hidden)]
-    GiveUpFiles,
 }

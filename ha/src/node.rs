@@ -263,7 +263,7 @@ impl Node {
             Input::Disk(completion) => self.disk(now, completion, effects),
             Input::Operator(Operation::Stop) => self.stop(now, effects),
             Input::Operator(Operation::Force) => self.force_activation(now, effects),
-            Input::Operator(Operation::GiveUpFiles) => {
+            Input::GiveUpFiles => {
                 (self.unavailable).give_up(self.activation.serves(), &mut self.engine, effects)
             }
             Input::FailoverOnShutdown => {
@@ -529,6 +529,7 @@ impl Node {
             Input::Start
             | Input::Disk(_)
             | Input::Operator(_)
+            | Input::GiveUpFiles
             | Input::FailoverOnShutdown
             | Input::Peer(..)
             | Input::Arbiter(..)

@@ -223,7 +223,7 @@ impl Supervisor {
                         self.context.turn.submit(Input::Operator(Operation::Force));
                     }
                     Some(Marker::GiveUpFiles) => {
-                        self.context.turn.submit(Input::Operator(Operation::GiveUpFiles));
+                        self.context.turn.submit(Input::GiveUpFiles);
                     }
                     None => {}
                 },

@@ -3,7 +3,7 @@
 
 use hind_engine::notice::Notice;
 use hind_ha::effect::HostCommand;
-use hind_ha::input::{Input, Operation};
+use hind_ha::input::Input;
 
 use crate::harness::broker::*;
 
@@ -22,7 +22,7 @@ impl Broker {
 
     /// As `data give-up`.
     pub(crate) fn give_up_files(&mut self) {
-        self.input(Input::Operator(Operation::GiveUpFiles));
+        self.input(Input::GiveUpFiles);
     }
 
     pub(crate) fn release_disk(&mut self) {

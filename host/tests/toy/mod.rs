@@ -212,7 +212,8 @@ impl ToyNode {
             | Input::ClusteredConfiguration(_)
             | Input::SiteConfiguration(..)
             | Input::FailoverOnShutdown
-            | Input::Operator(Operation::Force | Operation::GiveUpFiles) => {}
+            | Input::GiveUpFiles
+            | Input::Operator(Operation::Force) => {}
             Input::Introduced(id, facts) => {
                 assert!(self.connected.contains(&id), "{id} is not connected");
                 assert!(facts.remote.is_some() && facts.local.is_some(), "{facts:?}");

@@ -5,7 +5,7 @@
 //! large messages go to [`bulk`]. The same table of tests ([`contract`]) is run against this disk and the simulated one.
 //!
 //! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`, `journal.manifest`,
-//! `space.reserve`, and what was set aside: `hind-aside/oldreplica.<n>`.
+//! `space.reserve`, `hind-inodes`, `hind-volumes`, and what was set aside: `hind-aside/oldreplica.<n>`.
 #![forbid(unsafe_code)]
 
 #[doc(hidden)]
