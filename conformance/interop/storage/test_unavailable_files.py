@@ -103,6 +103,7 @@ def test_give_up_costs_only_the_messages_of_the_missing_files(broker, is_running
 
 def test_consumers_of_each_protocol_go_on_without_one_unavailable_body_and_get_it_later(broker):
     fill(broker, {"stomp": LARGE, "amqp": LARGE, "core": LARGE}, 2)
+    broker.wait_for_web()
     hidden = {it: it.rename(it.with_suffix(".hidden")) for it in files(broker, "large-messages/*.hlm")[::2]}
     command = [broker.instance / "bin" / "artemis", "consumer", "--url", f"tcp://127.0.0.1:{broker.port('core')}", "--user", "a",
                "--password", "a", "--destination", "queue://core", "--message-count", "2"]
@@ -110,6 +111,9 @@ def test_consumers_of_each_protocol_go_on_without_one_unavailable_body_and_get_i
           subprocess.Popen(command, stdout=subprocess.DEVNULL) as core):
         try:
             receiver = amqp.receiver("amqp")
+            # The client sends the receiver's credit only while it waits for something.
+            amqp.sender("other")
+            wait_until(lambda: "(files: 3)" in broker.http("/healthz", login=None).text, 25, "a read by each consumer")
             assert take(stomp, 1) == [1]
             assert receiver.accept().body[:2] in ("1.", b"1.")
             assert "HIND4220" in broker.log_text() and core.poll() is None

@@ -214,9 +214,10 @@ class Sender(Attached):
 
 class Receiver(Attached):
     def message(self) -> "Received":
-        """The next message, not settled."""
+        """The next message, not settled. An aborted delivery is none."""
         def whole() -> Any:
-            current = self.link.current
+            while (current := self.link.current) and current.aborted:
+                current.settle()
             return current and current.readable and not current.partial
         self.client.wait(whole, "a message")
         delivery = self.link.current

@@ -122,8 +122,8 @@ impl Folder {
     /// The journal refers to files of this directory: looks for signs of its volume.
     pub(super) fn expect_files(&mut self) -> Result<(), Fault> {
         self.recognise_volume()?;
-        self.marker.expect(self.has_files()?);
-        Ok(())
+        let (path, names) = (&self.path, (self.prefix, self.suffix));
+        self.marker.expect(|| has_files(path, names))
     }
 
     /// No file is missing: marks the directory as that of its volume.
@@ -163,7 +163,7 @@ impl Folder {
     /// Whether the directory's volume can be read at all.
     pub(super) fn is_volume_readable(&self) -> bool {
         let marker = self.marker.is_readable();
-        marker.unwrap_or_else(|| self.has_files().unwrap_or(false))
+        marker.unwrap_or_else(|| has_files(&self.path, (self.prefix, self.suffix)).unwrap_or(false))
     }
 
     /// Keeps a file under a temporary name until it is sealed.
@@ -361,7 +361,7 @@ impl Folder {
         if self.begun {
             return Ok(());
         }
-        for entry in self.entries()? {
+        for entry in entries(&self.path)? {
             let name = entry.file_name();
             let name = name.to_str().unwrap_or_default();
             let page = self.number(name).is_some();
@@ -394,7 +394,7 @@ impl Folder {
     }
 
     fn numbers(&self) -> Result<Vec<u64>, Fault> {
-        let entries = self.entries()?;
+        let entries = entries(&self.path)?;
         let mut numbers: Vec<u64> = entries
             .iter()
             .filter_map(|entry| self.number(entry.file_name().to_str()?))
@@ -402,21 +402,6 @@ impl Folder {
         numbers.sort_unstable();
         numbers.dedup();
         Ok(numbers)
-    }
-
-    fn has_files(&self) -> Result<bool, Fault> {
-        let is_own = |entry: &fs::DirEntry| self.number(entry.file_name().to_str()?);
-        Ok(self.entries()?.iter().any(|it| is_own(it).is_some()))
-    }
-
-    /// What is in the directory; nothing if it does not exist.
-    fn entries(&self) -> Result<Vec<fs::DirEntry>, Fault> {
-        let entries = match fs::read_dir(&self.path) {
-            Ok(entries) => entries.collect(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            Err(error) => Err(error),
-        };
-        entries.during("list", &self.path)
     }
 
     /// The number in the name of one of the folder's files.
@@ -581,6 +566,22 @@ impl Open {
         }
         Ok(())
     }
+}
+
+/// What is in a directory; nothing if it does not exist.
+fn entries(directory: &Path) -> Result<Vec<fs::DirEntry>, Fault> {
+    let entries = match fs::read_dir(directory) {
+        Ok(entries) => entries.collect(),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        Err(error) => Err(error),
+    };
+    entries.during("list", directory)
+}
+
+/// Whether a directory has a file with this prefix and suffix.
+fn has_files(directory: &Path, names: (&str, &str)) -> Result<bool, Fault> {
+    let own = |entry: &fs::DirEntry| number(names, entry.file_name().to_str()?);
+    Ok(entries(directory)?.iter().any(|it| own(it).is_some()))
 }
 
 /// The number in the name of a file with this prefix and suffix.

@@ -111,12 +111,14 @@ impl VolumeMarker {
     }
 
     /// The journal refers to files in the directory. One that `has_files` without a marker is from an older release or a copy.
-    pub fn expect(&mut self, has_files: bool) {
-        self.state = match (self.path.exists(), has_files) {
-            (true, _) => State::Seen,
-            (false, true) => State::Unused,
-            (false, false) => State::Expected,
+    pub fn expect<E>(&mut self, has_files: impl FnOnce() -> Result<bool, E>) -> Result<(), E> {
+        // In this order, a volume that goes away in between does not pass for a directory without a marker.
+        self.state = match self.path.exists() {
+            true => State::Seen,
+            false if has_files()? => State::Unused,
+            false => State::Expected,
         };
+        Ok(())
     }
 
     /// Creates the marker, unless it has been there: then its volume has gone away since. On a full disk the directory does
