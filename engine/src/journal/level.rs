@@ -24,8 +24,11 @@ impl Level {
     /// Adds the owners of MQTT sessions and XA branches, the setting that preserves delivery counts, and stand-ins.
     #[doc(hidden)]
     pub const FIFTH: Self = Self(5);
+    /// Adds the report of a stalled disk between the brokers of a pair.
+    #[doc(hidden)]
+    pub const SIXTH: Self = Self(6);
     /// The highest level that this build reads and writes.
-    pub const HIGHEST: Self = Self::FIFTH;
+    pub const HIGHEST: Self = Self::SIXTH;
     /// The level of a store until it needs a record of a higher one.
     #[doc(hidden)]
     pub const INITIAL: Self = Self::REPAIR;

@@ -10,14 +10,16 @@ use std::path::{Path, PathBuf};
 use hind_engine::journal::Level;
 
 /// The highest record kind of each level, from level 1 on.
-const LAST_KINDS: [u8; 5] = [36, 36, 45, 49, 57];
+const LAST_KINDS: [u8; 6] = [36, 36, 45, 49, 57, 57];
 
 /// The brokers whose stores have a level. From level 4 on, they have only what the level adds.
 fn brokers(level: usize) -> &'static [&'static str] {
     match level {
         ..=3 => &["single", "primary", "backup"],
         4 => &["quiet", "source", "standby", "owner", "drained"],
-        _ => &["owners", "counts", "stand-in", "site-main", "site-spare"],
+        5 => &["owners", "counts", "stand-in", "site-main", "site-spare"],
+        // Level 6 adds nothing on disk.
+        _ => &[],
     }
 }
 

@@ -195,6 +195,7 @@ fn the_announcements_of_the_later_levels_have_their_golden_bytes() {
     assert_eq!(check_frames(3, announcement(3)), [15].into());
     assert_eq!(check_frames(4, announcement(4)), [15].into());
     assert_eq!(check_frames(5, announcement(5)), [15].into());
+    assert_eq!(check_frames(6, announcement(6)), [15].into());
 }
 
 #[test]
