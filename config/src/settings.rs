@@ -133,6 +133,9 @@ pub struct Settings {
     pub graceful_shutdown: GracefulShutdown,
     /// The critical analyzer's settings.
     pub critical_analyzer: CriticalAnalyzer,
+    /// `disk-stall-timeout`: how long a disk operation may take before the disk counts as stalled; `None` for no limit.
+    #[doc(hidden)]
+    pub disk_stall_timeout: Option<Duration>,
     /// The network check; `None`: none is configured.
     pub network_check: Option<NetworkCheck>,
     /// Addresses of management.
@@ -258,6 +261,7 @@ pub(crate) fn read(
         has_outage_errors: passive_ports::has_outage_errors(variables, &core.position, findings),
         graceful_shutdown: core::graceful_shutdown(core, findings),
         critical_analyzer: core::critical_analyzer(core, findings),
+        disk_stall_timeout: core::disk_stall_timeout(core, findings),
         network_check,
         management: core::management(core, findings),
         audit: Audit::default(),

@@ -110,4 +110,11 @@ pub enum HostCommand {
     /// A step of `hind backup`.
     #[doc(hidden)]
     Archive(crate::snapshot::ArchiveCommand),
+    /// Try an operation on each data directory. Nothing answers it; one that hangs shows in
+    /// [`Input::DiskWait`](crate::input::Input::DiskWait).
+    #[doc(hidden)]
+    TestDisk,
+    /// The node has withdrawn because its disk hangs. Release its locks and leases, and dial no peer any more.
+    #[doc(hidden)]
+    Withdraw,
 }

@@ -2,6 +2,7 @@
 //! The inputs of a node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 pub use hind_engine::flow_control::DiskSpace;
 use hind_engine::journal::request::Completion;
@@ -69,6 +70,10 @@ pub enum Input {
     DiskUsage(DiskUsage),
     /// How much disk space producers may still use.
     DiskSpace(DiskSpace),
+    /// The age of the oldest unfinished operation on a data directory. The host repeats it several times a second while an
+    /// operation is slow, and reports zero once afterwards.
+    #[doc(hidden)]
+    DiskWait(Duration),
     /// The configuration was reloaded.
     Configuration(Box<Reloadable>),
     /// The same with the cluster settings, of which the Core bridges, connectors and discovery groups are applied.

@@ -11,6 +11,7 @@ mod request;
 mod shutdown;
 mod start;
 mod status;
+mod withdrawal;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use hind_model::time::{Instant, Now};
 use hind_model::trace::{Sampler, Span};
 
 use crate::activation::late_tail::LateTails;
+use crate::activation::probation::Probation;
 use crate::activation::scale_down;
 use crate::activation::stage::Stage;
 use crate::archive::Archiver;
@@ -66,6 +68,8 @@ pub struct Node {
     writers: VecDeque<Writer>,
     /// Set for a broker of a replicated pair.
     replication: Option<Replication>,
+    /// Set once a replicated broker has withdrawn because its disk hangs.
+    probation: Option<Probation>,
     /// Set for a broker with a shared store.
     store: Option<Store>,
     /// The other nodes of its cluster, and its links to them.
@@ -119,6 +123,7 @@ impl Node {
                     Pair::new(pair).with_network_check(settings.fails_over_by_network_check),
                 )
             }),
+            probation: None,
             store: settings
                 .store
                 .clone()
@@ -199,15 +204,16 @@ impl Node {
             self.decide(now, effects, Pair::tick);
         }
         for input in inputs {
-            self.step(now, input, effects);
+            match self.probation {
+                None => self.step(now, input, effects),
+                Some(_) => self.step_withdrawn(now, input, effects),
+            }
+        }
+        if self.probation.is_some() {
+            return self.finish_withdrawn(now, effects);
         }
         self.advance_repairs(now, effects);
-        if self.queries.has_waiting() {
-            let availability = self.availability();
-            let turn = &mut effects.turn(now, &mut self.storage);
-            self.queries
-                .begin(&availability, self.work_budget, &mut self.engine, turn);
-        }
+        self.answer_queries(now, effects);
         self.finish(now, effects);
         if self.archiver.is_busy() {
             self.advance_archive(now, effects);
@@ -219,14 +225,18 @@ impl Node {
             }
             self.finish(now, effects);
         }
-        let abandon = !self.is_running_jobs();
-        self.queries.collect(abandon, &mut self.engine);
-        let is_serving = matches!(self.activation, Stage::Serving);
-        self.membership
-            .advance_links(is_serving, &self.engine, now.monotonic, effects);
+        self.collect_answers();
+        self.advance_links(now, effects);
         self.checkpoint_if_due(now.monotonic, effects);
         self.scrub_if_due(now.monotonic, effects);
         (self.unavailable).advance(now.monotonic, &mut self.engine, effects);
+    }
+
+    #[inline]
+    fn advance_links(&mut self, now: Now, effects: &mut Effects) {
+        let is_serving = matches!(self.activation, Stage::Serving);
+        self.membership
+            .advance_links(is_serving, &self.engine, now.monotonic, effects);
     }
 
     /// See [`Storage::supply_checksums`].
@@ -265,6 +275,9 @@ impl Node {
             Input::Operator(Operation::Force) => self.force_activation(now, effects),
             Input::GiveUpFiles => {
                 (self.unavailable).give_up(self.activation.serves(), &mut self.engine, effects)
+            }
+            Input::DiskWait(waited) => {
+                self.decide(now, effects, |pair, view| pair.disk_waits(waited, view));
             }
             Input::FailoverOnShutdown => {
                 self.run_request(NodeRequest::FailOverOnShutdown(true), now, effects)
@@ -418,6 +431,9 @@ impl Node {
 
     /// When [`Input::Time`] is due at the latest, as things stand at `now`.
     pub fn deadline(&self, now: Now) -> Option<Instant> {
+        if let Some(probation) = &self.probation {
+            return self.withdrawn_deadline(probation, now);
+        }
         let engine = self
             .is_running_jobs()
             .then(|| self.engine.deadline(now))
@@ -530,6 +546,7 @@ impl Node {
             | Input::Disk(_)
             | Input::Operator(_)
             | Input::GiveUpFiles
+            | Input::DiskWait(_)
             | Input::FailoverOnShutdown
             | Input::Peer(..)
             | Input::Arbiter(..)

@@ -41,11 +41,11 @@ use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
 
 use crate::clock_steps::log_clock_steps;
-use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Monitored};
 use crate::supervisor::management::poll_for_changes;
 use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::trim::trim_when_worthwhile;
+use crate::supervisor::{Supervisor, close_disks, stalls};
 
 pub use crate::supervisor::Ending;
 pub use hind_startup::disks::StartError;
@@ -106,12 +106,13 @@ impl Broker {
         let inside = runtime.enter();
         let signals = options.signals.then(Signals::new).transpose();
         let signals = signals.map_err(failing("the signal handlers cannot be installed"))?;
-        let disks = Arc::new(Disks::new(&options, parking));
+        let stall_timeout = settings.and_then(|it| it.disk_stall_timeout);
+        let disks = Arc::new(Disks::new(&options, parking).with_stall_timeout(stall_timeout));
         let deferred = Arc::new(DeferredEffects::default());
         let context = context(&options, settings, node, disks.port(&options), &deferred);
         let turn = Arc::clone(&context.turn);
         let lock_monitor = settings.map(|it| it.lock_monitor).unwrap_or_default();
-        let store = store_lock(&options, lock_monitor)?;
+        let store = store_lock(&options, lock_monitor, &disks)?;
         if store.is_none() && options.peers.is_none() {
             context.peers.broadcasts.await_node_id();
         }
@@ -160,6 +161,7 @@ impl Broker {
         let monitor = Arc::clone(&supervisor.monitor);
         let exporter = settings.and_then(|it| Exporter::start(it, &context));
         spawn_timers(Arc::clone(&turn));
+        tokio::spawn(stalls::watch(Arc::clone(&disks), Arc::clone(&context)));
         let running = async move { supervisor.run(&deferred, signals, stopping).await };
         let ending = analyzer::fail_after_stall(running, stalls, stop.clone(), Arc::clone(&turn));
         tokio::spawn(async move { end_sender.send_replace(Some(ending.await)) });
@@ -391,6 +393,7 @@ fn offer_vote_while_passive(options: &BrokerOptions, context: &SharedContext) {
 fn store_lock(
     options: &BrokerOptions,
     monitor: LockMonitor,
+    disks: &Disks,
 ) -> Result<Option<Arc<StoreLock>>, StartError> {
     let Some(store) = &options.store else {
         return Ok(None);
@@ -401,7 +404,7 @@ fn store_lock(
     prepare(directory, true)?;
     let lock = StoreLock::new(directory, store.primary, store.address.clone());
     let lock = lock.with_retries(monitor.retries, monitor.period);
-    Ok(Some(Arc::new(lock)))
+    Ok(Some(Arc::new(lock.with_tracker(disks.activity.tracker()))))
 }
 
 fn runtime(options: &BrokerOptions, parking: &Arc<Parking>) -> Result<Runtime, StartError> {
@@ -507,10 +510,7 @@ impl BrokerHandle {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_timeout(Duration::from_secs(1));
         }
-        let done = self.disks.close(ending != Ending::Killed);
-        if let Some(store) = &self.store {
-            store.leave();
-        }
+        let done = close_disks(&self.disks, self.store.as_ref(), ending);
         drop(self.exporter.take());
         if done { ending } else { Ending::Failed }
     }

@@ -7,6 +7,7 @@ mod certificates;
 pub(crate) mod management;
 pub(crate) mod monitor;
 mod ports;
+pub(crate) mod stalls;
 pub(crate) mod state_report;
 pub(crate) mod trim;
 pub mod watchdog;
@@ -32,7 +33,7 @@ use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::HaEvent;
 use hind_ha::shared_store::{FailoverIntent, StoreEvent, StoreRequest};
-use hind_logging::catalogue::{journal, limits, log_files, server};
+use hind_logging::catalogue::{journal, log_files, server};
 use hind_logging::line::Line;
 use hind_logging::lines::{self, Announcer};
 use hind_logging::pair_lines;
@@ -293,6 +294,8 @@ impl Supervisor {
             DeferredEffect::Door(HostCommand::Ajar) => self.open_to_peers().await,
             DeferredEffect::Door(HostCommand::Open) => self.open_to_clients().await,
             DeferredEffect::Door(HostCommand::Listen(listens)) => self.listen(listens).await,
+            DeferredEffect::Door(HostCommand::TestDisk) => self.disks.scan.test(),
+            DeferredEffect::Door(HostCommand::Withdraw) => self.withdraw().await,
             DeferredEffect::Door(HostCommand::Again) => return Some(Ending::Again),
             DeferredEffect::Door(HostCommand::Close) => {
                 self.binding = None;
@@ -364,6 +367,7 @@ impl Supervisor {
             Notice::DiskFree(_) => self.is_disk_full = false,
             _ => {}
         }
+        self.announcer.disk = self.disks.scan.usage();
         self.announcer.lines(notice).iter().for_each(Line::log);
     }
 
@@ -549,42 +553,15 @@ impl Supervisor {
         }
         if self.is_disk_full {
             self.scan();
-        } else if self.monitor.wants_disk_usage()
-            && let Ok(usage) = self.options.fullest_disk.measure(&self.options.directories)
-        {
-            // Health is newer than `disk-scan-period`. The next scan logs a failure.
-            self.monitor.set_disk(usage);
+        } else if self.monitor.wants_disk_usage() {
+            // Health is newer than `disk-scan-period`.
+            self.disks.scan.measure_usage();
         }
         self.report_state();
     }
 
-    fn scan(&mut self) {
-        if let Err(error) = self.report_disk()
-            && self.context.quota.admits("", "disk-scan", 1).is_some()
-        {
-            limits::DISK_SCAN_FAILED.log(format!(
-                "Cannot measure the free disk space: {error}. The disk limits act on the last measurement; check the data \
-                 directories."
-            ));
-        }
-    }
-
-    /// Reports the disk usage to the node. `disk-scan-period` -1 turns the configured limits off, but not the reserve.
-    fn report_disk(&mut self) -> std::io::Result<()> {
-        let Some(space) = self.disks.space.measure()? else {
-            return Ok(());
-        };
-        let fullest = self.options.fullest_disk;
-        let usage = fullest.measure(&self.options.directories)?;
-        self.announcer.disk = Some(usage);
-        self.monitor.set_disk(usage);
-        let usage = self
-            .options
-            .disk_scan_period
-            .map(|_| Input::DiskUsage(usage));
-        let inputs = usage.into_iter().chain([Input::DiskSpace(space)]);
-        self.context.turn.submit_all(inputs);
-        Ok(())
+    fn scan(&self) {
+        drop(self.disks.scan.scan());
     }
 
     /// Closes the acceptors, lets the connections finish, and logs the last line.
@@ -594,11 +571,10 @@ impl Supervisor {
         self.monitor.set_stopping();
         self.acceptors.close().await;
         self.coordinators.end().await;
-        if let Some(store) = &self.store {
+        if self.store.is_some() {
             // Release the store first: the peer waits for it, and the closing connections no longer need it.
-            self.failed |=
-                !tokio::task::block_in_place(|| self.disks.close(ending != Ending::Killed));
-            store.leave();
+            let close = || close_disks(&self.disks, self.store.as_ref(), ending);
+            self.failed |= !tokio::task::block_in_place(close);
         }
         self.connections.close();
         // Connections that remain end with the process.
@@ -610,6 +586,17 @@ impl Supervisor {
         )
         .log();
     }
+}
+
+/// Closes the disks and leaves a shared store. Returns whether all their work has ended in order.
+pub(crate) fn close_disks(disks: &Disks, store: Option<&Arc<StoreLock>>, ending: Ending) -> bool {
+    if matches!(ending, Ending::Stopped | Ending::Failed) {
+        return disks.close_unless_stalled(store.cloned());
+    }
+    // The next run in this process needs the locks, so it waits for a stalled disk too.
+    let is_intact = disks.close(ending != Ending::Killed);
+    store.inspect(|store| store.leave());
+    is_intact
 }
 
 fn every(period: Option<Duration>) -> Option<tokio::time::Interval> {

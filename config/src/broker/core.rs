@@ -140,6 +140,11 @@ pub(crate) fn critical_analyzer(core: &Element, findings: &mut Findings) -> Crit
     }
 }
 
+pub(crate) fn disk_stall_timeout(core: &Element, findings: &mut Findings) -> Option<Duration> {
+    let default = Some(Duration::from_secs(10));
+    Reader::new(Some(core), "", findings).optional_millis("disk-stall-timeout", default)
+}
+
 pub(crate) fn management(core: &Element, findings: &mut Findings) -> ManagementAddresses {
     let mut reader = Reader::new(Some(core), "", findings);
     ManagementAddresses {

@@ -140,6 +140,8 @@ pub enum Mutant {
     ActiveKeepsPortClosed,
     /// §18: an idle broker never opens its port.
     PortStaysClosed,
+    /// H4: a stalled active broker closes its port and frees its lock, but confirms what its disk completes later.
+    ServesAfterWithdrawal,
 }
 
 /// The mutants applied to a model. The default, the empty set, is the protocol itself.

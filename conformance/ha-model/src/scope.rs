@@ -61,6 +61,7 @@ pub fn search_scopes() -> Vec<(String, Scope)> {
         add("crashy", crashy(kind));
         add("many", many(kind));
         add("rejoin", rejoin(kind));
+        add("stalled", stalled(kind));
         if kind.has_arbiter() {
             add("peerlease", peer_lease(kind));
             add("forced", forced(kind));
@@ -89,6 +90,7 @@ pub fn walk_scopes() -> Vec<(String, Scope)> {
     for kind in Kind::ALL {
         let mut add = |name, pair| scopes.push((format!("{kind:?}{name}"), Scope::Pair(pair)));
         add("", long_walk(kind));
+        add("/stalled", stalled_walk(kind));
         if kind.has_arbiter() {
             add("/forced", forced_walk(kind));
             add("/peerlease", peer_lease_walk(kind));
@@ -123,6 +125,7 @@ pub fn wide(kind: Kind) -> Pair {
             forces: 0,
             leaves: u8::from(kind.uses_marks()),
             isolations: u8::from(kind == Kind::NetworkCheck),
+            withdrawals: 0,
         },
         epoch_max: 8,
         loss_only: false,
@@ -181,6 +184,16 @@ fn rejoin(kind: Kind) -> Pair {
     pair.starts_sole = true;
     pair.faults.link_failures = 3;
     pair.faults.hand_overs = 1;
+    pair
+}
+
+/// Two withdrawals beside a crash and a link failure, so that one can hit a rejoin.
+pub fn stalled(kind: Kind) -> Pair {
+    let mut pair = narrow(kind);
+    pair.faults.withdrawals = 2;
+    pair.faults.isolations = u8::from(kind == Kind::NetworkCheck);
+    pair.faults.witness_restarts = u8::from(kind == Kind::Witness);
+    pair.epoch_max = 6;
     pair
 }
 
@@ -297,6 +310,14 @@ fn long_walk(kind: Kind) -> Pair {
     pair.faults.witness_restarts *= 2;
     pair.faults.leaves *= 2;
     pair.faults.isolations *= 4;
+    pair
+}
+
+fn stalled_walk(kind: Kind) -> Pair {
+    let mut pair = long_walk(kind);
+    pair.faults.crashes = 2;
+    pair.faults.withdrawals = 5;
+    pair.peer_lease = kind.has_arbiter();
     pair
 }
 

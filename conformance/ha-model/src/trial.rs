@@ -71,6 +71,7 @@ pub fn trials() -> Vec<Trial> {
         network_check_trials(),
         voters_trials(),
         closed_port_trials(),
+        stall_trials(),
         set_trials(),
     ];
     groups.into_iter().flatten().collect()
@@ -88,6 +89,11 @@ fn in_wide(kind: Kind, mutants: &[Mutant]) -> Vec<Trial> {
 fn with_hand_over(mut pair: Pair) -> Pair {
     pair.faults.hand_overs = 1;
     pair
+}
+
+fn stall_trials() -> Vec<Trial> {
+    let trial = |kind| Trial::pair(ServesAfterWithdrawal, scope::stalled(kind));
+    [Kind::Lock, Kind::SafeActive].map(trial).into()
 }
 
 fn lock_trials() -> Vec<Trial> {

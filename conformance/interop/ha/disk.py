@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A small disk of a broker's own, which can be full while all others have room."""
+"""A small disk of a broker's own, which can be full or hang while all others work."""
 
+import contextlib
+import fcntl
 import os
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import BinaryIO
 
 SIZE = 768 << 20
 FILLER = "filler"
+FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
 
 
 class Disk:
@@ -29,6 +32,17 @@ class Disk:
     def inside(self) -> Path:
         """The folder as the broker sees it."""
         return Path(f"/proc/{self.pid}/root{self.folder}")
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Every write blocks. The descriptor thaws the file system also if the broker has ended."""
+        folder = os.open(self.inside(), os.O_RDONLY)
+        with contextlib.ExitStack() as stack:
+            stack.callback(os.close, folder)
+            assert os.fstat(folder).st_dev != self.image.stat().st_dev, f"{self.image} is not mounted"
+            fcntl.ioctl(folder, FIFREEZE)
+            stack.callback(fcntl.ioctl, folder, FITHAW)
+            yield
 
     def fill(self) -> None:
         """Takes all there is: by blocks as long as that goes, then to the last byte."""

@@ -21,6 +21,7 @@ SYNCHRONIZED, ANNOUNCED = "AMQ221024", "AMQ221031"
 STARTING, STOPPED = "AMQ221000", "AMQ221002"
 PASSIVE = "AMQ221109"
 TAKES_OVER = "AMQ221037"
+DISK_STALLED, PEER_STALLED, WITHDRAWN = "HIND4124", "HIND5013", "HIND5014"
 CUT_OFF, BACK = "AMQ201001: Network is unhealthy", "AMQ201000: Network is healthy"
 REPLICA_LOST = "AMQ22209[12]"  # it failed, or it stopped
 START_SECONDS = 180  # a JVM on a machine that others use, too
@@ -102,11 +103,11 @@ class Node(Broker):
         self.signal(signal.SIGCONT)
 
     @contextlib.contextmanager
-    def failing_syncs(self) -> Iterator[None]:
-        """While this lasts, every fsync and fdatasync answers with an I/O error: `strace` sees to that, no kernel module."""
+    def syncs_with(self, fault: str) -> Iterator[None]:
+        """While this lasts, every fsync and fdatasync has this fault of `strace --inject`."""
         calls = "fsync,fdatasync,sync_file_range,msync"
         tracer = subprocess.Popen(
-            ["strace", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={calls}", "-e", f"inject={calls}:error=EIO",
+            ["strace", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={calls}", "-e", f"inject={calls}:{fault}",
              "-p", str(self.process.pid)],
             stdin=subprocess.DEVNULL, preexec_fn=die_with_parent)
         try:

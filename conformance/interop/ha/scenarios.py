@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is done to a pair while clients work: `a` is the primary, `b` the backup."""
 
+import itertools
+import time
 from collections.abc import Callable
+from contextlib import ExitStack
 from functools import partial
 from typing import NamedTuple
 
 from ha.arbiter import FrozenFiles, Processes
 from ha.fill import Fill
+from ha.node import ACTIVE, DISK_STALLED, PEER_STALLED, REPLICA_LOST, WITHDRAWN
 from ha.run import Run, checks_for_active
 
 BOTH_WAYS = [("a", "b"), ("b", "a")]
@@ -116,13 +120,68 @@ def sync_fails(run: Run, name: str) -> None:
     run.begin(checks_for_active)
     node = run.node(name)
     run.event(f"fsync fails on {name}")
-    with node.failing_syncs():
+    with node.syncs_with("error=EIO"):
         run.lasts(run.pace.fault_seconds)
         run.kill(node)
     run.serves()
     run.start(node)
     run.paired()
     run.serves()
+
+
+def disk_hangs(run: Run, name: str) -> None:
+    """The broker withdraws, the other one serves meanwhile, and the pair forms again without a restart of a process."""
+    run.begin(checks_for_active, own_disks=True)
+    node, other = (run.a, run.b) if name == "a" else (run.b, run.a)
+    assert node.disk
+    run.event(f"disk of {name} hangs")
+    with node.disk.frozen():
+        node.wait_for(WITHDRAWN, seconds=run.pace.served_seconds)
+        run.serves()
+        assert node.says(DISK_STALLED) and other.says(PEER_STALLED), "the stall is not logged"
+        mark = node.mark()
+        run.event(f"disk of {name} works")
+    node.wait_for(node.standing_by, mark)
+    run.paired()
+    run.serves()
+
+
+def assert_no_failover(run: Run) -> None:
+    for node in run.nodes:
+        assert not node.moments(f"{WITHDRAWN}|{REPLICA_LOST}") and len(node.moments(ACTIVE)) == (node is run.a), f"{node.name} has changed its role"
+
+
+def both_disks_hang(run: Run) -> None:
+    """As on one storage system: no broker would serve better than the other."""
+    run.begin(checks_for_active, own_disks=True)
+    run.event("both disks hang")
+    with ExitStack() as stack:
+        for node in run.nodes:
+            assert node.disk
+            stack.enter_context(node.disk.frozen())
+        for node in run.nodes:
+            node.wait_for(PEER_STALLED, seconds=run.pace.served_seconds)
+        run.lasts(5)
+        run.event("both disks work")
+    run.serves()
+    assert_no_failover(run)
+
+
+def slow_syncs(run: Run, seconds: float) -> None:
+    """The syncs of either broker, or of both, take up to 5 s."""
+    run.begin(checks_for_active)
+    run.event(f"slow syncs for {seconds} s")
+    end = time.monotonic() + seconds
+    for names, delay in zip(itertools.cycle(["a", "b", "ab"]), itertools.cycle([5000, 5000, 3000, 500, 4000])):
+        if time.monotonic() > end:
+            break
+        with ExitStack() as stack:
+            for name in names:
+                stack.enter_context(run.node(name).syncs_with(f"delay_enter={delay}ms"))
+            run.lasts(12)
+    run.event("syncs are fast")
+    run.serves()
+    assert_no_failover(run)
 
 
 def isolated(run: Run, name: str, others: list[str]) -> None:
@@ -256,6 +315,10 @@ SCENARIOS = {
     "disk-full-passive": Scenario("disk full on the passive", partial(disk_full, name="b")),
     "sync-fails-active": Scenario("fsync fails on the active", partial(sync_fails, name="a")),
     "sync-fails-passive": Scenario("fsync fails on the passive", partial(sync_fails, name="b")),
+    "disk-hangs-active": Scenario("disk hangs on the active", partial(disk_hangs, name="a")),
+    "disk-hangs-passive": Scenario("disk hangs on the passive", partial(disk_hangs, name="b")),
+    "disks-hang": Scenario("both disks hang", both_disks_hang),
+    "slow-syncs": Scenario("syncs take up to 5 s, for 10 min", partial(slow_syncs, seconds=600), long=True, part=True),
     "isolated-active": Scenario(
         "active cut off from its peer and the arbiter", partial(isolated, name="a", others=["b", "witness"]), arbitrated=True),
     "isolated-passive": Scenario(

@@ -65,6 +65,7 @@ CI = {
                                                     "redirect": ["full-stop", "wrong-stop-a-first", "wrong-stop-b-first", "kill-passive"]}),
     "network faults": (Setup(protocols=STOMP), {"closed": ["suspend", "cut-to-a", "cut"], "redirect": ["cut-to-b", "cut", "failback"],
                                                 None: ["join"]}),
+    "disks that hang": (Setup(protocols=STOMP), {"closed": ["disk-hangs-active", "disks-hang"], "redirect": ["disk-hangs-passive"]}),
     "shared store": (Setup("shared-store", STOMP), {"closed": suited("shared-store")[::2], "redirect": suited("shared-store")[1::2]}),
     "witness": (Setup("witness", PYTHON_PROTOCOLS), {"closed": ["kill-active"], "redirect": ["isolated-active"]}),
     "voting cluster": (Setup("cluster", PYTHON_PROTOCOLS), {"closed": ["isolated-active"], "redirect": ["arbiter-lacks-one"]}),

@@ -143,6 +143,7 @@ features! {
     SharedStore: Deployment, [Pair], "a shared store in place of replication";
     AllPaired: Deployment, [Pair], "a backup for every node";
     Outages: Event, [], "passing read errors of pages and large bodies, and absent volumes";
+    Stalls: Event, [Pair], "disks that hang, and brokers that withdraw for that";
 }
 
 /// Features that have an effect mostly beside others. A run with any of the first, or each run if there are none, gets one of the

@@ -4,6 +4,7 @@
 mod cluster;
 mod integrity;
 mod shared_store;
+mod stall;
 
 use std::sync::Arc;
 
@@ -13,6 +14,8 @@ use hind_engine::merge::MergeCounts;
 pub use cluster::ClusterEvent;
 pub use integrity::Integrity;
 pub use shared_store::SharedStoreEvent;
+#[doc(hidden)]
+pub use stall::StallEvent;
 
 /// An event of a replicated pair that the host logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -141,6 +144,9 @@ pub enum HaEvent {
     /// An event about the further brokers of a shared store.
     #[doc(hidden)]
     SharedStore(SharedStoreEvent),
+    /// A disk of this broker or its peer hangs.
+    #[doc(hidden)]
+    Stall(StallEvent),
     /// A broker was refused as the peer, for this reason.
     Refused(&'static str),
     /// An event about another node of the cluster.

@@ -214,6 +214,10 @@ impl Node {
             Order::Unmute => self.hold(now, effects, |it| it.set_suspended(None)),
             Order::Cease => self.cease(now, effects),
             Order::Listen(listens) => effects.doors.push(HostCommand::Listen(listens)),
+            Order::TestDisk => effects.doors.push(HostCommand::TestDisk),
+            Order::Withdraw { timeout, probation } => {
+                self.withdraw(now, timeout, probation, effects)
+            }
             Order::StartAgain => self.close_clients(now, true, effects),
             Order::Stop => match self.activation {
                 Stage::Ceased => self.close_clients(now, false, effects),

@@ -102,7 +102,7 @@ impl Node {
         let Stage::Parting { again } = self.activation else {
             return;
         };
-        if self.engine.connected_count() > 0 {
+        if self.engine.connected_count() > 0 || self.probation.is_some() {
             return;
         }
         if again {

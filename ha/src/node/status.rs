@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use hind_engine::management::facts::Backup;
 use hind_engine::management::query::{Answered, Availability, Standby};
-use hind_model::time::Instant;
+use hind_model::time::{Instant, Now};
 use hind_model::topology::ScaleDownGroups;
 
 use super::Node;
 use crate::activation::stage::Stage;
+use crate::effect::Effects;
 use crate::pair::Role;
 use crate::status::{NodeStatus, PairStatus, Phase};
 
@@ -101,7 +102,25 @@ impl Node {
         self.queries.take_answers()
     }
 
-    pub(super) fn availability(&self) -> Availability {
+    /// Begins the queries that wait.
+    #[inline]
+    pub(super) fn answer_queries(&mut self, now: Now, effects: &mut Effects) {
+        if self.queries.has_waiting() {
+            let availability = self.availability();
+            let turn = &mut effects.turn(now, &mut self.storage);
+            self.queries
+                .begin(&availability, self.work_budget, &mut self.engine, turn);
+        }
+    }
+
+    /// Collects the answers of the queries that have ended, or can no longer end.
+    #[inline]
+    pub(super) fn collect_answers(&mut self) {
+        let abandon = !self.is_running_jobs();
+        self.queries.collect(abandon, &mut self.engine);
+    }
+
+    fn availability(&self) -> Availability {
         match self.activation {
             Stage::Serving if self.is_running_jobs() => Availability::Active,
             Stage::Serving => Availability::Suspended,
@@ -137,6 +156,7 @@ impl Node {
 
     fn phase(&self) -> Phase {
         match (&self.activation, self.role()) {
+            (Stage::Parting { again: true }, _) if self.probation.is_some() => Phase::Starting,
             (Stage::Serving, Some(Role::Frozen { .. })) => Phase::Stopping,
             (Stage::Serving, _) => Phase::Active,
             (Stage::Standing, Some(Role::Starting | Role::Claiming)) => Phase::Starting,

@@ -462,11 +462,15 @@ impl Pair {
         }
         let free = leased.map_or(now, |leased| now.after(leased));
         // L4: the last holder has no grants of its own to wait out.
-        let at = if was_last {
+        let mut at = if was_last {
             free
         } else {
             free.max(self.granted_until)
         };
+        // H7: a granted claim would exclude the peer, although this broker cannot serve.
+        if self.reported_wait().is_some() {
+            at = at.max(now.after(RETRY_INTERVAL));
+        }
         if at <= now {
             self.role = Role::Petitioning;
         } else {

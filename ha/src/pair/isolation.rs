@@ -47,7 +47,14 @@ impl Pair {
             (None | Some(SafeStandby), Role::Replica { counted }) => *counted,
             _ => false,
         };
-        let lease = lease && in_set && self.partner == Some(link) && self.writing.is_none();
+        // H5: these writes cannot void a grant, and a slow disk must not cost the peer its lease.
+        let may_grant = match (self.writing, self.isolation, &self.role) {
+            (None, ..) => in_set,
+            (Some(AfterWrite::Counted), Some(SafeStandby), Role::Replica { .. }) => true,
+            (Some(AfterWrite::HandOver { .. }), Some(Safe), _) => self.reported_wait().is_some(),
+            _ => false,
+        };
+        let lease = lease && may_grant && self.partner == Some(link);
         if lease {
             self.granted_until = view.now.after(GRANTED);
         }

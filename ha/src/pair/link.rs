@@ -9,6 +9,7 @@ use hind_model::time::Instant;
 
 use super::heartbeat::Heartbeats;
 use super::spares::Admission;
+use super::stall::PeerWait;
 use crate::peer::{Hello, PeerRole};
 
 /// An open link, and the broker at its other end.
@@ -42,6 +43,8 @@ pub(super) struct Peer {
     /// The last `Files` that it has sent, and the last that it was sent.
     pub files: Option<Arc<SharedFiles>>,
     pub sent_files: Option<Arc<SharedFiles>>,
+    /// Set while it reports a wait for its disk.
+    pub disk_wait: Option<PeerWait>,
 }
 
 impl Peer {
@@ -63,6 +66,12 @@ impl Peer {
             has_joined: false,
             files: None,
             sent_files: None,
+            disk_wait: None,
         }
+    }
+
+    /// Whether it reports that its disk has stalled.
+    pub fn is_stalled(&self) -> bool {
+        self.disk_wait.is_some_and(|it| it.is_stalled)
     }
 }

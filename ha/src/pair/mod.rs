@@ -32,6 +32,7 @@ mod lease;
 mod level;
 mod lifecycle;
 mod link;
+mod link_events;
 mod min_in_sync;
 mod network_check;
 mod options;
@@ -45,19 +46,23 @@ mod probe;
 mod refusal_log;
 mod role;
 mod spares;
+mod stall;
 mod status;
 mod topology;
 mod voter_change;
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use hind_engine::journal::{Branch, Level, PeerSynced, Position};
 use hind_model::ordered::OrderedMap;
 use hind_model::time::Instant;
 
+#[doc(hidden)]
+pub use crate::event::StallEvent;
 pub use crate::event::{CheckEvent, HaEvent};
 use crate::identity::VoterSet;
-use crate::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
+use crate::peer::{LinkId, Loss, Message, PeerRequest};
 use crate::policy::IsolationPolicy;
 use crate::quorum::Candidates;
 pub use active::{Active, Progress};
@@ -155,6 +160,9 @@ pub struct Pair {
     lookup_until: Option<Instant>,
     damage: Option<Damage>,
     peer_synced: PeerSynced,
+    /// How long the oldest unfinished disk operation has taken, as the host has last reported it.
+    disk_wait: Duration,
+    has_withdrawn: bool,
 }
 
 impl Pair {
@@ -193,6 +201,8 @@ impl Pair {
             lookup_until: None,
             damage: None,
             peer_synced: PeerSynced::default(),
+            disk_wait: Duration::ZERO,
+            has_withdrawn: false,
         }
     }
 
@@ -266,35 +276,6 @@ impl Pair {
             .min()
     }
 
-    /// Handles an event on a link.
-    pub fn peer(&mut self, link: LinkId, event: PeerEvent, view: &mut View<'_>) {
-        self.end_provisional_links(view);
-        if matches!(event, PeerEvent::Said(_)) && !self.links.contains_key(&link) {
-            // It was in flight when this broker closed the link.
-            return;
-        }
-        match event {
-            PeerEvent::Opened => self.on_link_opened(link, view),
-            PeerEvent::Lost(loss) => self.on_link_lost(link, loss, view),
-            PeerEvent::Probed { refused } if self.on_lookup_probe(link, refused, view) => {}
-            PeerEvent::Probed { refused } => self.on_probe_result(link, refused, view),
-            PeerEvent::NetworkChecked { passed } => self.on_check_result(link, passed, view),
-            PeerEvent::Said(Message::ChecksNetwork) => self.on_check_offer(link),
-            PeerEvent::Said(Message::ClosesPort) => self.link_mut(link).closes_port = true,
-            PeerEvent::Said(Message::Files(files)) => self.link_mut(link).files = Some(files),
-            PeerEvent::Said(Message::Beat { nonce, lease }) => {
-                self.on_beat(link, nonce, lease, view)
-            }
-            PeerEvent::Said(Message::Echo { nonce, lease }) => self.on_echo(link, nonce, lease),
-            PeerEvent::Said(Message::Level(level)) => self.agree_on_level(link, level, view),
-            PeerEvent::Said(message) if self.writing.is_some() => {
-                self.held.push_back((link, message));
-            }
-            PeerEvent::Said(message) => self.on_message(link, message, view),
-        }
-        self.advance(view);
-    }
-
     /// Handles timeouts and sends heartbeats. Call it at [`Pair::deadline`].
     pub fn tick(&mut self, view: &mut View<'_>) {
         let now = view.now;
@@ -321,6 +302,9 @@ impl Pair {
 
     /// Runs the transitions that are due by time, or that waited for a write.
     fn advance(&mut self, view: &mut View<'_>) {
+        if self.has_withdrawn {
+            return;
+        }
         self.choose_partner(view);
         self.run_due_transitions(view);
         self.refresh_hellos(view);
@@ -395,85 +379,6 @@ impl Pair {
         if !matches!(self.role, Role::Ended) {
             self.role = Role::Ended;
             view.orders.push(Order::Stop);
-        }
-    }
-
-    fn on_link_opened(&mut self, link: LinkId, view: &mut View<'_>) {
-        assert!(!self.links.contains_key(&link), "a link id is never reused");
-        self.links.insert(link, Peer::new(view.now));
-        send(link, Message::Level(Level::HIGHEST), view);
-        self.send_hello(link, view);
-    }
-
-    fn on_link_lost(&mut self, link: LinkId, loss: Loss, view: &mut View<'_>) {
-        let Some(peer) = self.links.remove(&link) else {
-            // This broker has closed the link itself.
-            return;
-        };
-        self.held.retain(|(from, _)| *from != link);
-        if self.partner != Some(link) {
-            return;
-        }
-        self.partner = None;
-        self.start_check(link, &peer, view);
-        match &self.role {
-            Role::Joining { .. } | Role::Replica { .. } => {
-                self.lost_active(link, &peer, loss, view);
-            }
-            Role::Active(_) | Role::Frozen { .. } => {
-                self.lost_replica(false, view);
-                self.reserve_place(&peer, view.now);
-                // W1: a closed port refuses connections while its broker runs.
-                if self.waits_out_replica(view.now) && loss == Loss::Closed && !peer.closes_port {
-                    self.start_probe(link, &peer, view);
-                }
-            }
-            Role::Merging { .. } => self.role = Role::Idle,
-            Role::HandedOver(then) => self.finish_hand_over(*then, view),
-            // No other role depends on the link.
-            _ => {}
-        }
-    }
-
-    fn on_message(&mut self, link: LinkId, message: Message, view: &mut View<'_>) {
-        match message {
-            Message::Hello(hello) => self.on_hello(link, hello, view),
-            Message::Recognized => self.on_recognized(link, view),
-            Message::Spare => self.on_spare(link, view),
-            Message::Vacancy => self.on_vacancy(link),
-            // The sender has not introduced itself, or waits for `Recognized`.
-            _ if self.broker_at(link).is_none() => {}
-            Message::Waits => self.on_waits(link, view),
-            Message::HasTail => self.link_mut(link).has_tail = true,
-            Message::Ask(rank) => self.on_ask(link, rank, view),
-            Message::Consent { epoch } => self.on_consent(link, epoch, view),
-            // The sender has yet to learn that it is a spare.
-            _ if self.partner != Some(link) => {}
-            Message::Brokers(addresses) => self.known.learn(addresses),
-            Message::Join { .. } if !self.reads_store(link) => self.refuse_join(link, view),
-            Message::Join { from } => self.on_join(link, from, view),
-            Message::JoinAt { first } => self.on_join_at(first, view),
-            Message::CountedIn { epoch } => self.on_counted_in(epoch, view),
-            Message::Counted => self.on_counted(view),
-            Message::Leave => self.lost_replica(true, view),
-            Message::StepOut => self.on_step_out(view),
-            Message::HandOver { epoch } => self.on_hand_over(epoch, view),
-            // Handled in `peer`, or by the node.
-            Message::Level(_)
-            | Message::ChecksNetwork
-            | Message::ClosesPort
-            | Message::Files(_)
-            | Message::Records(_)
-            | Message::Durable(_)
-            | Message::File(..)
-            | Message::Taken(_)
-            | Message::Compact(_)
-            | Message::Tail(_)
-            | Message::Known(_)
-            | Message::Rescue(_)
-            | Message::Merged(_)
-            | Message::Beat { .. }
-            | Message::Echo { .. } => {}
         }
     }
 

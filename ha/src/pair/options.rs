@@ -14,6 +14,10 @@ pub struct PairOptions {
     pub replacement_delay: Duration,
     /// `min-in-sync`: how many disks must have a record before it is acknowledged.
     pub min_in_sync: u32,
+    /// `disk-stall-timeout`: how long a disk operation may take before the broker withdraws; `None` if it never does.
+    pub stall_timeout: Option<Duration>,
+    /// How often earlier runs of this broker have withdrawn lately.
+    pub withdrawals: u32,
 }
 
 impl Default for PairOptions {
@@ -22,6 +26,8 @@ impl Default for PairOptions {
             closes_port: false,
             replacement_delay: Duration::from_secs(5),
             min_in_sync: 1,
+            stall_timeout: Some(Duration::from_secs(10)),
+            withdrawals: 0,
         }
     }
 }

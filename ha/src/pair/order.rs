@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The interface between the pair's state machine and its driver: the state that it sees, and the orders that it gives.
 
+use std::time::Duration;
+
 use hind_engine::journal::{Branch, Position};
 use hind_engine::merge::Tail;
 use hind_model::time::Instant;
@@ -79,6 +81,17 @@ pub enum Order {
     /// Open (`true`) or close the acceptors that have `whilePassive=closed`.
     #[doc(hidden)]
     Listen(bool),
+    /// Try an operation on each data directory, so that one that hangs is reported.
+    #[doc(hidden)]
+    TestDisk,
+    /// Disconnect the clients, close the ports and release the arbiter, without waiting for the disk. The machine has ended.
+    #[doc(hidden)]
+    Withdraw {
+        /// `disk-stall-timeout`.
+        timeout: Duration,
+        /// Restart when the disk has worked for so long. `None`: stop.
+        probation: Option<Duration>,
+    },
     /// Log this event.
     Tell(HaEvent),
 }

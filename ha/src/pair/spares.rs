@@ -35,7 +35,7 @@ pub(super) enum Admission {
 /// How much a broker needs the replica's place. A higher priority displaces a lower one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Priority {
-    /// It serves, follows another broker, or cannot read this store.
+    /// It serves, follows another broker, cannot read this store, or is a spare with a stalled disk.
     Unable,
     Ordinary,
     /// The primary, to which this broker fails back.
@@ -95,7 +95,8 @@ impl Pair {
         let (peer, hello) = (&self.links[&link], self.hello_at(link));
         let is_replica = self.partner == Some(link) && self.role.progress() != Progress::None;
         let is_occupied = matches!(hello.role, PeerRole::Active | PeerRole::Replica);
-        if !self.reads_store(link) || is_occupied && !is_replica {
+        let is_stalled = peer.is_stalled() && self.partner != Some(link);
+        if !self.reads_store(link) || is_occupied && !is_replica || is_stalled {
             Priority::Unable
         } else if peer.has_tail {
             Priority::Merge
@@ -115,6 +116,7 @@ impl Pair {
             .as_ref()
             .is_some_and(|it| !it.is_for(hello));
         self.links[&link].admission != Admission::Told
+            && !self.links[&link].is_stalled()
             && (is_member || !self.needs_peer())
             && (!is_kept || self.priority(link) > Priority::Ordinary)
     }
@@ -174,7 +176,9 @@ impl Pair {
     /// Keeps the place for a lost replica, which has less to copy than a spare if it returns soon.
     pub(super) fn reserve_place(&mut self, lost: &Peer, now: Instant) {
         let was_replica = lost.has_joined && lost.admission == Admission::Open;
-        if let Some(hello) = lost.hello.as_ref().filter(|_| was_replica) {
+        // H6: a stalled broker does not return soon.
+        let may_return = was_replica && !lost.is_stalled();
+        if let Some(hello) = lost.hello.as_ref().filter(|_| may_return) {
             let until = now.after(self.options.replacement_delay);
             self.reservation = Some(Reservation::new(hello, until));
         }

@@ -9,6 +9,7 @@
 //! Numbers and texts are those of the durable formats (little-endian; a u32 length before a text).
 
 use std::fmt;
+use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use hind_engine::journal::layout::{Reader, Sink};
@@ -17,7 +18,7 @@ use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::merge::{Progress, Tail};
 use hind_model::id::{MessageId, PageId};
 
-use super::{FileMessage, Hello, Message, PeerRole, Rank, configuration};
+use super::{DiskWait, FileMessage, Hello, Message, PeerRole, Rank, configuration};
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet, list};
 use crate::policy::IsolationPolicy;
 
@@ -175,6 +176,8 @@ mod kind {
     pub const BROKERS: u8 = 36;
     pub const COMPACT: u8 = 37;
     pub const FILES: u8 = 40;
+    pub const DISK_WAIT: u8 = 41;
+    pub const WITHDRAW: u8 = 42;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -228,6 +231,11 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
             frame.u8(kind::FILES);
             configuration::encode(files, &mut frame);
         }
+        Message::DiskWait(wait) => {
+            number(kind::DISK_WAIT, millis(wait.waited), &mut frame);
+            frame.u32(u32::try_from(millis(wait.timeout)).unwrap_or(u32::MAX));
+        }
+        Message::Withdraw => frame.u8(kind::WITHDRAW),
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
         Message::Ask(rank) => {
@@ -263,6 +271,10 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
     frame[..4].copy_from_slice(&length.to_le_bytes());
     out.push(frame.freeze());
     out.extend_from_slice(shared);
+}
+
+fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
 fn number(kind: u8, number: u64, frame: &mut BytesMut) {
@@ -337,6 +349,11 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
         kind::VACANCY => Message::Vacancy,
         kind::BROKERS => Message::Brokers(list(&mut from, 4, |from| from.shared_text())?),
         kind::FILES => Message::Files(configuration::decode(&mut from)?.into()),
+        kind::DISK_WAIT => Message::DiskWait(DiskWait {
+            waited: Duration::from_millis(from.u64()?),
+            timeout: Duration::from_millis(from.u32()?.into()),
+        }),
+        kind::WITHDRAW => Message::Withdraw,
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {
@@ -489,6 +506,11 @@ mod tests {
             Message::Durable(Position(3)),
             Message::Taken(4),
             Message::Compact(Position(5)),
+            Message::DiskWait(DiskWait {
+                waited: Duration::from_millis(2_500),
+                timeout: Duration::from_secs(10),
+            }),
+            Message::Withdraw,
             Message::Files(shared_files().into()),
             Message::CountedIn { epoch: 4 },
             Message::Counted,

@@ -9,6 +9,7 @@ mod configuration;
 mod file;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use hind_engine::journal::file::File;
@@ -233,4 +234,27 @@ pub enum Message {
     /// From [`Level::FIFTH`] on: the replica's journal is too large until the live records up to this position are rewritten.
     #[doc(hidden)]
     Compact(Position),
+    /// From [`Level::SIXTH`] on: the sender waits for its disk. Repeated until a report without a wait.
+    #[doc(hidden)]
+    DiskWait(DiskWait),
+    /// Reply to a stalled broker's [`DiskWait`](Self::DiskWait): the sender's disk works, and it can serve without the receiver.
+    #[doc(hidden)]
+    Withdraw,
+}
+
+/// A broker's wait for its disk. The default says that it has ended.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct DiskWait {
+    /// The age of the oldest unfinished operation.
+    pub waited: Duration,
+    /// The broker's `disk-stall-timeout`.
+    pub timeout: Duration,
+}
+
+impl DiskWait {
+    /// Whether the wait has reached the timeout.
+    pub fn is_stalled(&self) -> bool {
+        !self.waited.is_zero() && self.waited >= self.timeout
+    }
 }

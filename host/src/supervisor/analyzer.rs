@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The critical analyzer: logs, stops or halts a broker whose node or journal is stuck (`critical-analyzer`).
+//! The critical analyzer: logs, stops or halts a broker whose node, journal or data directory is stuck (`critical-analyzer`).
 //!
 //! It has a thread of its own, because a stuck component may block all workers.
 
@@ -106,16 +106,19 @@ pub(crate) async fn fail_after_stall(
     }
 }
 
-type Busy = [(&'static str, Option<Duration>); 2];
+type Busy = [(&'static str, Option<Duration>); 3];
 
 impl Monitored {
     /// How long each component has been busy with one operation; `None` when the broker is gone.
     fn busy(&self) -> Option<Busy> {
         let (turn, disks): (Arc<Turn>, Arc<Disks>) = (self.turn.upgrade()?, self.disks.upgrade()?);
-        Some(match *self.serves.borrow() {
-            true => [("node", turn.running_for()), ("journal", disks.busy_for())],
-            false => [("node", None), ("journal", None)],
-        })
+        let (node, journal) = match *self.serves.borrow() {
+            true => (turn.running_for(), disks.busy_for()),
+            false => (None, None),
+        };
+        // A single call to the disk is short during a recovery too.
+        let disk = disks.activity.oldest().map(|wait| wait.age);
+        Some([("node", node), ("journal", journal), ("disk", disk)])
     }
 }
 
@@ -152,7 +155,11 @@ mod tests {
         let mut detector = StallDetector::new(Duration::from_secs(2));
         let mut check = |node, journal| {
             let seconds = |time: Option<u64>| time.map(Duration::from_secs);
-            detector.check([("node", seconds(node)), ("journal", seconds(journal))])
+            detector.check([
+                ("node", seconds(node)),
+                ("journal", seconds(journal)),
+                ("disk", None),
+            ])
         };
         assert_eq!(check(None, Some(1)), None);
         assert_eq!(check(None, Some(9)), None);

@@ -19,8 +19,8 @@ use hind_startup::disks::Disks;
 use hind_startup::options::BrokerOptions;
 use hind_system::process;
 use hind_web::status::{
-    Acceptor, Arbiter, Disk, Dropped, Lag, Measurements, Memory, Monitor, Pair, Replica, Role,
-    Status,
+    Acceptor, Arbiter, Disk, DiskStall, Dropped, Lag, Measurements, Memory, Monitor, Pair, Replica,
+    Role, Status,
 };
 use parking_lot::Mutex;
 
@@ -51,7 +51,8 @@ struct Host {
     /// The broker has announced that it is passive.
     has_stood_by: bool,
     is_stopping: bool,
-    disk: Option<DiskUsage>,
+    /// The broker has left its pair until its disk works again.
+    has_withdrawn: bool,
     last_read: Option<Instant>,
 }
 
@@ -91,15 +92,15 @@ impl BrokerMonitor {
         self.host.lock().is_stopping = true;
     }
 
-    pub(super) fn set_disk(&self, usage: DiskUsage) {
-        self.host.lock().disk = Some(usage);
+    pub(super) fn set_withdrawn(&self) {
+        self.host.lock().has_withdrawn = true;
     }
 
     /// Whether the status is being read, and has a disk limit to report on.
     pub(super) fn wants_disk_usage(&self) -> bool {
         let host = self.host.lock();
         let is_watched = host.last_read.is_some_and(|at| at.elapsed() < WATCHED_FOR);
-        is_watched && host.disk.is_some() && self.free_space_limit.is_some()
+        is_watched && self.free_space_limit.is_some()
     }
 
     /// The measurement may be newer than the node's, and a passive node takes none.
@@ -174,7 +175,7 @@ impl Monitor for BrokerMonitor {
                 used: node.engine.memory_used,
                 limit: node.engine.memory_limit,
             },
-            disk: host.disk.map(|usage| self.disk(usage, &node)),
+            disk: disks.scan.usage().map(|usage| self.disk(usage, &node)),
             acceptors: host.acceptors,
             turn_busy,
             journal_busy: disks.busy_for().map(without_turn),
@@ -191,6 +192,14 @@ impl Monitor for BrokerMonitor {
     fn unavailable_files(&self) -> usize {
         let context = self.context.upgrade();
         context.map_or(0, |it| it.turn.snapshot.unavailable_files())
+    }
+
+    fn disk_stall(&self) -> Option<DiskStall> {
+        let disks = self.disks.upgrade()?;
+        match disks.stalled() {
+            Some(wait) => Some(DiskStall::Waiting(disks.describe(wait.place), wait.age)),
+            None => (self.host.lock().has_withdrawn).then_some(DiskStall::Withdrawn),
+        }
     }
 
     fn certificates(&self) -> Vec<ServerCertificate> {
@@ -223,6 +232,7 @@ impl Monitor for BrokerMonitor {
 /// The node serves a moment before the acceptors open, and through a graceful shutdown.
 fn role(phase: Phase, host: &Host) -> Role {
     match phase {
+        Phase::Starting if host.has_withdrawn => Role::Starting,
         _ if host.is_stopping => Role::Stopping,
         Phase::Active if host.is_open => Role::Active,
         Phase::Starting | Phase::Active => Role::Starting,

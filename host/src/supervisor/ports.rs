@@ -17,6 +17,8 @@ use super::Supervisor;
 /// or a floating address may not have moved yet.
 const BIND_TIMEOUT: Duration = Duration::from_secs(10);
 const BIND_RETRY_INTERVAL: Duration = Duration::from_millis(20);
+/// How long the acceptors wait for the first measurement of the free disk space.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The attempts of an active broker to bind its acceptors.
 #[derive(Debug)]
@@ -30,7 +32,7 @@ pub(super) struct Binding {
 impl Supervisor {
     /// Opens the acceptors of a passive broker.
     pub(super) async fn open_to_peers(&mut self) {
-        self.report_to_node();
+        self.report_to_node().await;
         self.binding = None;
         self.context.serves.send_replace(false);
         self.acceptors.stand_by();
@@ -41,7 +43,7 @@ impl Supervisor {
 
     /// Opens all acceptors to clients, now or as soon as their addresses are available.
     pub(super) async fn open_to_clients(&mut self) {
-        self.report_to_node();
+        self.report_to_node().await;
         self.routers.start();
         let now = Instant::now();
         let timeout = match self.has_peer() {
@@ -57,9 +59,9 @@ impl Supervisor {
         self.disks.fill_pool();
     }
 
-    fn report_to_node(&mut self) {
+    async fn report_to_node(&mut self) {
         // The node ignores measurements until it serves, and needs one before the first producer.
-        self.scan();
+        let _ = tokio::time::timeout(SCAN_TIMEOUT, self.disks.scan.scan()).await;
         // A node that has rejoined its pair has a new engine.
         self.reported = None;
         self.report_state();

@@ -28,7 +28,7 @@ use crate::options::{
     AcceptorOptions, BrokerOptions, Directories, Domain, Input, JournalOptions, LoginOptions,
     Machine, Opening, Protocol, Served,
 };
-use crate::{pairing, passive_ports};
+use crate::{pairing, passive_ports, withdrawals};
 
 #[doc(hidden)]
 pub use crate::compat::assembly::*;
@@ -194,6 +194,9 @@ fn pair_options(settings: &Settings) -> PairOptions {
         closes_port: passive_ports::closes_own_port(settings),
         replacement_delay: settings.replacement_delay,
         min_in_sync: replication.min_in_sync,
+        stall_timeout: settings.disk_stall_timeout,
+        withdrawals: pairing::pair_settings(settings)
+            .map_or(0, |it| withdrawals::count(&it.address)),
     }
 }
 

@@ -6,17 +6,20 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::thread::JoinHandle;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use hind_connections::runtime::turn::{DiskPort, Turn};
 use hind_disk::Disk;
+use hind_disk::activity::{Activity, Place, Tracker, Wait};
 use hind_disk::bulk::{self, Bulk, BulkQueue};
 use hind_disk::data_directory;
 use hind_disk::fence::Fence;
 use hind_disk::file_pool::FilePool;
 use hind_disk::foreign;
-use hind_disk::group_commit::{self, DiskQueue};
+use hind_disk::group_commit::{self, DiskQueue, Executor};
 use hind_disk::lock_file::LockFile;
 use hind_disk::pace::Pace;
 use hind_disk::parking::Parking;
@@ -24,11 +27,12 @@ use hind_disk::space::{Space, Standby};
 use hind_disk::store_lock::StoreLock;
 use hind_disk::volatile::VolatileDisk;
 use hind_ha::input::Input;
-use hind_logging::catalogue::{journal, pair};
+use hind_logging::catalogue::{disks, journal, pair};
 use hind_system::latencies::Latencies;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
+use crate::disk_scan::DiskScan;
 use crate::options::{BrokerOptions, Directories};
 
 /// The step of the start that failed, and its cause.
@@ -61,7 +65,14 @@ pub struct Disks {
     parking: Arc<Parking>,
     opened: Mutex<Opened>,
     /// The free space and the reserves of their file systems.
-    pub space: Space,
+    pub space: Arc<Space>,
+    pub scan: Arc<DiskScan>,
+    /// The unfinished operations.
+    pub activity: Activity,
+    directories: Directories,
+    /// `disk-stall-timeout`, or the time limit of a stop if there is none.
+    pub stall_timeout: Duration,
+    is_abandoned: AtomicBool,
 }
 
 /// The resources that exist while the disks are open.
@@ -87,7 +98,8 @@ impl Disks {
     pub fn new(options: &BrokerOptions, parking: Arc<Parking>) -> Self {
         let journal = options.journal.as_ref();
         let longest = journal.map_or(Duration::ZERO, |journal| journal.buffer_timeout);
-        let fast = if options.workers > 1 {
+        // A worker that hangs in a sync may be the one that sends the heartbeats of a pair.
+        let fast = if options.workers > 1 && options.peers.is_none() {
             Pace::FAST
         } else {
             Duration::ZERO
@@ -101,7 +113,21 @@ impl Disks {
             bulk,
             parking,
             opened: Mutex::default(),
-            space: Space::default(),
+            space: Arc::default(),
+            scan: Arc::default(),
+            activity: Activity::default(),
+            directories: options.directories.clone(),
+            stall_timeout: options.stop_timeout,
+            is_abandoned: AtomicBool::new(false),
+        }
+    }
+
+    /// Sets `disk-stall-timeout`.
+    #[must_use]
+    pub fn with_stall_timeout(self, timeout: Option<Duration>) -> Self {
+        Self {
+            stall_timeout: timeout.unwrap_or(self.stall_timeout),
+            ..self
         }
     }
 
@@ -128,7 +154,8 @@ impl Disks {
         turn: &Arc<Turn>,
         store: &Arc<StoreLock>,
     ) -> Result<(), StartError> {
-        self.open_with(options, turn, Some(store))
+        let open = || self.open_with(options, turn, Some(store));
+        self.activity.tracker().run(Place::Any, open)
     }
 
     fn open_with(
@@ -142,6 +169,7 @@ impl Disks {
         let unusable = failing("the directories for paging and large messages cannot be used");
         let Some(journal) = &options.journal else {
             let bulk = Bulk::temporary(directories).map_err(unusable)?;
+            let bulk = bulk.with_tracker(self.activity.tracker());
             let thread = start_bulk(bulk, None, &self.bulk, turn)?;
             opened.threads.push(thread);
             return Ok(());
@@ -171,7 +199,9 @@ impl Disks {
             Some(fence) => Bulk::open_shared(fence.directories()),
             None => Bulk::open(directories),
         };
-        let mut bulk = bulk.map_err(unusable)?;
+        let mut bulk = bulk
+            .map_err(unusable)?
+            .with_tracker(self.activity.tracker());
         let limit = options.disk_scan_period.and(options.free_space_limit);
         self.space
             .open(
@@ -183,11 +213,34 @@ impl Disks {
             )
             .map_err(failing("the free disk space cannot be measured"))?;
         opened.pool = Some(Arc::clone(disk.pool()));
-        let thread = start_disk(disk, fence.clone(), &self.queue, &self.parking, turn)?;
+        let journal = executor(disk, fence.clone(), self.activity.tracker());
+        let thread = start_disk(journal, &self.queue, &self.parking, turn)?;
         opened.threads.push(thread);
         let thread = start_bulk(bulk, fence, &self.bulk, turn)?;
         opened.threads.push(thread);
+        let thread = (self.scan).start(options, &self.space, self.activity.tracker(), turn);
+        let thread = thread.map_err(failing("the disk thread cannot be started"))?;
+        opened.threads.push(thread);
         Ok(())
+    }
+
+    /// The oldest operation, if it has stalled.
+    pub fn stalled(&self) -> Option<Wait> {
+        let wait = self.activity.oldest();
+        wait.filter(|it| it.age >= self.stall_timeout)
+    }
+
+    /// Names the directory of an operation, for the log.
+    pub fn describe(&self, place: Place) -> String {
+        let all = &self.directories;
+        let (name, directory) = match place {
+            Place::Journal => ("journal", &all.journal),
+            Place::Paging => ("paging", &all.paging),
+            Place::LargeMessages => ("large-messages", &all.large_messages),
+            Place::Lock => ("lock", all.lock.as_ref().unwrap_or(&all.journal)),
+            Place::Any => return "one of the data directories".to_owned(),
+        };
+        format!("the {name} directory {}", directory.display())
     }
 
     /// How long the journal has been busy with its current operation.
@@ -213,14 +266,63 @@ impl Disks {
     /// Ends the threads after their queued work, then releases the locks. Returns `false` if a thread panicked. A killed broker
     /// does not `wait` for them.
     pub fn close(&self, wait: bool) -> bool {
+        let opened = self.close_queues();
+        !wait || opened.join()
+    }
+
+    /// As [`Disks::close`], and then leaves the shared store. Returns `false` as soon as an operation has stalled; the locks
+    /// then stay until the threads end, because these may still write.
+    pub fn close_unless_stalled(&self, store: Option<Arc<StoreLock>>) -> bool {
+        const PERIOD: Duration = Duration::from_millis(100);
+        if self.is_abandoned.load(Ordering::Relaxed) {
+            return false;
+        }
+        let (opened, tracker) = (self.close_queues(), self.activity.tracker());
+        let (sender, outcome) = mpsc::channel();
+        let close = move || {
+            let is_intact = opened.join();
+            tracker.run(Place::Lock, || store.inspect(|store| store.leave()));
+            // The receiver may have given up.
+            let _ = sender.send(is_intact);
+        };
+        // A thread that cannot be started drops the sender.
+        drop(thread::Builder::new().spawn(close));
+        loop {
+            match outcome.recv_timeout(PERIOD) {
+                Err(RecvTimeoutError::Timeout) => {}
+                outcome => return outcome == Ok(true),
+            }
+            self.activity.sample(PERIOD);
+            if let Some(wait) = self.stalled() {
+                self.abandon(wait);
+                return false;
+            }
+        }
+    }
+
+    fn close_queues(&self) -> Opened {
         self.queue.close();
         self.bulk.close();
-        let Opened { locks, threads, .. } = std::mem::take(&mut *self.opened.lock());
-        if !wait {
-            return true;
-        }
-        let outcomes: Vec<_> = threads.into_iter().map(JoinHandle::join).collect();
-        drop(locks);
+        self.scan.close();
+        std::mem::take(&mut *self.opened.lock())
+    }
+
+    fn abandon(&self, wait: Wait) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
+        disks::ABANDONED.log(format!(
+            "An operation on {} has not finished in {:.1} s, so the broker stops without it. Acknowledged messages are \
+             stored. Check the disk.",
+            self.describe(wait.place),
+            wait.age.as_secs_f64()
+        ));
+    }
+}
+
+impl Opened {
+    /// Waits for the threads, and then releases the locks. Returns `false` if a thread panicked.
+    fn join(self) -> bool {
+        let outcomes: Vec<_> = self.threads.into_iter().map(JoinHandle::join).collect();
+        drop(self.locks);
         outcomes.iter().all(Result::is_ok)
     }
 }
@@ -284,9 +386,16 @@ pub fn prepare(directory: &Path, create: bool) -> Result<(), StartError> {
     })
 }
 
+fn executor(disk: Disk, fence: Option<Arc<Fence>>, tracker: Tracker) -> Executor {
+    let mut journal = disk.into_executor();
+    if let Some(fence) = fence {
+        journal = fence.guard(journal);
+    }
+    Box::new(move |requests| tracker.run(Place::Journal, || journal(requests)))
+}
+
 fn start_disk(
-    disk: Disk,
-    fence: Option<Arc<Fence>>,
+    journal: Executor,
     queue: &Arc<DiskQueue>,
     parking: &Arc<Parking>,
     turn: &Arc<Turn>,
@@ -295,10 +404,6 @@ fn start_disk(
     let parked = Arc::clone(&parking);
     let workers = Handle::current();
     let runtime = workers.clone();
-    let mut journal = disk.into_executor();
-    if let Some(fence) = fence {
-        journal = fence.guard(journal);
-    }
     group_commit::start(
         journal,
         Arc::clone(queue),

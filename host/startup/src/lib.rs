@@ -5,6 +5,8 @@
 pub mod assembly;
 mod compat;
 #[doc(hidden)]
+pub mod disk_scan;
+#[doc(hidden)]
 pub mod disks;
 pub mod global_max_size;
 #[doc(hidden)]
@@ -16,3 +18,5 @@ mod passive_ports;
 #[doc(hidden)]
 pub mod sites;
 mod time_zone;
+#[doc(hidden)]
+pub mod withdrawals;

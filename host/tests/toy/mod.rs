@@ -213,6 +213,7 @@ impl ToyNode {
             | Input::SiteConfiguration(..)
             | Input::FailoverOnShutdown
             | Input::GiveUpFiles
+            | Input::DiskWait(_)
             | Input::Operator(Operation::Force) => {}
             Input::Introduced(id, facts) => {
                 assert!(self.connected.contains(&id), "{id} is not connected");

@@ -12,7 +12,7 @@ use hind_model::management::{Answer, Caller, Cause, Fault, Query};
 use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 use hind_web::broker::{Broker, LogLine, Pending};
-use hind_web::status::{Measurements, Monitor, Status};
+use hind_web::status::{DiskStall, Measurements, Monitor, Status};
 use parking_lot::RwLock;
 
 /// Passes queries to the current broker. There is none before the first start and between two starts.
@@ -64,6 +64,11 @@ impl Monitor for Attached {
     fn unavailable_files(&self) -> usize {
         let monitor = self.monitor.read().clone();
         monitor.map_or(0, |it| it.unavailable_files())
+    }
+
+    fn disk_stall(&self) -> Option<DiskStall> {
+        let monitor = self.monitor.read().clone();
+        monitor?.disk_stall()
     }
 
     fn measurements(&self) -> Measurements {

@@ -20,6 +20,7 @@ use hind_engine::journal::request::{
 use hind_model::id::{LargeId, PageId};
 use parking_lot::{Condvar, Mutex};
 
+use super::activity::{Place, Tracker};
 use super::folder::{FIND_VOLUME, Folder};
 use super::space::{Account, Claim};
 use super::{Fault, foreign};
@@ -39,6 +40,7 @@ pub struct Bulk {
     body_account: Account,
     /// How long a write waits for a volume that has gone away.
     volume_timeout: Duration,
+    tracker: Tracker,
     failed: bool,
 }
 
@@ -94,8 +96,16 @@ impl Bulk {
             page_account: Account::default(),
             body_account: Account::default(),
             volume_timeout: Self::VOLUME_TIMEOUT,
+            tracker: Tracker::default(),
             failed: false,
         }
+    }
+
+    /// Counts the operations of the bulk thread on `tracker`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_tracker(self, tracker: Tracker) -> Self {
+        Self { tracker, ..self }
     }
 
     /// Names the volumes that the directories are on. Without them, space is never tight.
@@ -457,28 +467,38 @@ pub fn start(
         .name("hind-bulk".to_owned())
         .stack_size(512 * 1024)
         .spawn(move || {
-            let mut taken = Vec::new();
+            let (mut taken, tracker) = (Vec::new(), bulk.tracker.clone());
             while queue.take(&mut taken, bulk.pause()) {
                 let idle = taken.is_empty();
                 let mut done = Vec::new();
                 for request in taken.drain(..) {
                     let appends = is_append(&request);
-                    done.extend(bulk.execute(request));
+                    done.extend(tracker.run(place_of(&request), || bulk.execute(request)));
                     if !appends && !done.is_empty() {
                         answer(std::mem::take(&mut done));
                     }
                 }
-                done.extend(bulk.check_volumes());
-                if bulk.is_tight() {
-                    done.extend(bulk.shed());
-                } else if idle || bulk.pending_deletion() > Some(PENDING_DELETION_MAX) {
-                    done.extend(bulk.free_some());
-                }
+                tracker.run(Place::Any, || {
+                    done.extend(bulk.check_volumes());
+                    if bulk.is_tight() {
+                        done.extend(bulk.shed());
+                    } else if idle || bulk.pending_deletion() > Some(PENDING_DELETION_MAX) {
+                        done.extend(bulk.free_some());
+                    }
+                });
                 if !done.is_empty() {
                     answer(done);
                 }
             }
         })
+}
+
+fn place_of(request: &Request) -> Place {
+    match request {
+        Request::Page(_) => Place::Paging,
+        Request::Large(_) => Place::LargeMessages,
+        _ => Place::Any,
+    }
 }
 
 fn is_append(request: &Request) -> bool {

@@ -9,6 +9,8 @@
 #![forbid(unsafe_code)]
 
 #[doc(hidden)]
+pub mod activity;
+#[doc(hidden)]
 pub mod aside;
 #[doc(hidden)]
 pub mod atomic_file;
@@ -123,13 +125,14 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Ties an I/O result to what was tried on which file.
+/// Ties an I/O result to what was tried on which file. A result also shows that the disk answers.
 trait During<T> {
     fn during(self, operation: &'static str, path: &Path) -> Result<T, Fault>;
 }
 
 impl<T, E: Into<io::Error>> During<T> for Result<T, E> {
     fn during(self, operation: &'static str, path: &Path) -> Result<T, Fault> {
+        activity::step();
         self.map_err(|error| Fault {
             operation,
             path: path.to_owned(),
@@ -521,11 +524,13 @@ fn write_gathered(file: &File, mut pieces: Vec<IoSlice<'_>>, mut offset: u64) ->
 }
 
 fn sync_file(file: &File, datasync: bool) -> io::Result<()> {
-    if datasync {
-        file.sync_data()
-    } else {
-        file.sync_all()
-    }
+    activity::step();
+    let synced = match datasync {
+        true => file.sync_data(),
+        false => file.sync_all(),
+    };
+    activity::step();
+    synced
 }
 
 /// Whether the file may have another name, as after it was set aside: then it must not be reused or truncated.

@@ -20,6 +20,7 @@ use hind_model::time::Instant;
 use hind_system::clock::Clock;
 use parking_lot::{Condvar, Mutex};
 
+use super::activity::{self, Place, Tracker};
 use super::lock_file::{LockFile, revalidate};
 use super::role_lock::{NOWHERE, Role, RoleLock, address};
 use super::serving_lock::ServingLock;
@@ -54,6 +55,7 @@ pub struct StoreLock {
     ended: Condvar,
     serving: ServingLock,
     quota: Quota,
+    tracker: Tracker,
 }
 
 /// Why a check of the lock has failed, for the log.
@@ -125,7 +127,15 @@ impl StoreLock {
             ended: Condvar::new(),
             serving: ServingLock::new(directory),
             quota: Quota::default(),
+            tracker: Tracker::default(),
         }
+    }
+
+    /// Counts the monitor's operations on `tracker`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_tracker(self, tracker: Tracker) -> Self {
+        Self { tracker, ..self }
     }
 
     /// Repeats a check that the store does not answer up to `retries` times, at intervals of `period`. The monitor also
@@ -151,7 +161,8 @@ impl StoreLock {
             .name("hind-store".to_owned())
             .spawn(move || {
                 let mut last = None;
-                while let Some((event, pause)) = lock.poll(clock.monotonic()) {
+                let poll = || lock.poll(clock.monotonic());
+                while let Some((event, pause)) = lock.tracker.run(Place::Lock, poll) {
                     match &event {
                         Some(StoreEvent::Held(_, it)) if it.legacy != FailoverIntent::Leaving => {
                             lock.watch_holder()
@@ -375,6 +386,7 @@ impl StoreLock {
                 Err(CheckFailure::Inconclusive(cause)) if left > 0 => {
                     self.warn_of_retry(&cause, left);
                     left -= 1;
+                    activity::step();
                 }
                 checked => return checked.map_err(|failure| self.lose(&failure)),
             }

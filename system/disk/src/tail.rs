@@ -2,7 +2,7 @@
 //! Setting journal records aside in a directory of their own, and truncating the journal.
 
 use std::fs::{self, OpenOptions};
-use std::io;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use hind_engine::journal::request::{Completion, Segment};
@@ -101,7 +101,15 @@ impl Disk {
 }
 
 fn copy(from: &Path, to: &Path) -> Result<(), Fault> {
-    fs::copy(from, to).during("copy to", to)?;
+    /// Each part is synced, so that no single call on a large body takes as long as a stall.
+    const PART: u64 = 16 << 20;
+    let source = fs::File::open(from).during("open", from)?;
+    let mut target = fs::File::create(to).during("copy to", to)?;
+    let permissions = source.metadata().during("stat", from)?.permissions();
+    target.set_permissions(permissions).during("copy to", to)?;
+    while io::copy(&mut (&source).take(PART), &mut target).during("copy to", to)? == PART {
+        target.sync_data().during("sync", to)?;
+    }
     sync(to)
 }
 

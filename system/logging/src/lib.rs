@@ -21,3 +21,4 @@ pub mod quota;
 mod scale_down_lines;
 mod shared_store_lines;
 mod site_lines;
+mod stall_lines;

@@ -7,7 +7,7 @@ use hind_ha::pair::HaEvent;
 
 use super::catalogue::{arbiters, pair};
 use super::line::Line;
-use super::{cluster_lines, integrity_lines, network_check_lines, shared_store_lines};
+use super::{cluster_lines, integrity_lines, network_check_lines, shared_store_lines, stall_lines};
 
 /// The lines for an event of a pair.
 pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
@@ -36,7 +36,8 @@ pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
         ),
         HaEvent::Forced { epoch } => activation_forced(*epoch),
         HaEvent::NotForced => pair::FORCE_IGNORED.line(
-            "Ignored the request to force activation: this server is already active, or replicates an active server.",
+            "Ignored the request to force activation: this server is already active, replicates an active server, or waits \
+             after a stall of its disk.",
         ),
         HaEvent::ArbiterSilent => pair::QUORUM_UNAVAILABLE.line(
             "Quorum UNAVAILABLE: the arbiter of this pair (its witness, a majority of its voters, or its lock manager) does \
@@ -72,6 +73,7 @@ pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
              primary, or run `artemis activation force`.",
         ),
         HaEvent::SharedStore(event) => shared_store_lines::line(event),
+        HaEvent::Stall(event) => stall_lines::line(event),
         HaEvent::BackupServes => pair::BACKUP_ACTIVE.line("Backup Server is now active"),
         HaEvent::PrimaryReturns => {
             pair::FAILING_BACK.line("primary server wants to restart, restarting server in backup")

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 
-use super::{AcceptorState, Monitor, Pair, Replica, Role, Status};
+use super::{AcceptorState, DiskStall, Monitor, Pair, Replica, Role, Status};
 
 /// A turn or a sync is meant to take milliseconds. Clients have waited noticeably after this long.
 const STUCK_AFTER: Duration = Duration::from_millis(1_500);
@@ -64,6 +64,9 @@ pub enum Condition {
     /// Pages or large bodies cannot be read.
     #[doc(hidden)]
     FilesUnavailable,
+    /// An operation on a data directory does not end, or the broker has withdrawn for that reason.
+    #[doc(hidden)]
+    DiskStalled,
 }
 
 /// How bad a [`Fault`] is, in rising order.
@@ -104,6 +107,7 @@ impl Condition {
             Self::Spare,
             Self::ClusterCredentials,
             Self::FilesUnavailable,
+            Self::DiskStalled,
         ])
     }
 
@@ -127,6 +131,7 @@ impl Condition {
             Self::Spare => "spare",
             Self::ClusterCredentials => "cluster-credentials",
             Self::FilesUnavailable => "files-unavailable",
+            Self::DiskStalled => "disk-stalled",
         }
     }
 
@@ -168,6 +173,18 @@ impl Status {
             let place = faults.partition_point(|it| it.severity >= Severity::Degraded);
             faults.insert(place, condition.fault(Severity::Degraded, text));
         };
+        if let Some(stall) = monitor.disk_stall() {
+            let text = match stall {
+                DiskStall::Waiting(place, waited) => format!(
+                    "An operation on {place} has not finished in {:.1} s. Check the disk.",
+                    waited.as_secs_f64()
+                ),
+                DiskStall::Withdrawn => "This broker has left its pair, because its disk had stalled. It returns by itself \
+                    when the disk has worked for the time that HIND5014 states."
+                    .to_owned(),
+            };
+            add(Condition::DiskStalled, text);
+        }
         if let files @ 1.. = monitor.unavailable_files() {
             let text = format!(
                 "Page or large message files cannot be read (files: {files}), so their messages wait. The log names the cause. \

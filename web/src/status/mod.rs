@@ -37,6 +37,12 @@ pub trait Monitor: Send + Sync {
         0
     }
 
+    /// Set while a data directory hangs, and until a broker that has withdrawn returns.
+    #[doc(hidden)]
+    fn disk_stall(&self) -> Option<DiskStall> {
+        None
+    }
+
     /// The certificates of the acceptors and of the web server.
     #[doc(hidden)]
     fn certificates(&self) -> Vec<ServerCertificate> {
@@ -48,6 +54,16 @@ pub trait Monitor: Send + Sync {
     fn throttling(&self) -> Throttling {
         Throttling::default()
     }
+}
+
+/// The state of a broker whose disk has stalled.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum DiskStall {
+    /// An operation on this directory has taken so long.
+    Waiting(String, Duration),
+    /// The disk answers again, and the broker has yet to return to its pair.
+    Withdrawn,
 }
 
 /// The broker at one moment. [`Status::faults`] says what is wrong with it.

@@ -32,8 +32,9 @@ const PASSIVE_DELAY: Duration = Duration::from_millis(250);
 
 /// Keeps a link to the broker at this address. Cancelling `lost` ends the attempts, but not an open link.
 pub(super) async fn maintain(peers: Arc<Peers>, address: String, lost: CancellationToken) {
+    let dialing = peers.dialing.clone();
     let mut attempts = Attempts::new(peers, address);
-    while lost.run_until_cancelled(attempts.due()).await.is_some() {
+    while lost.run_until_cancelled(attempts.due()).await.is_some() && !dialing.is_cancelled() {
         attempts.next().await;
         lost.run_until_cancelled(attempts.back_off()).await;
     }

@@ -66,6 +66,8 @@ pub struct Peers {
     is_passive: watch::Sender<bool>,
     backup_requests: OnceLock<mpsc::Sender<(Socket, BytesMut)>>,
     turn: OnceLock<Weak<Turn>>,
+    /// Cancelled when the broker has withdrawn.
+    dialing: CancellationToken,
     /// The rate limit for warnings that a remote host can cause.
     quota: Quota,
     /// Throttles guesses of the cluster password.
@@ -158,6 +160,12 @@ impl Peers {
     #[doc(hidden)]
     pub fn set_passive(&self, is_passive: bool) {
         self.is_passive.send_replace(is_passive);
+    }
+
+    /// Makes no further link in this run. Open links stay until the node closes them.
+    #[doc(hidden)]
+    pub fn stop_dialing(&self) {
+        self.dialing.cancel();
     }
 
     /// Ends the back-off at every address: one may lead to another broker now.

@@ -101,7 +101,10 @@ impl SendQueue {
         encode(message, &mut pieces);
         let mut outgoing = self.outgoing.lock();
         match message {
-            Message::Beat { .. } | Message::Echo { .. } => outgoing.heartbeats.push_back(pieces),
+            Message::Beat { .. }
+            | Message::Echo { .. }
+            | Message::DiskWait(_)
+            | Message::Withdraw => outgoing.heartbeats.push_back(pieces),
             _ => outgoing.messages.push_back(pieces),
         }
         drop(outgoing);

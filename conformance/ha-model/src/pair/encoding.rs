@@ -127,6 +127,7 @@ fn fault_bytes(faults: Faults) -> [u8; 7] {
         forces,
         leaves,
         isolations,
+        withdrawals,
     } = faults;
     [
         crashes,
@@ -134,7 +135,7 @@ fn fault_bytes(faults: Faults) -> [u8; 7] {
         slow_ticks,
         witness_restarts,
         hand_overs,
-        forces,
+        forces | withdrawals << 4,
         leaves | isolations << 4,
     ]
 }

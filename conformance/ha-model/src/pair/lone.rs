@@ -46,7 +46,8 @@ impl Successors<'_> {
     fn renew_right(&mut self) {
         let is_counted = |broker: &Broker| is_in_sync_replica(broker) && broker.counted;
         if self.standby_wins() {
-            self.exchange_lease(is_in_sync_active(self.own), is_counted(self.peer));
+            let may_grant = is_counted(self.peer) || self.peer_stores_count_in();
+            self.exchange_lease(is_in_sync_active(self.own), may_grant);
         } else {
             self.exchange_lease(is_counted(self.own), is_in_sync_active(self.peer));
         }

@@ -19,6 +19,7 @@ mod port;
 mod process;
 mod register;
 mod session;
+mod stall;
 mod state;
 mod step;
 mod successors;

@@ -27,6 +27,8 @@ pub struct Faults {
     pub leaves: u8,
     /// Hosts that lose the whole network (N2).
     pub isolations: u8,
+    /// Brokers that withdraw because their disk hangs (H4).
+    pub withdrawals: u8,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,6 +16,7 @@ pub enum Rule {
     Consume,
     Fsync,
     Crash,
+    Withdraw,
     Start,
     LosePeer,
     NoticeClose,
@@ -74,6 +75,7 @@ impl Rule {
         let groups: [(bool, &[Self]); _] = [
             (true, &[Send, Fsync, Crash, Start]),
             (faults.link_failures > 0, &[LosePeer]),
+            (faults.withdrawals > 0, &[Withdraw]),
             (true, &[NoticeClose, Replicate, Join, SwitchGate]),
             (model.consumer_acks > 0, &[Consume]),
             (!kind.may_split(), &[Fence, Tick]),
@@ -113,6 +115,7 @@ impl Rule {
             Self::Consume => "writes a consumer's acknowledgement",
             Self::Fsync => "completes an fsync",
             Self::Crash => "crashes",
+            Self::Withdraw => "withdraws",
             Self::Start => "starts",
             Self::LosePeer => "times out and closes the session",
             Self::NoticeClose => "notices the closed session",
@@ -185,7 +188,7 @@ impl Step {
     pub fn is_fault(self, kind: Kind) -> bool {
         match self.rule {
             Rule::Crash | Rule::LosePeer | Rule::AbandonRequest | Rule::RestartWitness => true,
-            Rule::Freeze | Rule::Leave | Rule::Isolate => true,
+            Rule::Freeze | Rule::Leave | Rule::Isolate | Rule::Withdraw => true,
             Rule::TakeOver => kind == Kind::Available,
             Rule::Tick => self.detail != Detail::SlowClocks(SideSet::EMPTY),
             Rule::Request => self.detail == Detail::Operation(Operation::Force),

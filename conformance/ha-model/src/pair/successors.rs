@@ -57,6 +57,7 @@ impl<'a> Successors<'a> {
         self.accept_commands();
         self.fsync();
         self.crash();
+        self.withdraw();
         self.start();
         self.close_session();
         self.replicate();

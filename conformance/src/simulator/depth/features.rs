@@ -42,6 +42,7 @@ const CHANCES: &[(Feature, u64)] = &[
     (Exhaustion, 12),
     (LostFiles, 20),
     (Outages, 40),
+    (Stalls, 40),
 ];
 
 const POLICIES: &[Feature] = &[Block, Fail, Drop];

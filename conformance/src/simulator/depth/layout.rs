@@ -13,7 +13,7 @@ use super::{history, settings};
 use crate::simulator::feature::Feature::*;
 use crate::simulator::feature::Features;
 use crate::simulator::hosts::acceptors::Acceptors;
-use crate::simulator::hosts::{Broker, Configuration, Deployment};
+use crate::simulator::hosts::{Broker, Configuration, Deployment, STALL_TIMEOUT};
 use crate::simulator::planted::Planted;
 use crate::simulator::random::Random;
 
@@ -144,6 +144,8 @@ impl Deployment for Layout {
             closes_port: self.closes_port[broker.rank],
             replacement_delay: self.replacement_delay,
             min_in_sync: 1 + u32::from(self.features.has(MinInSync)),
+            stall_timeout: Some(STALL_TIMEOUT),
+            withdrawals: 0,
         }
     }
 

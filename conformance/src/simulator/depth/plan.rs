@@ -68,6 +68,7 @@ impl Plan {
             (LostFiles, Host(LostFiles), 2, 4),
             (WipeBackup, Host(WipeBackup), 1, 2),
             (Outages, Host(Outages), 2, 5),
+            (Stalls, Host(Stalls), 1, 3),
         ] {
             if features.has(feature) {
                 for _ in 0..random.between(low, high) {

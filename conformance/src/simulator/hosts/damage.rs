@@ -119,7 +119,7 @@ impl<D: Deployment> Hosts<D> {
 
     /// A process ends by itself. After a failure the operator may reset the machine, and turns a flipped bit back.
     pub(super) fn exit(&mut self, at: usize, success: bool) {
-        if !success && !self.machines[at].damage.may_fail {
+        if !success && !self.machines[at].damage.may_fail && !self.machines[at].has_withdrawn() {
             self.misjudged(at, "it fails with a sound disk".to_owned());
         }
         let resets = !success && self.random.chance(50);

@@ -9,6 +9,7 @@ use hind_model::ha::PairSettings;
 use hind_model::ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 use hind_model::site::SiteSettings;
 
+use super::STALL_TIMEOUT;
 use super::acceptors::Acceptors;
 
 /// One broker of a node.
@@ -82,7 +83,10 @@ pub(in crate::simulator) trait Deployment: Sized {
     }
 
     fn pair_options(&self, _: Broker) -> PairOptions {
-        PairOptions::default()
+        PairOptions {
+            stall_timeout: Some(STALL_TIMEOUT),
+            ..PairOptions::default()
+        }
     }
 
     /// Whether each pair is offered changing sets of voters, as in a cluster whose nodes join and leave.

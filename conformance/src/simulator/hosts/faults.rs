@@ -52,6 +52,7 @@ impl<D: Deployment> Hosts<D> {
             }
             Witness => self.disturb_voter(node, until),
             SlowDisk => self.arm(at, Fault::Slow),
+            Stalls => self.stall_disk(at, until),
             FullDisk => self.fill_disk(at, until),
             DiskErrors => {
                 let error = self.random.pick(&Fault::ERRORS);

@@ -15,6 +15,7 @@ use super::damage::Damage;
 use super::inspection::Inspection;
 use super::process::{Action, Call, Process, Setup};
 use super::queues::WatchedQueues;
+use super::stalls::Stall;
 use super::{Broker, Deployment, HostEvent, Hosts, Incarnation, Logged, Observed, planted};
 use crate::simulator::check::{Violation, turn_work};
 use crate::simulator::clock::{self, MILLISECOND};
@@ -54,6 +55,7 @@ pub(in crate::simulator) struct Machine {
     /// What the broker has read at its last start.
     pub(super) settings: Option<ClusteredSettings>,
     pub(super) damage: Damage,
+    pub(super) stall: Stall,
     pub(super) inspection: Inspection,
     pub(super) watched: WatchedQueues,
     /// Since when the broker accepts connections.
@@ -85,6 +87,7 @@ impl Machine {
             is_ending: false,
             settings: None,
             damage: Damage::default(),
+            stall: Stall::default(),
             inspection: Inspection::default(),
             watched: Vec::new(),
             open_since: None,
@@ -104,6 +107,11 @@ impl Machine {
     /// Whether its broker's port accepts connections.
     pub fn is_listening(&self) -> bool {
         self.process.as_ref().is_some_and(Process::is_listening)
+    }
+
+    /// Whether its broker has withdrawn, and has not started again.
+    pub fn has_withdrawn(&self) -> bool {
+        self.process.as_ref().is_some_and(|it| it.has_withdrawn)
     }
 
     /// The role of its broker, if that runs and is replicated.
@@ -430,7 +438,8 @@ impl<D: Deployment> Hosts<D> {
                 self.exit(of.machine, true);
             }
             HostCommand::Exit(success) => self.exit(of.machine, success),
-            HostCommand::Listen(_) => {}
+            HostCommand::TestDisk => drop(self.await_disk(of)),
+            HostCommand::Listen(_) | HostCommand::Withdraw => {}
             HostCommand::Start(_)
             | HostCommand::Stop(_)
             | HostCommand::Lock(..)

@@ -19,6 +19,7 @@ mod process;
 mod queues;
 mod replication;
 mod shared_store;
+mod stalls;
 mod store_lock;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -43,6 +44,7 @@ pub use self::process::{Action, Call, Closure, Process, Setup};
 pub(super) use self::queues::QueueView;
 use self::replication::PeerNetwork;
 use self::shared_store::{ServerEvent, SharedStore};
+pub(super) use self::stalls::TIMEOUT as STALL_TIMEOUT;
 use crate::simulator::check::Violation;
 use crate::simulator::check::topology::Published;
 use crate::simulator::counters::Counters;
@@ -69,6 +71,8 @@ enum HostEvent {
     Disk(Incarnation),
     /// A page or large-message operation has finished.
     Bulk(Incarnation),
+    /// The host reports how long the disk has not answered.
+    DiskWait(Incarnation),
     /// A deadline may be due.
     Wake(Incarnation),
     /// Something reaches a process.
@@ -224,12 +228,13 @@ impl<D: Deployment> Hosts<D> {
         match event {
             HostEvent::Start(machine) => self.start(machine),
             HostEvent::Disk(of) | HostEvent::Bulk(of)
-                if let Some(time) = self.store_returns_at(of.machine) =>
+                if let Some(time) = self.store_returns_at(of.machine).or(self.await_disk(of)) =>
             {
                 self.at(time, event)
             }
             HostEvent::Disk(of) => self.disk_finished(of, Disk::finish),
             HostEvent::Bulk(of) => self.disk_finished(of, Disk::finish_bulk),
+            HostEvent::DiskWait(of) => self.report_wait(of),
             HostEvent::Wake(of) => self.wake(of),
             HostEvent::Call(of, call) => self.call(of, call),
             HostEvent::Crash(of, crash) if of == self.incarnation(of.machine) => {

@@ -4,7 +4,7 @@
 use hind_engine::notice::Notice;
 use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_engine::notice::site::{MirrorNotice, SiteEvent};
-use hind_ha::pair::HaEvent;
+use hind_ha::pair::{HaEvent, StallEvent};
 
 use super::{Deployment, Hosts, Observed, is_forwarding};
 
@@ -70,10 +70,16 @@ impl<D: Deployment> Hosts<D> {
             HaEvent::WaitsAsSpare => "set.waits_as_spare",
             HaEvent::SpareJoins(_) => "set.spare_joins",
             HaEvent::ReplicaStepsOut => "set.replica_steps_out",
+            HaEvent::Stall(StallEvent::Withdraws {
+                was_active: true, ..
+            }) => "pair.active_withdraws",
+            HaEvent::Stall(StallEvent::Withdraws { .. }) => "pair.backup_withdraws",
             _ => "pair.other",
         });
         match &event {
-            HaEvent::GivesWay { .. } | HaEvent::MayNotServe => self.ending(at),
+            HaEvent::GivesWay { .. }
+            | HaEvent::MayNotServe
+            | HaEvent::Stall(StallEvent::Withdraws { .. }) => self.ending(at),
             HaEvent::Integrity(event) => self.check_integrity(at, event),
             _ => self.observe(at, Observed::HaEvent(event)),
         }

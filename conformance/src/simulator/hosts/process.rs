@@ -150,6 +150,8 @@ pub struct Process {
     inputs: VecDeque<Input>,
     /// The node has opened its port, which matters with `whilePassive=closed`.
     is_port_open: bool,
+    /// Its disk has stalled, so it neither listens nor dials.
+    pub has_withdrawn: bool,
     /// While it is not active, it accepts connections to redirect them.
     pub redirects: bool,
     /// The node was told that its disk is beyond the usage limit.
@@ -174,6 +176,7 @@ impl Process {
             dials: BTreeMap::new(),
             inputs: VecDeque::new(),
             is_port_open: false,
+            has_withdrawn: false,
             redirects: false,
             is_disk_full: false,
             actions: VecDeque::new(),
@@ -187,7 +190,7 @@ impl Process {
 
     /// Whether its port accepts connections, of clients and of peers.
     pub fn is_listening(&self) -> bool {
-        self.is_port_open || !self.setup.pair.closes_port
+        !self.has_withdrawn && (self.is_port_open || !self.setup.pair.closes_port)
     }
 
     /// The number of open connections.
@@ -547,6 +550,7 @@ impl Process {
                 HostCommand::Open | HostCommand::Listen(true) => self.is_port_open = true,
                 HostCommand::Close | HostCommand::Listen(false) => self.is_port_open = false,
                 HostCommand::Ajar => self.redirects = true,
+                HostCommand::Withdraw => (self.has_withdrawn, self.redirects) = (true, false),
                 _ => {}
             }
         }

@@ -90,7 +90,10 @@ impl<D: Deployment> Hosts<D> {
         let (dialler, target) = (&self.machines[from], &self.machines[to]);
         let is_active_primary = dialler.broker.rank == 0 && dialler.open_since.is_some();
         let back_off = self.peer_network.dials_from.get(&(from, to));
-        !is_active_primary && back_off.is_none_or(|it| *it <= self.now) && target.is_listening()
+        !is_active_primary
+            && !dialler.has_withdrawn()
+            && back_off.is_none_or(|it| *it <= self.now)
+            && target.is_listening()
     }
 
     fn are_connected(&self, one: usize, other: usize) -> bool {
@@ -125,7 +128,12 @@ impl<D: Deployment> Hosts<D> {
     fn send_to_peer(&mut self, from: usize, to: usize, link: LinkId, event: PeerEvent) {
         let is_beat = matches!(
             event,
-            PeerEvent::Said(Message::Beat { .. } | Message::Echo { .. })
+            PeerEvent::Said(
+                Message::Beat { .. }
+                    | Message::Echo { .. }
+                    | Message::DiskWait(_)
+                    | Message::Withdraw
+            )
         );
         if !is_beat {
             let target = self.machines[to].broker;

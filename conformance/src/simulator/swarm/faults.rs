@@ -16,9 +16,10 @@ use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::hosts::is_forwarding;
 use crate::simulator::random::Random;
 
-pub const FAULTS: [Feature; 19] = [
+pub const FAULTS: [Feature; 20] = [
     Kill, PowerLoss, Stop, Reset, Partition, SlowDisk, Suspend, DiskErrors, Exhaustion, LostFiles,
     Witness, FullDisk, ClockStep, CrashLoop, SplitBrain, Force, ScaleDown, ForgetNode, Outages,
+    Stalls,
 ];
 /// The faults that wait for messages in flight between two nodes.
 const AIMED: [Feature; 5] = [Kill, PowerLoss, Stop, Reset, Partition];

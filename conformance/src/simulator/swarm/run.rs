@@ -60,7 +60,7 @@ fn phases(world: &mut World) -> Result<(), Violation> {
             round == ROUNDS && features.any(&[TakeOver, LoseSource]),
         )?;
         let may_be_silent = features.any(&[
-            PowerLoss, Reset, Partition, SplitBrain, Suspend, DiskErrors, Exhaustion,
+            PowerLoss, Reset, Partition, SplitBrain, Suspend, DiskErrors, Exhaustion, Stalls,
         ]);
         settle(
             world,

@@ -7,7 +7,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use hind_engine::journal::{Branch, Position};
 use hind_engine::merge::Tail;
 use hind_ha::identity::{BrokerId, NodeId, NodeState};
-use hind_ha::pair::{Order, Pair, PairSettings, Role, View};
+use hind_ha::pair::{Order, Pair, PairOptions, PairSettings, Role, View};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 use hind_model::time::Instant;
 
@@ -27,6 +27,7 @@ pub struct Broker {
     pub pair: Pair,
     pub settings: PairSettings,
     pub checks_network: bool,
+    pub options: PairOptions,
     /// As the machine sees it, and as the disk has it.
     pub state: NodeState,
     pub disk: NodeState,
@@ -113,6 +114,7 @@ impl Broker {
             pair: Pair::new(settings.clone()),
             settings,
             checks_network: false,
+            options: PairOptions::default(),
             disk: state.clone(),
             state,
             writing: None,
@@ -176,7 +178,8 @@ impl Broker {
     /// The process comes up: whatever is read back is synced first.
     pub fn start(&mut self) {
         self.up = true;
-        self.pair = Pair::new(self.settings.clone()).with_network_check(self.checks_network);
+        let pair = Pair::new(self.settings.clone()).with_options(self.options);
+        self.pair = pair.with_network_check(self.checks_network);
         self.state = self.disk.clone();
         self.writing = None;
         self.synced = self.log.len();

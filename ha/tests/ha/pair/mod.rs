@@ -17,6 +17,7 @@ mod merge;
 mod network;
 mod network_check;
 mod several_pairs;
+mod stall;
 mod voter_set;
 mod walk;
 
@@ -39,6 +40,11 @@ const POLICIES: [Option<IsolationPolicy>; 4] =
 /// Whether brokers that would vote come and go in the walk of this seed.
 fn learns(seed: u64) -> bool {
     matches!(seed / EACH, 4 | 8)
+}
+
+/// Whether disks hang in the walk of this seed.
+fn stalls(seed: u64) -> bool {
+    seed % EACH >= STALLING
 }
 
 fn checks(seed: u64) -> Checks {
@@ -79,6 +85,8 @@ const CATCHING: &[(Flaw, u64)] = &[
 
 /// Each million of seeds has a policy of its own.
 const EACH: u64 = 1_000_000;
+/// From this seed of each million on, disks hang.
+const STALLING: u64 = 500_000;
 
 /// From what to what a broker goes, and with which policies.
 type Graph = BTreeMap<(&'static str, &'static str), BTreeSet<&'static str>>;
@@ -144,6 +152,19 @@ fn a_pair_with_a_network_check_loses_nothing_and_splits_only_after_a_link_fault_
     let seeds = seeds(200);
     for first in [5 * EACH, 6 * EACH, 7 * EACH, 8 * EACH] {
         (first..first + seeds).for_each(|seed| walk(seed, false, &mut Graph::new()));
+    }
+}
+
+#[test]
+fn a_pair_whose_disks_hang_loses_nothing_and_one_serves_and_it_heals_for_all_seeds() {
+    let seeds = seeds(200);
+    for first in (0..9).map(|kind| kind * EACH + STALLING) {
+        stall::WITHDRAWALS.set(0);
+        (first..first + seeds).for_each(|seed| walk(seed, false, &mut Graph::new()));
+        assert!(
+            stall::WITHDRAWALS.get() > 0,
+            "no withdrawal from {first} on"
+        );
     }
 }
 

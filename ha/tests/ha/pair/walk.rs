@@ -17,6 +17,7 @@ use super::broker::{Broker, Entry, decode, encode};
 use super::flaw::Flaw;
 use super::network::Network;
 use super::network_check::Checks;
+use super::stall::Stalls;
 
 /// How long faults go on, and how long healing may take, in milliseconds.
 const TROUBLE: u64 = 30_000;
@@ -44,12 +45,13 @@ pub struct Walk {
     /// When each suspended process goes on.
     pub(super) asleep: [u64; 2],
     pub(super) checks: Checks,
+    pub(super) stalls: Stalls,
     /// Until when each host is cut off from the whole network.
     pub(super) isolated_until: [u64; 2],
     /// A broker that dies at a delicate moment, and when.
     crash_at: Option<(usize, u64)>,
     /// A broker that was stopped or killed comes up again at this time.
-    up_at: [Option<u64>; 2],
+    pub(super) up_at: [Option<u64>; 2],
     /// When each has read its log back, if it is at that; it may have been linked by then.
     recovered_at: [Option<u64>; 2],
 }
@@ -86,6 +88,7 @@ impl Walk {
             [1, 3][seed as usize % 2]
         };
         Self {
+            stalls: Stalls::new(seed, &mut brokers),
             now: 0,
             learns,
             brokers,
@@ -180,10 +183,11 @@ impl Walk {
         if self.flaw == Some(Flaw::WallClock) && self.one_in(4_000) {
             self.brokers[side].set_back += self.below(3_000);
         }
-        if self.checks != Checks::BothWithoutLinkFaults {
+        if self.checks != Checks::BothWithoutLinkFaults && !self.stalls.spares_link {
             self.trouble_link(side);
         }
         self.isolate(side);
+        self.trouble_disk(side);
         if self.isolation.is_none() || self.learns {
             self.trouble_arbiter(side);
         }
@@ -243,7 +247,7 @@ impl Walk {
     }
 
     /// The process is gone, whatever the reason: its system closes its links.
-    fn die(&mut self, side: usize) {
+    pub(super) fn die(&mut self, side: usize) {
         self.brokers[side].up = false;
         self.asleep[side] = 0;
         for link in &mut self.network.links {
@@ -280,7 +284,9 @@ impl Walk {
                     self.order(side, Pair::tick);
                 }
                 self.deliver(side);
-                self.disk(side);
+                if self.disk_answers(side) {
+                    self.disk(side);
+                }
                 self.feed(side);
                 self.clients(side);
                 let due = self.brokers[side].pair.deadline();
@@ -294,6 +300,7 @@ impl Walk {
 
     fn start(&mut self, side: usize) {
         self.tell(&format!("{side} comes up"));
+        self.finish_late_write(side);
         let disk = &mut self.brokers[side].disk;
         if self.flaw == Some(Flaw::StaleStart) && disk.mark == Mark::In {
             disk.mark = Mark::Sole;
@@ -630,6 +637,8 @@ impl Walk {
                 panic!("no data is lost, yet {side} reports {event:?}")
             }
             Order::Listen(_) => unreachable!("these brokers close no port"),
+            Order::TestDisk => self.test_disk(side),
+            Order::Withdraw { probation, .. } => self.withdraw(side, probation),
             Order::Cease | Order::Mute | Order::Unmute | Order::Tell(_) => {}
             Order::StartAgain => self.again(side),
             Order::Stop => {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Three whole nodes of one node id, with a link between any two: spares, elections among three, and closed ports.
 
+mod stalls;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,6 +60,7 @@ struct Set {
     links: BTreeMap<LinkId, [usize; 2]>,
     last_link: u64,
     register: Option<Register>,
+    has_silent_arbiter: bool,
 }
 
 fn address(side: usize) -> Arc<str> {
@@ -91,6 +94,7 @@ impl Set {
             links: BTreeMap::new(),
             last_link: 0,
             register: None,
+            has_silent_arbiter: false,
         };
         set.pass(2_000);
         set.restart(C);
@@ -102,6 +106,7 @@ impl Set {
         let listens = commands.find_map(|command| match command {
             HostCommand::Listen(listens) => Some(*listens),
             HostCommand::Open => Some(true),
+            HostCommand::Withdraw => Some(false),
             HostCommand::Ajar => Some(!self.layout.closes_port),
             _ => None,
         });
@@ -194,12 +199,14 @@ impl Set {
     fn arbitrate(&mut self, side: usize) {
         const LEASE: Duration = Duration::from_millis(1_500);
         for asked in std::mem::take(&mut self.brokers[side].arbiter) {
-            let is_held = self
-                .register
-                .as_ref()
-                .is_some_and(|it| it.holder != asked.broker);
+            let holder = self.register.as_ref().map(|it| it.holder);
+            let is_released = self.brokers.iter().any(|it| {
+                it.host_commands.contains(&HostCommand::Withdraw)
+                    && it.node.identity().map(|it| it.broker_id) == holder
+            });
+            let is_held = holder.is_some_and(|it| it != asked.broker) && !is_released;
             let answer = match asked.question {
-                _ if self.isolated == Some(side) => Answer::Unknown,
+                _ if self.isolated == Some(side) || self.has_silent_arbiter => Answer::Unknown,
                 Question::Set { expected, value } if !is_held && expected == self.register => {
                     self.register = Some(value);
                     Answer::Done { trusted: LEASE }

@@ -49,4 +49,13 @@ subject! {
         meaning: "The paging or large-messages directory has lost its file `.hind-volume`, and no message is missing from it. \
             The broker takes it for a new directory.",
         action: "If its volume is not mounted, stop the broker and mount it.";
+    #[doc(hidden)]
+    STALLED = HIND4124, Warn,
+        meaning: "An operation on a data directory has taken `disk-stall-timeout`, and has not finished. Clients that need it wait, \
+            unless the broker [withdraws](../guides/ha.md#a-disk-that-hangs).",
+        action: "Check the disk, the volume or the file server under the directory that the line names.";
+    #[doc(hidden)]
+    ABANDONED = HIND4125, Error,
+        meaning: "A stopping broker does not wait for a stalled disk. Acknowledged messages were stored before.",
+        action: "Check the disk. The system may keep the process and its locks until the disk answers.";
 }

@@ -55,7 +55,7 @@ subject! {
         meaning: "`activation force` took effect. Messages that only the peer has stored are unavailable until it returns.",
         action: "Make sure that the peer is not active. Start it when you can.";
     FORCE_IGNORED = HIND5004, Warn,
-        meaning: "`activation force` had no effect, because the broker is active, replicates an active broker, or waits \
+        meaning: "`activation force` had no effect, because the broker is active, replicates an active broker, has withdrawn, or waits \
             behind another backup of a shared store.",
         action: "Check the state with `artemis activation list`.";
     DEACTIVATING = HIND5005, Warn,
@@ -92,6 +92,16 @@ subject! {
         meaning: "`min-in-sync` is 2, and no backup has been in sync for 2 s. Durable sends and commits \
             [wait](../guides/ha.md#never-on-one-disk) until one is.",
         action: "Start a backup, or check the connection to it. To serve from one disk, set `min-in-sync` to 1 and restart.";
+    #[doc(hidden)]
+    PEER_DISK_STALLED = HIND5013, Warn,
+        meaning: "Another broker of the pair or set has waited for its disk for its `disk-stall-timeout`. It \
+            [withdraws](../guides/ha.md#a-disk-that-hangs) if the others can serve without it.",
+        action: "Check that broker's disk. Its own log may be on the same disk.";
+    #[doc(hidden)]
+    WITHDRAWN = HIND5014, Warn,
+        meaning: "This broker's disk has stalled, so it has closed its ports and [left the pair](../guides/ha.md#a-disk-that-hangs). \
+            It returns when its disk has worked for the time that the line states.",
+        action: "Check the disk. A restart of the process ends the wait.";
     PORT_STAYS_OPEN = HIND5020, Warn,
         meaning: "The acceptor that the peer connects to has `whilePassive=closed`, but stays open. Under `safe-standby`, the \
             active broker would conclude from a closed port that this broker has stopped.",

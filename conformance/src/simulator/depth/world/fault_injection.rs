@@ -33,6 +33,7 @@ impl World {
         let duration = match fault {
             Suspend => random.between(100_000, 30 * MILLISECOND),
             FullDisk => random.between(500_000, 5 * MILLISECOND),
+            Stalls => random.between(100, 3_000) * MILLISECOND,
             Reset => random.between(0, 2_000) * MILLISECOND,
             Partition | Witness => random.between(5, 6_000) * MILLISECOND,
             SplitBrain => random.between(4_000, 7_000) * MILLISECOND,
