@@ -7,8 +7,9 @@ test_scenarios.py. The STOMP program also sends to each broker alone, so that a 
 
 import pytest
 
+from ha.disk import Disk
 from ha.network import Network
-from ha.node import ACTIVE, REPLICA_LOST, SYNCHRONIZED, create_set, store_flags
+from ha.node import ACTIVE, REPLICA_LOST, SYNCHRONIZED, WITHDRAWN, create_set, store_flags
 from ha.run import BRIEF, Run
 from support.broker import wait_until
 
@@ -120,3 +121,21 @@ def test_a_set_survives_two_failures_without_a_restart_and_fails_back(run, setti
             assert run.serves()
 
     run.play(scenario).check()
+
+
+@pytest.mark.parametrize("name", "ab")
+@pytest.mark.parametrize("store", [case("replicated", "closed", "a disk hangs")])
+def test_the_spare_replaces_a_broker_whose_disk_hangs(run, name):
+    def scenario(run):
+        node, spare = run.node(name), run.nodes[2]
+        node.disk = Disk(run.folder / "disk", node.instance / "data")
+        begin(run)
+        run.event(f"disk of {name} hangs")
+        with node.disk.frozen():
+            node.wait_for(WITHDRAWN, seconds=SECONDS)
+            spare.wait_for(SYNCHRONIZED, seconds=SECONDS)
+            assert run.serves()
+
+    outcome = run.play(scenario)
+    print(f"the longest pause was {max(outcome.gaps.values()):.1f} s")
+    outcome.check()

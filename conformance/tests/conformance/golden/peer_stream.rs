@@ -2,6 +2,7 @@
 //! This build reads and writes the bytes that brokers of earlier levels exchange.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::journal::file::File;
@@ -12,7 +13,7 @@ use hind_engine::management::drift::{FileError, SharedFiles};
 use hind_engine::merge::{Item, Progress, Tail};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::peer::codec::{self, Greeting};
-use hind_ha::peer::{FileMessage, Hello, Message, PeerRole, Rank};
+use hind_ha::peer::{DiskWait, FileMessage, Hello, Message, PeerRole, Rank};
 use hind_ha::policy::IsolationPolicy;
 use hind_model::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
 
@@ -218,6 +219,19 @@ fn every_frame_that_level_5_adds_has_its_golden_bytes() {
         ),
     ];
     assert_eq!(check_frames(5, messages), [37, 40].into());
+}
+
+#[test]
+fn every_frame_that_level_6_adds_has_its_golden_bytes() {
+    let wait = DiskWait {
+        waited: Duration::from_millis(2_500),
+        timeout: Duration::from_secs(10),
+    };
+    let messages = vec![
+        ("disk-wait", Message::DiskWait(wait)),
+        ("withdraw", Message::Withdraw),
+    ];
+    assert_eq!(check_frames(6, messages), [41, 42].into());
 }
 
 #[test]

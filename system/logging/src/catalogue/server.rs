@@ -21,14 +21,14 @@ subject! {
     HALTED = AMQ224079, Error,
         meaning: "The critical analyzer found a component stuck for longer than `critical-analyzer-timeout`. The process \
             exits with status 70, because the policy is `HALT` or an orderly stop did not complete.",
-        action: "For the component `journal`, check the disk; for `node`, report a bug. Start the broker again.";
+        action: "For the components `journal` and `disk`, check the disk; for `node`, report a bug. Start the broker again.";
     STOPPING_UNRESPONSIVE = AMQ224080, Error,
         meaning: "The critical analyzer found a stuck component, and stops the broker under the policy `SHUTDOWN`. The \
             process exits with status 1, and a backup takes over.",
         action: "As for `AMQ224079`.";
     UNRESPONSIVE = AMQ224081, Error,
         meaning: "The critical analyzer found a stuck component. Under the policy `LOG` the broker keeps running.",
-        action: "For the component `journal`, check the disk; for `node`, report a bug.";
+        action: "For the components `journal` and `disk`, check the disk; for `node`, report a bug.";
     STOP_TIMED_OUT = HIND1001, Error,
         meaning: "An orderly stop did not complete in time, and the broker exits with a failure. Acknowledged durable \
             messages are in the journal.",
