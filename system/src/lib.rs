@@ -3,6 +3,8 @@
 #![deny(unsafe_code)]
 
 pub mod allocator;
+#[doc(hidden)]
+pub mod blocking;
 pub mod clock;
 mod compat;
 pub mod entropy;

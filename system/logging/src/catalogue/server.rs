@@ -56,4 +56,9 @@ subject! {
         meaning: "The host's clock was set forward or back by a second or more. Message expiry, scheduled delivery and new \
             timestamps follow it.",
         action: "Unless this was a correction, check the host's time synchronisation.";
+    #[doc(hidden)]
+    CALL_HANGS = HIND1008, Warn,
+        meaning: "A file, a lock, a name lookup or a server has not answered for 10 seconds. The line names it, and says who \
+            waits for it. An INFO line follows when the wait ends. At most one line a minute is logged about each.",
+        action: "Check the mount or the server. The broker goes on by itself when it answers.";
 }
