@@ -120,6 +120,19 @@ pub trait Authenticator: Send + Sync {
         0
     }
 
+    /// As [`Self::generation`], but looks at no file.
+    #[doc(hidden)]
+    fn last_generation(&self) -> u64 {
+        self.generation()
+    }
+
+    /// Reloads the files that have changed, but waits no longer than a worker may. `false`: a reload may still be running, for
+    /// which [`Self::generation`] would wait.
+    #[doc(hidden)]
+    fn refresh_briefly(&self) -> bool {
+        true
+    }
+
     /// The files of users and roles that are in force, after a reload of those that have changed.
     fn user_files(&self) -> Vec<UserFile> {
         Vec::new()
@@ -198,6 +211,12 @@ impl LoginChecker {
     #[doc(hidden)]
     pub fn user_files(&self) -> Vec<UserFile> {
         self.options.authenticator.user_files()
+    }
+
+    /// Reloads the files of users and roles that have changed. It may block.
+    #[doc(hidden)]
+    pub fn reload_users(&self) {
+        self.options.authenticator.generation();
     }
 
     /// The number of cached logins that are not too old.
@@ -400,7 +419,8 @@ impl LoginChecker {
     #[doc(hidden)]
     pub fn realm(&self) -> u64 {
         let own = std::ptr::from_ref(self).addr() as u64;
-        own.rotate_left(32) ^ self.options.authenticator.generation()
+        self.options.authenticator.refresh_briefly();
+        own.rotate_left(32) ^ self.options.authenticator.last_generation()
     }
 
     #[doc(hidden)]
@@ -430,10 +450,10 @@ impl LoginChecker {
     }
 
     fn cached(&self, applicant: &Applicant, proof: Proof) -> Option<Accepted> {
-        if self.options.cache_size == 0 {
+        if self.options.cache_size == 0 || !self.options.authenticator.refresh_briefly() {
             return None;
         }
-        let generation = self.options.authenticator.generation();
+        let generation = self.options.authenticator.last_generation();
         self.cache
             .lock()
             .get((applicant, proof), generation, self.options.cache_for)

@@ -51,7 +51,7 @@ impl Subject {
             checker: Arc::clone(checker),
             applicant: Some((applicant, proof)),
             password: None,
-            generation: checker.authenticator().generation(),
+            generation: checker.authenticator().last_generation(),
         }
     }
 

@@ -16,24 +16,21 @@ pub(crate) struct Decision {
 }
 
 /// Runs the chain. `replies` are those of earlier passes, in the order of the questions; only a new question goes to `ask`.
+/// With a question about a user's roles, `ask` gets that user's other names.
 pub(crate) fn decide(
     chain: &Chain,
     applicant: &Applicant,
     proof: Proof,
     replies: &mut Vec<Reply>,
-    mut ask: impl FnMut(usize, Asked<'_>) -> Result<Reply, Pending>,
+    mut ask: impl FnMut(usize, Asked<'_>, &[String]) -> Result<Reply, Pending>,
 ) -> Result<Decision, Pending> {
     let (mut pending, mut next) = (None, 0);
     let (mut is_identified, mut is_refused_by_provider) = (false, proof == Proof::Bearer);
     let named = applicant.credentials.user.is_some();
     let outcome = authentication::authenticate_chain(chain, named, |index, asked| {
         if next == replies.len() && pending.is_none() {
-            match ask(index, asked) {
-                Ok(reply) => {
-                    let reply =
-                        with_roles_of_aliases(reply, asked, replies, |it| ask(index, it).ok());
-                    replies.push(reply);
-                }
+            match ask(index, asked, &aliases(asked, replies)) {
+                Ok(reply) => replies.push(reply),
                 Err(wait) => pending = Some(wait),
             }
         }
@@ -80,30 +77,28 @@ fn may_have_token(applicant: &Applicant) -> bool {
             .is_some_and(|it| token::redacted(it) != it)
 }
 
-/// Extends a module's reply about a user's roles by its roles for that user's other names.
-fn with_roles_of_aliases(
-    mut reply: Reply,
-    asked: Asked<'_>,
-    earlier: &[Reply],
-    mut ask: impl FnMut(Asked<'_>) -> Option<Reply>,
-) -> Reply {
+fn aliases(asked: Asked<'_>, earlier: &[Reply]) -> Vec<String> {
     let Asked::Roles(name) = asked else {
-        return reply;
+        return Vec::new();
     };
     let of_user = earlier
         .iter()
         .filter(|it| matches!(&it.answer, Answer::Yes { user, .. } if user == name));
-    for alias in of_user.flat_map(|it| &it.aliases) {
-        match (
-            &mut reply.answer,
-            ask(Asked::Roles(alias)).map(|it| it.answer),
-        ) {
-            (Answer::Yes { roles, .. }, Some(Answer::Yes { roles: more, .. })) => {
-                roles.extend(more)
-            }
-            (answer, Some(found @ Answer::Yes { .. })) => *answer = found,
+    of_user.flat_map(|it| it.aliases.clone()).collect()
+}
+
+/// Extends a module's answer about a user's roles by its roles for that user's other names.
+pub(crate) fn with_roles_of_aliases(
+    mut answer: Answer,
+    aliases: &[String],
+    roles_of: impl Fn(&str) -> Answer,
+) -> Answer {
+    for alias in aliases {
+        match (&mut answer, roles_of(alias)) {
+            (Answer::Yes { roles, .. }, Answer::Yes { roles: more, .. }) => roles.extend(more),
+            (answer, found @ Answer::Yes { .. }) => *answer = found,
             _ => {}
         }
     }
-    reply
+    answer
 }

@@ -19,6 +19,7 @@ use serde_json::Value;
 use crate::login_modules::{Surroundings, log_reload_failure};
 use crate::oidc::jwt::Jwt;
 use crate::provider::{self, TOKEN_BYTES_MAX, quoted};
+use crate::reloading::Reloading;
 use crate::request_queue::RequestQueue;
 
 #[derive(Debug)]
@@ -26,15 +27,7 @@ pub(crate) struct KubernetesModule {
     options: KubernetesLogin,
     client: Mutex<Client>,
     queue: Arc<RequestQueue>,
-    roles: Option<Mutex<RolesFile>>,
-}
-
-#[derive(Debug)]
-struct RolesFile {
-    path: PathBuf,
-    stamp: Option<FileStamp>,
-    table: UserTable,
-    reloads: u64,
+    pub roles: Option<Reloading<UserTable>>,
 }
 
 impl KubernetesModule {
@@ -50,20 +43,14 @@ impl KubernetesModule {
         let roles = options
             .roles_file
             .as_ref()
-            .map(|file| RolesFile::open(folder.join(file)));
+            .map(|file| roles_file(folder.join(file), options.reload));
         let server = ApiServer::from_variables(surroundings.variables);
         Ok(Arc::new(Self {
             options: options.clone(),
             client: Mutex::new(Client::new(&server, None, options.timeout)),
             queue: RequestQueue::new("the Kubernetes API server".to_owned(), options.timeout),
-            roles: roles.transpose()?.map(Mutex::new),
+            roles: roles.transpose()?,
         }))
-    }
-
-    /// How often the roles file has been reloaded, after a reload that is due.
-    pub(crate) fn generation(&self) -> u64 {
-        let file = self.roles.as_ref().filter(|_| self.options.reload);
-        file.map_or(0, |file| file.lock().refresh())
     }
 
     pub(crate) fn ask(self: &Arc<Self>, password: Option<&str>) -> Result<Reply, Pending> {
@@ -100,7 +87,7 @@ impl KubernetesModule {
             roles.clear();
         }
         if let Some(file) = &self.roles {
-            roles.extend_from_slice(file.lock().table.roles_of(&user));
+            roles.extend_from_slice(file.last().roles_of(&user));
         }
         // The server has verified the token, but does not tell its expiry.
         let at = Jwt::parse(token).ok().and_then(|it| it.time("exp").ok()?);
@@ -134,29 +121,15 @@ fn account(status: &Value, audiences: &[String]) -> Result<Option<(String, Vec<S
     Ok(Some((user.to_owned(), groups)))
 }
 
-impl RolesFile {
-    fn open(path: PathBuf) -> io::Result<Self> {
-        let stamp = FileStamp::of(&path);
-        let table = table(&path, stamp.is_none())?;
-        Ok(Self {
-            path,
-            stamp,
-            table,
-            reloads: 0,
-        })
-    }
-
-    /// Reloads the file if it has changed, and returns the number of reloads.
-    fn refresh(&mut self) -> u64 {
-        let stamp = FileStamp::of(&self.path);
-        if std::mem::replace(&mut self.stamp, stamp) != stamp {
-            match table(&self.path, false) {
-                Ok(table) => (self.table, self.reloads) = (table, self.reloads + 1),
-                Err(error) => log_reload_failure(&error),
-            }
-        }
-        self.reloads
-    }
+fn roles_file(path: PathBuf, reloads: bool) -> io::Result<Reloading<UserTable>> {
+    let mut stamp = FileStamp::of(&path);
+    let roles = table(&path, stamp.is_none())?;
+    let paths = Vec::from_iter(reloads.then(|| path.clone()));
+    Ok(Reloading::new(roles, &paths, move |_| {
+        let before = std::mem::replace(&mut stamp, FileStamp::of(&path));
+        let read = (before != stamp).then(|| table(&path, false))?;
+        read.inspect_err(log_reload_failure).ok()
+    }))
 }
 
 fn table(path: &Path, may_be_missing: bool) -> io::Result<UserTable> {

@@ -5,10 +5,14 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use hind_config::security::authentication::{Answer, Asked, Reason};
 use hind_config::security::login_config::{LdapLogin, LdapServer};
+use hind_connections::login_verdict::{Pending, Reply};
+use hind_logging::catalogue::security;
+use hind_logging::quota::Quota;
 use hind_model::security::user::Credentials;
 use hind_tls::Client;
 use ldap3::result::{LdapError, Result};
@@ -16,8 +20,13 @@ use ldap3::{LdapConn, LdapConnSettings, Scope, SearchEntry, SearchResult, ldap_e
 use ldapdn::escape::unescape_ldap_value_string_cow;
 use ldapdn::parse::dn_from_str;
 
+use crate::decision::with_roles_of_aliases;
+use crate::request_queue::RequestQueue;
+
 /// The default for the connection and read timeouts. The client waits meanwhile.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a login waits for its turn at least, so that a burst of logins at a healthy directory is not refused.
+const TURN_WAIT_MIN: Duration = Duration::from_secs(30);
 /// How many roles may follow from roles.
 const ROLES_MAX: usize = 1_000;
 /// What a directory answers to a wrong password (RFC 4511, `invalidCredentials`).
@@ -25,24 +34,115 @@ const INVALID_CREDENTIALS: u32 = 49;
 /// Result codes of a search that continues on another server: `partialResults` of LDAPv2, and `referral`.
 const REFERRALS: [u32; 2] = [9, 10];
 
-/// Queries the directory about a login, and blocks until it answers. Without `tls`, `ldaps://` servers are verified against the
-/// system's trust store. Appends a log text to `failures` for each server that failed.
-pub(super) fn ask(
+/// `LDAPLoginModule`. Without `tls`, its methods verify `ldaps://` servers against the system's trust store.
+#[derive(Debug)]
+pub(crate) struct LdapModule {
+    options: LdapLogin,
+    queue: Arc<RequestQueue>,
+    quota: Quota,
+}
+
+/// A user to look up, and the password to check if there is one.
+type Question<'a> = (&'a str, Option<&'a str>);
+
+impl LdapModule {
+    pub fn open(options: &LdapLogin) -> Arc<Self> {
+        let [connect, read] = [options.connection_timeout, options.read_timeout]
+            .map(|it| it.unwrap_or(DEFAULT_TIMEOUT));
+        let urls = Vec::from_iter(options.servers().into_iter().map(|it| it.url));
+        let count = u32::try_from(urls.len()).unwrap_or(u32::MAX);
+        let all_servers = connect.saturating_add(read).saturating_mul(count);
+        let name = format!("the LDAP server {}", urls.join(" or "));
+        Arc::new(Self {
+            options: options.clone(),
+            queue: RequestQueue::with_wait(name, connect.min(read), all_servers.max(TURN_WAIT_MIN)),
+            quota: Quota::default(),
+        })
+    }
+
+    /// As [`Self::query`], without blocking.
+    pub fn ask(
+        self: &Arc<Self>,
+        tls: Option<&Client>,
+        asked: Asked<'_>,
+        aliases: &[String],
+        credentials: &Credentials,
+    ) -> std::result::Result<Reply, Pending> {
+        let (user, password) = match self.question(asked, credentials) {
+            Ok((user, password)) => (user.to_owned(), password.map(str::to_owned)),
+            Err(answer) => return Ok(answer.into()),
+        };
+        let (module, tls, aliases) = (Arc::clone(self), tls.cloned(), aliases.to_vec());
+        Err(self.queue.ask(async {}, move || {
+            let question = (&*user, password.as_deref());
+            Ok(module.answer(tls.as_ref(), question, &aliases).into())
+        }))
+    }
+
+    /// Queries the directory about a login, and blocks until it answers.
+    pub fn query(
+        &self,
+        tls: Option<&Client>,
+        asked: Asked<'_>,
+        aliases: &[String],
+        credentials: &Credentials,
+    ) -> Answer {
+        let question = self.question(asked, credentials);
+        question.map_or_else(|answer| answer, |it| self.answer(tls, it, aliases))
+    }
+
+    /// The error is an answer that needs no server.
+    fn question<'a>(
+        &self,
+        asked: Asked<'a>,
+        credentials: &'a Credentials,
+    ) -> std::result::Result<Question<'a>, Answer> {
+        let password = credentials.password.as_deref().unwrap_or_default();
+        match (asked, &credentials.user) {
+            (Asked::Roles(user), _) => Ok((user, None)),
+            (Asked::Who, _) if !self.options.authenticates => Err(Answer::Ignored),
+            (Asked::Who, None) => Err(Answer::Ignored),
+            // A bind without a password succeeds as an anonymous one (RFC 4513 §6.3.1).
+            (Asked::Who, Some(_)) if password.is_empty() => Err(Answer::No(Reason::WrongPassword)),
+            (Asked::Who, Some(user)) => Ok((user, Some(password))),
+        }
+    }
+
+    fn answer(&self, tls: Option<&Client>, question: Question<'_>, aliases: &[String]) -> Answer {
+        let roles = |alias: &str| self.look_up(tls, (alias, None));
+        with_roles_of_aliases(self.look_up(tls, question), aliases, roles)
+    }
+
+    /// An unreachable directory accepts no login, which is logged once a minute.
+    fn look_up(&self, tls: Option<&Client>, question: Question<'_>) -> Answer {
+        let mut failures = Vec::new();
+        let answer = try_servers(&self.options, tls, question, &mut failures);
+        let (kind, consequence) = match answer {
+            Answer::No(Reason::NoDirectory) => (
+                "directory",
+                "The directory authenticates no user and grants no role until a server answers",
+            ),
+            _ => (
+                "directory failover",
+                "A later server of connectionURL answered",
+            ),
+        };
+        if !failures.is_empty() && self.quota.admits("", kind, 1).is_some() {
+            let failures = failures.join(" ");
+            let text = format!("{failures} {consequence}; check the server and login.config.");
+            security::LDAP_FAILED.log(text);
+        }
+        answer
+    }
+}
+
+/// Appends a log text to `failures` for each server that failed.
+fn try_servers(
     ldap: &LdapLogin,
     tls: Option<&Client>,
-    asked: Asked<'_>,
-    credentials: &Credentials,
+    (user, password): Question<'_>,
     failures: &mut Vec<String>,
 ) -> Answer {
-    let password = credentials.password.as_deref().unwrap_or_default();
-    let (user, password) = match (asked, &credentials.user) {
-        (Asked::Roles(user), _) => (user, None),
-        (Asked::Who, _) if !ldap.authenticates => return Answer::Ignored,
-        (Asked::Who, None) => return Answer::Ignored,
-        // A bind without a password succeeds as an anonymous one (RFC 4513 §6.3.1).
-        (Asked::Who, Some(_)) if password.is_empty() => return Answer::No(Reason::WrongPassword),
-        (Asked::Who, Some(user)) => (user.as_str(), Some(password)),
-    };
     for server in &ldap.servers() {
         let answer = Directory::open(ldap, server, tls).and_then(|it| it.look_up(user, password));
         let error = match answer {

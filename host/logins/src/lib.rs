@@ -14,6 +14,7 @@ pub mod login_modules;
 mod mutation;
 mod oidc;
 mod provider;
+mod reloading;
 mod request_queue;
 mod scram;
 

@@ -6,16 +6,14 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use hind_config::properties_file::PropertiesFile;
-use hind_config::security::authentication::{
-    self, Answer, Asked, Outcome, Reason, Subject, Tables,
-};
+use hind_config::security::authentication::{self, Answer, Asked, Outcome, Subject, Tables};
 use hind_config::security::kerberos::KerberosService;
 use hind_config::security::login_chain::{Chain, Module};
-use hind_config::security::login_config::{LdapLogin, LoginModule, PropertiesLogin, Realm};
+use hind_config::security::login_config::{LoginModule, PropertiesLogin, Realm};
 use hind_config::security::users::{UserFiles, UserTable};
 use hind_connections::login::{Applicant, Authenticator, Rejected, UserFile};
 use hind_connections::login_verdict::{Accepted, Basis, Pending, Reply, Verdict};
@@ -27,13 +25,13 @@ use hind_model::security::exchange::Method;
 use hind_model::security::login::Proof;
 use hind_model::security::user::{Credentials, Identity};
 use hind_tls::{Client, FileStamp};
-use parking_lot::Mutex;
 
 use crate::decision::{self, Decision};
 use crate::http::HttpModule;
 use crate::kubernetes::KubernetesModule;
-use crate::ldap;
+use crate::ldap::LdapModule;
 use crate::oidc::OidcModule;
+use crate::reloading::{CHECK_WAIT, Reloading};
 use crate::scram;
 
 #[doc(hidden)]
@@ -132,6 +130,14 @@ impl Authenticator for WithClusterUser {
         self.others.generation()
     }
 
+    fn last_generation(&self) -> u64 {
+        self.others.last_generation()
+    }
+
+    fn refresh_briefly(&self) -> bool {
+        self.others.refresh_briefly()
+    }
+
     fn user_files(&self) -> Vec<UserFile> {
         self.others.user_files()
     }
@@ -189,6 +195,14 @@ impl Authenticator for Dual {
         self.certificates.generation() + self.others.generation()
     }
 
+    fn last_generation(&self) -> u64 {
+        self.certificates.last_generation() + self.others.last_generation()
+    }
+
+    fn refresh_briefly(&self) -> bool {
+        self.certificates.refresh_briefly() && self.others.refresh_briefly()
+    }
+
     fn user_files(&self) -> Vec<UserFile> {
         [self.others.user_files(), self.certificates.user_files()].concat()
     }
@@ -200,10 +214,7 @@ pub struct RealmAuthenticator {
     realm: Chain,
     /// One for each link of the chain.
     modules: Vec<OpenModule>,
-    /// The base of relative file names: the folder of login.config.
-    folder: PathBuf,
-    read: Mutex<LoadedFiles>,
-    generation: AtomicU64,
+    read: Reloading<LoadedFiles>,
     guest_warned: AtomicBool,
     quota: Quota,
     methods: Vec<Arc<dyn Method>>,
@@ -216,10 +227,20 @@ pub struct RealmAuthenticator {
 #[derive(Debug)]
 enum OpenModule {
     Basic(LoginModule),
+    Ldap(Arc<LdapModule>),
     Oidc(Arc<OidcModule>),
     Kubernetes(Arc<KubernetesModule>),
     Http(Arc<HttpModule>),
     Kerberos,
+}
+
+/// How a login waits for an LDAP directory.
+#[derive(Clone, Copy)]
+enum Waiting {
+    /// It blocks the thread.
+    InPlace,
+    /// Its verdict is pending.
+    ByCaller,
 }
 
 /// What login modules take from their instance.
@@ -241,17 +262,48 @@ impl std::fmt::Debug for Surroundings<'_> {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct LoadedFiles {
     /// Shared with the logins under way.
     tables: Arc<Tables>,
-    stamps: Vec<Stamp>,
     /// The two files of each module.
     files: Vec<[UserFile; 2]>,
 }
 
 /// What shows that one of the two files of a module has changed; `None` for a missing file.
 pub(super) type Stamp = [Option<FileStamp>; 2];
+
+impl LoadedFiles {
+    /// Reads the files of a realm's modules. If one becomes unreadable later, its previous content stays in force.
+    fn open(realm: &Chain, folder: &Path) -> io::Result<Reloading<Self>> {
+        let (mut read, mut modules) = (Self::default(), Vec::new());
+        for module in realm.files() {
+            let stamp = stamp(folder, module);
+            let (table, files) = table(folder, module, stamp)?;
+            Arc::make_mut(&mut read.tables).put(module, table);
+            read.files.push(files);
+            modules.push((module.clone(), stamp));
+        }
+        let paths = Vec::from_iter(realm.files().flat_map(|it| reloaded_files(folder, it)));
+        let folder = folder.to_owned();
+        Ok(Reloading::new(read, &paths, move |read| {
+            let mut changed = None;
+            let modules = modules.iter_mut().enumerate();
+            for (index, (module, known)) in modules.filter(|(_, it)| it.0.reload) {
+                let before = std::mem::replace(known, stamp(&folder, module));
+                if before != *known
+                    && let Ok((table, files)) =
+                        table(&folder, module, before).inspect_err(log_reload_failure)
+                {
+                    let read = changed.get_or_insert_with(|| read.clone());
+                    read.files[index] = files;
+                    Arc::make_mut(&mut read.tables).put(module, table);
+                }
+            }
+            changed
+        }))
+    }
+}
 
 impl RealmAuthenticator {
     /// Reads the files of every module of the realm.
@@ -275,6 +327,7 @@ impl RealmAuthenticator {
         let mut modules = Vec::new();
         for link in realm.links() {
             modules.push(match &link.module {
+                Module::Basic(LoginModule::Ldap(it)) => OpenModule::Ldap(LdapModule::open(it)),
                 Module::Basic(module) => OpenModule::Basic(module.clone()),
                 Module::Oidc(it) => OpenModule::Oidc(OidcModule::open(it, surroundings)?),
                 Module::Kubernetes(it) => {
@@ -286,14 +339,7 @@ impl RealmAuthenticator {
                 }
             });
         }
-        let mut read = LoadedFiles::default();
-        for module in realm.files() {
-            let stamp = stamp(folder, module);
-            let (table, files) = table(folder, module, stamp)?;
-            Arc::make_mut(&mut read.tables).put(module, table);
-            read.files.push(files);
-            read.stamps.push(stamp);
-        }
+        let read = LoadedFiles::open(&realm, folder)?;
         let mut methods = Vec::new();
         for module in realm.scram_logins() {
             methods.extend(scram::methods(folder, module)?);
@@ -303,9 +349,7 @@ impl RealmAuthenticator {
             gssapi: Vec::new(),
             realm,
             modules,
-            folder: folder.to_owned(),
-            read: Mutex::new(read),
-            generation: AtomicU64::new(0),
+            read,
             guest_warned: AtomicBool::new(false),
             quota: Quota::default(),
             directory_tls: surroundings.tls.cloned(),
@@ -328,55 +372,17 @@ impl RealmAuthenticator {
         self
     }
 
-    /// Reloads changed files. If one has become unreadable, its previous content stays in force and a warning is logged.
-    fn refresh(&self, read: &mut LoadedFiles) {
-        for (index, module) in self.realm.files().enumerate() {
-            if !module.reload {
-                continue;
-            }
-            let now = stamp(&self.folder, module);
-            if read.stamps[index] == now {
-                continue;
-            }
-            let before = std::mem::replace(&mut read.stamps[index], now);
-            match table(&self.folder, module, before) {
-                Ok((table, files)) => {
-                    read.files[index] = files;
-                    Arc::make_mut(&mut read.tables).put(module, table);
-                    self.generation.fetch_add(1, Ordering::Release);
-                }
-                Err(error) => log_reload_failure(&error),
-            }
-        }
-    }
-
     /// The current users and roles.
     fn tables(&self) -> Arc<Tables> {
-        let mut read = self.read.lock();
-        self.refresh(&mut read);
-        Arc::clone(&read.tables)
+        Arc::clone(&self.read.current(CHECK_WAIT).tables)
     }
 
-    /// Queries an LDAP directory. An unreachable one accepts no login, which is logged once a minute.
-    fn query_directory(&self, ldap: &LdapLogin, what: Asked<'_>, of: &Credentials) -> Answer {
-        let mut failures = Vec::new();
-        let answer = ldap::ask(ldap, self.directory_tls.as_ref(), what, of, &mut failures);
-        let (kind, consequence) = match answer {
-            Answer::No(Reason::NoDirectory) => (
-                "directory",
-                "The directory authenticates no user and grants no role until a server answers",
-            ),
-            _ => (
-                "directory failover",
-                "A later server of connectionURL answered",
-            ),
-        };
-        if !failures.is_empty() && self.quota.admits("", kind, 1).is_some() {
-            let failures = failures.join(" ");
-            let text = format!("{failures} {consequence}; check the server and login.config.");
-            security::LDAP_FAILED.log(text);
-        }
-        answer
+    /// The roles files of the Kubernetes modules.
+    fn roles_files(&self) -> impl Iterator<Item = &Reloading<UserTable>> {
+        self.modules.iter().filter_map(|module| match module {
+            OpenModule::Kubernetes(module) => module.roles.as_ref(),
+            _ => None,
+        })
     }
 
     /// Warns once that a failed login was admitted as a guest. Artemis does that silently.
@@ -406,21 +412,73 @@ impl RealmAuthenticator {
         }
     }
 
+    fn run_chain(
+        &self,
+        applicant: &Applicant,
+        proof: Proof,
+        replies: &mut Vec<Reply>,
+        waiting: Waiting,
+    ) -> Verdict {
+        let tables = self.tables();
+        let ask = |index, what: Asked<'_>, aliases: &[String]| {
+            self.ask(
+                &self.modules[index],
+                (what, aliases),
+                applicant,
+                proof,
+                &tables,
+                waiting,
+            )
+        };
+        match decision::decide(&self.realm, applicant, proof, replies, ask) {
+            Ok(Decision {
+                outcome: Outcome::Accepted(identity),
+                expiry,
+            }) => {
+                if let Some(why) = identity.guest_despite {
+                    self.warn_of_guest(applicant.credentials.user.as_deref(), why);
+                }
+                let identity = Identity {
+                    user: identity.user.into(),
+                    roles: Arc::new(identity.roles),
+                    is_member: false,
+                    seat: None,
+                };
+                Verdict::Accepted(Accepted {
+                    identity,
+                    expiry,
+                    is_cacheable: replies.iter().all(|it| it.is_cacheable),
+                })
+            }
+            Ok(_) => {
+                self.log_refused_token(applicant, replies);
+                Verdict::Rejected
+            }
+            Err(pending) => Verdict::Pending(pending),
+        }
+    }
+
     fn ask(
         &self,
         module: &OpenModule,
-        what: Asked<'_>,
+        (what, aliases): (Asked<'_>, &[String]),
         applicant: &Applicant,
         proof: Proof,
         tables: &Tables,
+        waiting: Waiting,
     ) -> Result<Reply, Pending> {
         let credentials = &applicant.credentials;
         let answer = match (module, what) {
-            (OpenModule::Basic(LoginModule::Ldap(ldap)), _) => {
-                self.query_directory(ldap, what, credentials)
+            (OpenModule::Ldap(module), _) => {
+                let tls = self.directory_tls.as_ref();
+                return match waiting {
+                    Waiting::InPlace => Ok(module.query(tls, what, aliases, credentials).into()),
+                    Waiting::ByCaller => module.ask(tls, what, aliases, credentials),
+                };
             }
             (OpenModule::Basic(module), Asked::Roles(user)) => {
-                authentication::roles(module, tables, user)
+                let roles = |name: &str| authentication::roles(module, tables, name);
+                decision::with_roles_of_aliases(roles(user), aliases, roles)
             }
             (OpenModule::Basic(module), Asked::Who) => {
                 authentication::ask(module, tables, &borrowed(applicant))
@@ -457,56 +515,34 @@ fn borrowed(applicant: &Applicant) -> authentication::Credentials<'_> {
 
 impl Authenticator for RealmAuthenticator {
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
-        match self.decide(applicant, Proof::Ordinary, &mut Vec::new()) {
+        match self.run_chain(
+            applicant,
+            Proof::Ordinary,
+            &mut Vec::new(),
+            Waiting::InPlace,
+        ) {
             Verdict::Accepted(accepted) => Ok(accepted.identity),
             Verdict::Rejected | Verdict::Pending(_) => Err(Rejected),
         }
     }
 
     fn decide(&self, applicant: &Applicant, proof: Proof, replies: &mut Vec<Reply>) -> Verdict {
-        let tables = self.tables();
-        let ask = |index, what: Asked<'_>| {
-            self.ask(&self.modules[index], what, applicant, proof, &tables)
-        };
-        match decision::decide(&self.realm, applicant, proof, replies, ask) {
-            Ok(Decision {
-                outcome: Outcome::Accepted(identity),
-                expiry,
-            }) => {
-                if let Some(why) = identity.guest_despite {
-                    self.warn_of_guest(applicant.credentials.user.as_deref(), why);
-                }
-                let identity = Identity {
-                    user: identity.user.into(),
-                    roles: Arc::new(identity.roles),
-                    is_member: false,
-                    seat: None,
-                };
-                Verdict::Accepted(Accepted {
-                    identity,
-                    expiry,
-                    is_cacheable: replies.iter().all(|it| it.is_cacheable),
-                })
-            }
-            Ok(_) => {
-                self.log_refused_token(applicant, replies);
-                Verdict::Rejected
-            }
-            Err(pending) => Verdict::Pending(pending),
-        }
+        self.run_chain(applicant, proof, replies, Waiting::ByCaller)
     }
 
     fn basis(&self, applicant: &Applicant, user: &str) -> Basis {
         let has_provider = self.modules.iter().any(|module| match module {
-            OpenModule::Basic(module) => matches!(module, LoginModule::Ldap(_)),
-            OpenModule::Oidc(_) | OpenModule::Kubernetes(_) | OpenModule::Http(_) => true,
-            OpenModule::Kerberos => false,
+            OpenModule::Ldap(_)
+            | OpenModule::Oidc(_)
+            | OpenModule::Kubernetes(_)
+            | OpenModule::Http(_) => true,
+            OpenModule::Basic(_) | OpenModule::Kerberos => false,
         });
         let names = [user, applicant.credentials.user.as_deref().unwrap_or(user)];
         match has_provider {
             true => Basis::Provider,
             // The caller has just read the generation, which reloads the files.
-            false => Basis::Files(self.read.lock().tables.hash_of(&names)),
+            false => Basis::Files(self.read.last().tables.hash_of(&names)),
         }
     }
 
@@ -532,18 +568,24 @@ impl Authenticator for RealmAuthenticator {
     }
 
     fn generation(&self) -> u64 {
-        self.refresh(&mut self.read.lock());
-        let of_roles_files = self.modules.iter().map(|module| match module {
-            OpenModule::Kubernetes(module) => module.generation(),
-            _ => 0,
-        });
-        self.generation.load(Ordering::Acquire) + of_roles_files.sum::<u64>()
+        self.read.refresh(CHECK_WAIT);
+        for file in self.roles_files() {
+            file.refresh(CHECK_WAIT);
+        }
+        self.last_generation()
+    }
+
+    fn last_generation(&self) -> u64 {
+        self.read.reloads() + self.roles_files().map(Reloading::reloads).sum::<u64>()
+    }
+
+    fn refresh_briefly(&self) -> bool {
+        self.read.refresh_briefly() && self.roles_files().all(Reloading::refresh_briefly)
     }
 
     fn user_files(&self) -> Vec<UserFile> {
-        let mut read = self.read.lock();
-        self.refresh(&mut read);
-        read.files.concat()
+        self.read.refresh_briefly();
+        self.read.last().files.concat()
     }
 }
 
@@ -562,6 +604,11 @@ fn files(folder: &Path, module: &PropertiesLogin) -> [PathBuf; 2] {
         folder.join(&module.users_file),
         folder.join(&module.roles_file),
     ]
+}
+
+/// The files of a module if it reads them again.
+pub(super) fn reloaded_files(folder: &Path, module: &PropertiesLogin) -> Vec<PathBuf> {
+    Vec::from_iter(files(folder, module).into_iter().filter(|_| module.reload))
 }
 
 pub(super) fn stamp(folder: &Path, module: &PropertiesLogin) -> Stamp {

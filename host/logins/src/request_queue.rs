@@ -22,7 +22,7 @@ const PROBE_WAIT: Duration = Duration::from_millis(250);
 /// Runs blocking requests on threads of their own, so that a slow provider takes nothing from other logins.
 ///
 /// *Invariants*
-/// - A login waits at most `timeout` for its turn.
+/// - A login waits at most `wait` for its turn, and twice that for a request that does not keep its own time limit.
 /// - After a request has timed out with no answer to any other meanwhile, the provider is *silent*: one login at a time asks
 ///   it, and the others fail after [`PROBE_WAIT`].
 #[derive(Debug)]
@@ -30,6 +30,7 @@ pub(crate) struct RequestQueue {
     /// Names the provider in the log.
     name: String,
     timeout: Duration,
+    wait: Duration,
     turns: Arc<Semaphore>,
     probe: Arc<Semaphore>,
     health: Mutex<Health>,
@@ -45,9 +46,15 @@ struct Health {
 impl RequestQueue {
     /// `timeout` is the time limit that each request keeps by itself.
     pub(crate) fn new(name: String, timeout: Duration) -> Arc<Self> {
+        Self::with_wait(name, timeout, timeout)
+    }
+
+    /// For requests of several steps, each of which keeps `timeout`.
+    pub(crate) fn with_wait(name: String, timeout: Duration, wait: Duration) -> Arc<Self> {
         Arc::new(Self {
             name,
             timeout,
+            wait,
             turns: Arc::new(Semaphore::new(REQUESTS_MAX)),
             probe: Arc::new(Semaphore::new(1)),
             health: Mutex::default(),
@@ -83,11 +90,11 @@ impl RequestQueue {
                 return Err(silence());
             }
         }
-        let turn = timeout(self.timeout, Arc::clone(&self.turns).acquire_owned()).await;
+        let turn = timeout(self.wait, Arc::clone(&self.turns).acquire_owned()).await;
         let turn = turn.map_err(|_| {
             format!(
                 "its {REQUESTS_MAX} connections were busy for {:?}",
-                self.timeout
+                self.wait
             )
         })?;
         if probe.is_none() && self.is_silent() {
@@ -98,14 +105,21 @@ impl RequestQueue {
         let spawned = thread.spawn(move || {
             let began = Instant::now();
             let result = request();
-            queue.record(began, result.is_ok());
+            let unavailable = provider::unavailable().answer;
+            queue.record(
+                began,
+                result.as_ref().is_ok_and(|it| it.answer != unavailable),
+            );
             drop((turn, probe));
             drop(sender.send(result));
         });
         spawned.map_err(|error| format!("cannot start a thread: {error}"))?;
-        result
-            .await
-            .map_err(|_| "the request panicked".to_owned())?
+        let (began, limit) = (Instant::now(), self.wait.saturating_mul(2));
+        let result = timeout(limit, result).await.map_err(|_| {
+            self.record(began, false);
+            format!("no answer within {limit:?}")
+        })?;
+        result.map_err(|_| "the request panicked".to_owned())?
     }
 
     fn is_silent(&self) -> bool {

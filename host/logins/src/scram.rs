@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,16 +12,14 @@ use hind_config::security::scram::{Challenge, Hash, ScramUsers};
 use hind_model::security::exchange::{Exchange, Method, Step, Validity};
 use hind_model::security::user::Identity;
 use hind_system::entropy;
-use parking_lot::Mutex;
 
-use crate::login_modules::{Stamp, log_reload_failure, stamp, user_files};
+use crate::login_modules::{log_reload_failure, reloaded_files, stamp, user_files};
+use crate::reloading::{Reloading, STEP_WAIT};
 
 /// The users of one module, read again when their files change.
 #[derive(Debug)]
 struct Source {
-    module: PropertiesLogin,
-    folder: PathBuf,
-    read: Mutex<(Stamp, Arc<ScramUsers>)>,
+    users: Reloading<ScramUsers>,
     /// A random secret of this process, for [`Challenge::begin`].
     secret: [u8; 16],
 }
@@ -37,18 +35,7 @@ impl Source {
     }
 
     fn users(&self) -> Arc<ScramUsers> {
-        let mut read = self.read.lock();
-        if self.module.reload {
-            let now = stamp(&self.folder, &self.module);
-            if read.0 != now {
-                let before = std::mem::replace(&mut read.0, now);
-                match user_files(&self.folder, &self.module, before) {
-                    Ok(files) => read.1 = Arc::new(ScramUsers::new(&files)),
-                    Err(error) => log_reload_failure(&error),
-                }
-            }
-        }
-        Arc::clone(&read.1)
+        self.users.current(STEP_WAIT)
     }
 }
 
@@ -60,12 +47,19 @@ pub(super) fn methods(
     folder: &Path,
     module: &PropertiesLogin,
 ) -> io::Result<impl Iterator<Item = Arc<dyn Method>> + use<>> {
-    let stamped = stamp(folder, module);
+    let mut stamped = stamp(folder, module);
     let users = ScramUsers::new(&user_files(folder, module, stamped)?);
+    let paths = reloaded_files(folder, module);
+    let (folder, module) = (folder.to_owned(), module.clone());
+    let reload = move |_: &ScramUsers| {
+        let before = std::mem::replace(&mut stamped, stamp(&folder, &module));
+        let files = (before != stamped).then(|| user_files(&folder, &module, before))?;
+        Some(ScramUsers::new(
+            &files.inspect_err(log_reload_failure).ok()?,
+        ))
+    };
     let source = Arc::new(Source {
-        module: module.clone(),
-        folder: folder.to_owned(),
-        read: Mutex::new((stamped, Arc::new(users))),
+        users: Reloading::new(users, &paths, reload),
         secret: entropy::node_seed()?.to_be_bytes(),
     });
     let method = move |hash| -> Arc<dyn Method> {

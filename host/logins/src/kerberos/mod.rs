@@ -34,6 +34,8 @@ use context::{Acceptor, Context};
 use keytab::Entry;
 use replay_cache::ReplayCache;
 
+use crate::reloading::{Reloading, STEP_WAIT};
+
 /// The bit of the security layer "none" [RFC 4752 3.3].
 const NO_LAYER: u8 = 1;
 const LINES_PER_MINUTE: u32 = 10;
@@ -43,11 +45,7 @@ static REPLAYS: Mutex<ReplayCache> = Mutex::new(ReplayCache::new());
 
 /// The mechanism for a service. Its keytab is read at the first login, and again whenever it has changed.
 pub fn method(settings: KerberosService) -> Arc<dyn Method> {
-    Arc::new(Gssapi(Arc::new(Service {
-        settings,
-        keys: Mutex::default(),
-        quota: Quota::default(),
-    })))
+    Arc::new(Gssapi(Arc::new(Service::new(settings))))
 }
 
 /// Reads the keytab as a login does.
@@ -78,35 +76,39 @@ fn read_keys(settings: &KerberosService) -> Result<Vec<Entry>, String> {
 #[derive(Debug)]
 struct Service {
     settings: KerberosService,
-    keys: Mutex<Keys>,
+    keys: Reloading<Vec<Entry>>,
     quota: Quota,
 }
 
-#[derive(Debug, Default)]
-struct Keys {
-    /// That of the file that `entries` are from.
-    stamp: Option<FileStamp>,
-    entries: Arc<[Entry]>,
-}
-
 impl Service {
-    /// The keys in force. A file that cannot be used may be half written, so the previous keys stay and it is read again.
-    fn keys(&self) -> Arc<[Entry]> {
-        let stamp = FileStamp::of(&self.settings.keytab);
-        let mut keys = self.keys.lock();
-        if stamp.is_none() || stamp != keys.stamp {
-            match read_keys(&self.settings) {
-                Ok(entries) => (keys.stamp, keys.entries) = (stamp, entries.into()),
-                Err(why) if self.quota.admits("", "keytab", 1).is_some() => {
+    fn new(settings: KerberosService) -> Self {
+        let (own, quota, mut loaded) = (settings.clone(), Quota::default(), None);
+        // A file that cannot be used may be half written, so the previous keys stay and it is read again.
+        let reload = move |_: &Vec<Entry>| {
+            let stamp = FileStamp::of(&own.keytab);
+            let read = (stamp.is_none() || stamp != loaded).then(|| read_keys(&own))?;
+            match &read {
+                Ok(_) => loaded = stamp,
+                Err(why) if quota.admits("", "keytab", 1).is_some() => {
                     security::KEYTAB_UNUSABLE.log(format!(
                         "Cannot load the Kerberos keys of {}: {why}. The previous keys, if any, stay in force; correct the file.",
-                        self.settings.scope
+                        own.scope
                     ));
                 }
                 Err(_) => {}
             }
+            read.ok()
+        };
+        Self {
+            keys: Reloading::new(Vec::new(), std::slice::from_ref(&settings.keytab), reload),
+            settings,
+            quota: Quota::default(),
         }
-        Arc::clone(&keys.entries)
+    }
+
+    /// The keys in force.
+    fn keys(&self) -> Arc<Vec<Entry>> {
+        self.keys.current(STEP_WAIT)
     }
 
     fn accept(&self, token: &[u8]) -> Result<(Context, Option<Vec<u8>>), String> {

@@ -304,11 +304,7 @@ fn a_changed_keytab_is_read_again_and_a_damaged_one_leaves_the_keys() {
         clock_skew: Duration::from_secs(SKEW),
         outlives_ticket: false,
     };
-    let service = Service {
-        settings: settings.clone(),
-        keys: Mutex::default(),
-        quota: Quota::default(),
-    };
+    let service = Service::new(settings.clone());
     assert!(service.keys().is_empty() && check_keytab(&settings).is_err());
     let one = keytab_file(&[(SERVICE, 1, 1), ("other", 5, 1)]);
     let rows = [

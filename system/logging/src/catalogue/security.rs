@@ -56,7 +56,8 @@ subject! {
         action: "Check the provider, and `provider` and `caCertificate` in `login.config`.";
     #[doc(hidden)]
     PROVIDER_FAILED = HIND2122, Warn,
-        meaning: "The Kubernetes API server or an HTTP login service gave no usable answer, so its module refused a login.",
+        meaning: "The Kubernetes API server, an HTTP login service or a silent LDAP directory gave no usable answer, so its \
+            module refused a login.",
         action: "Correct the cause that the line names.";
     #[doc(hidden)]
     KERBEROS_REFUSED = HIND2140, Warn,
