@@ -3,17 +3,19 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
-use std::{fmt, fs, io, thread};
+use std::{fmt, fs, io};
 
 use hind_logging::catalogue::acceptors;
 use hind_model::topology::host_and_port;
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{timeout, timeout_at};
+
+use crate::blocking::CallQueue;
 
 /// The age at which the next use of a name looks it up again.
 const REFRESH_AGE: Duration = Duration::from_secs(1);
@@ -21,6 +23,10 @@ const REFRESH_AGE: Duration = Duration::from_secs(1);
 const REFRESH_WAIT: Duration = Duration::from_millis(50);
 /// How long [`Resolver::resolve_some`] waits for names that have no address yet.
 const FIRST_WAIT: Duration = Duration::from_secs(15);
+/// Nobody waits for a lookup that has taken this long. With its defaults, glibc gives up after 10 s for each name server.
+const LOOKUP_MAX: Duration = Duration::from_secs(30);
+/// As [`REFRESH_WAIT`], for a caller that blocks and asks seldom.
+const BLOCKING_REFRESH_WAIT: Duration = Duration::from_millis(500);
 /// A lookup that takes longer is logged.
 const SLOW: Duration = Duration::from_millis(500);
 /// The shortest interval between two warnings about one name.
@@ -44,6 +50,10 @@ type Lookup = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
 pub struct Resolver {
     lookup: Arc<Lookup>,
     names: Arc<Mutex<BTreeMap<String, watch::Sender<Name>>>>,
+    /// Notified under the lock of `names` when a lookup has ended.
+    finished: Arc<Condvar>,
+    /// Its callers log failed lookups.
+    is_quiet: bool,
 }
 
 /// What is known about one host name.
@@ -78,7 +88,18 @@ impl Resolver {
         Self {
             lookup: Arc::new(lookup),
             names: Arc::default(),
+            finished: Arc::default(),
+            is_quiet: false,
         }
+    }
+
+    /// The resolver of the process for callers that log a failed lookup themselves.
+    pub fn quiet() -> &'static Self {
+        static QUIET: LazyLock<Resolver> = LazyLock::new(|| Resolver {
+            is_quiet: true,
+            ..Resolver::default()
+        });
+        &QUIET
     }
 
     /// Starts a lookup unless an address is known, so that a later connection need not wait. Returns whether one is.
@@ -101,7 +122,7 @@ impl Resolver {
                 Some(since) if self.known(address).is_ok() => {
                     drop(timeout_at((since + REFRESH_WAIT).into(), finished).await);
                 }
-                Some(_) => drop(finished.await),
+                Some(since) => drop(timeout_at((since + LOOKUP_MAX).into(), finished).await),
                 None => {}
             }
         }
@@ -111,9 +132,68 @@ impl Resolver {
     /// All addresses of a name that stands for many brokers, after the lookup that is due or running.
     pub async fn resolve_all(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
         if let Some(mut name) = self.refresh(address) {
-            drop(name.wait_for(|name| name.running_since.is_none()).await);
+            let since = name.borrow().running_since.unwrap_or_else(Instant::now);
+            let finished = name.wait_for(|name| name.running_since.is_none());
+            drop(timeout_at((since + LOOKUP_MAX).into(), finished).await);
         }
         self.all_known(address)
+    }
+
+    /// The result of the lookup that is due or running. It never falls back on older addresses.
+    pub async fn resolve_anew(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        let asked = Instant::now();
+        drop(self.resolve_all(address).await);
+        self.newest(address, asked)
+    }
+
+    /// As [`Resolver::resolve_anew`], but blocks the thread for at most `limit`.
+    pub fn resolve_anew_blocking(
+        &self,
+        address: &str,
+        limit: Duration,
+    ) -> io::Result<Vec<SocketAddr>> {
+        let asked = Instant::now();
+        self.block(address, |_, _| asked + limit.min(LOOKUP_MAX));
+        self.newest(address, asked)
+    }
+
+    /// As [`Resolver::resolve`], but blocks the thread, and waits long only for the first lookup of a name.
+    pub fn resolve_blocking(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        self.block(address, |name, since| match name.finished_at {
+            Some(_) => since + BLOCKING_REFRESH_WAIT,
+            None => since + LOOKUP_MAX,
+        });
+        self.all_known(address)
+    }
+
+    /// Waits for the lookup that is due or running. `deadline` gets the time at which that began.
+    fn block(&self, address: &str, deadline: impl FnOnce(&Name, Instant) -> Instant) {
+        let Some(name) = self.refresh(address) else {
+            return;
+        };
+        let Some(since) = name.borrow().running_since else {
+            return;
+        };
+        let deadline = deadline(&name.borrow(), since);
+        let runs = |_: &mut _| name.borrow().running_since == Some(since);
+        self.finished
+            .wait_while_until(&mut self.names.lock(), runs, deadline);
+    }
+
+    /// The result of the last lookup, unless it was too old when the caller `asked`.
+    fn newest(&self, address: &str, asked: Instant) -> io::Result<Vec<SocketAddr>> {
+        let host = host_and_port(address).map_or(address, |it| it.0);
+        let failure = self.names.lock().get(host).and_then(|name| {
+            let name = name.borrow();
+            match name.finished_at.is_none_or(|at| at + REFRESH_AGE <= asked) {
+                true => Some(io::Error::new(
+                    io::ErrorKind::TimedOut,
+                    "the name lookup timed out",
+                )),
+                false => name.error.as_deref().map(io::Error::other),
+            }
+        });
+        failure.map_or_else(|| self.known(address), Err)
     }
 
     /// Waits until `enough` of `addresses` are resolved, the other lookups have failed, or [`FIRST_WAIT`] has passed.
@@ -220,13 +300,28 @@ impl Resolver {
         let name = names.entry(host.to_owned()).or_default().clone();
         drop(names);
         if name.send_if_modified(Name::begin_lookup) {
-            let (lookup, owned, shared) = (Arc::clone(&self.lookup), host.to_owned(), name.clone());
-            let thread = thread::Builder::new().name("hind-resolver".to_owned());
-            if let Err(error) = thread.spawn(move || finish(&shared, &owned, lookup(&owned))) {
-                finish(&name, host, Err(error));
+            let (resolver, owned, shared) = (self.clone(), host.to_owned(), name.clone());
+            let look_up = move || resolver.finish(&shared, &owned, (resolver.lookup)(&owned));
+            if let Err(error) = lookup_calls(host).post(look_up) {
+                self.finish(&name, host, Err(error));
             }
         }
         Some(name.subscribe())
+    }
+
+    fn finish(&self, name: &watch::Sender<Name>, host: &str, found: io::Result<Vec<SocketAddr>>) {
+        let mut warning = None;
+        name.send_modify(|name| warning = name.end_lookup(host, found));
+        let names = self.names.lock();
+        self.finished.notify_all();
+        drop(names);
+        if let Some(warning) = warning.filter(|_| !self.is_quiet) {
+            let settings = fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
+            let servers = name_servers(&settings);
+            acceptors::NAME_LOOKUP.log(format!(
+                "{warning}; check the name and the system's resolver (name servers in /etc/resolv.conf: {servers})."
+            ));
+        }
     }
 }
 
@@ -285,16 +380,12 @@ impl Name {
     }
 }
 
-fn finish(name: &watch::Sender<Name>, host: &str, found: io::Result<Vec<SocketAddr>>) {
-    let mut warning = None;
-    name.send_modify(|name| warning = name.end_lookup(host, found));
-    if let Some(warning) = warning {
-        let settings = fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
-        let servers = name_servers(&settings);
-        acceptors::NAME_LOOKUP.log(format!(
-            "{warning}; check the name and the system's resolver (name servers in /etc/resolv.conf: {servers})."
-        ));
-    }
+/// A queue for one lookup of a host name.
+pub fn lookup_calls(host: &str) -> CallQueue {
+    CallQueue::new(
+        format!("the lookup of the host name {host:?}"),
+        "Whatever needs that name fails meanwhile, or uses its last known addresses.",
+    )
 }
 
 fn name_servers(resolv_conf: &str) -> String {
@@ -371,6 +462,20 @@ mod tests {
         answers.send(Ok(vec![loopback(2, 0)])).expect("sent");
         lookup_ends(&resolver).await;
         assert_eq!(resolver.cached(ADDRESS).expect("new"), [loopback(2, 7)]);
+    }
+
+    #[tokio::test]
+    async fn while_a_refresh_hangs_only_a_caller_that_accepts_old_addresses_gets_them() {
+        let (resolver, answers) = scripted();
+        answers.send(Ok(vec![loopback(1, 0)])).expect("sent");
+        let first = resolver.resolve_blocking(ADDRESS).expect("resolved");
+        expire(&resolver);
+        assert_eq!(resolver.resolve_blocking(ADDRESS).expect("kept"), first);
+        let anew = resolver.resolve_anew_blocking(ADDRESS, Duration::ZERO);
+        assert_eq!(anew.expect_err("hangs").kind(), io::ErrorKind::TimedOut);
+        answers.send(Err(io::Error::other("down"))).expect("sent");
+        let anew = resolver.resolve_anew(ADDRESS).await;
+        assert_eq!(anew.expect_err("failed").to_string(), "down");
     }
 
     #[tokio::test]

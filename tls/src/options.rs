@@ -118,6 +118,16 @@ pub struct Options {
 }
 
 impl Options {
+    /// The stores and the revocation list as they are written, for the log.
+    #[doc(hidden)]
+    pub fn files(&self) -> String {
+        let paths = [&self.keys.path, &self.trust.path, &self.crl_path];
+        match Vec::from_iter(paths.into_iter().filter_map(Option::as_deref))[..] {
+            [] => "the system's trust store".to_owned(),
+            ref paths => paths.join(" or "),
+        }
+    }
+
     /// The defaults of an acceptor.
     pub fn acceptor() -> Self {
         Self {

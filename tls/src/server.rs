@@ -120,6 +120,12 @@ impl Server {
         self.options.verify_host
     }
 
+    /// See [`Options::files`].
+    #[doc(hidden)]
+    pub fn files(&self) -> String {
+        self.options.files()
+    }
+
     /// Whether files that change are to be read again.
     pub fn reloads(&self) -> bool {
         self.options.auto_reload

@@ -15,8 +15,8 @@ use hind_disk::atomic_file::replace;
 use hind_disk::data_directory;
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
 use hind_ha::arbiter::{Answer, Question, Register};
+use hind_system::blocking::CallQueue;
 use parking_lot::Mutex;
-use tokio::task::{AbortHandle, spawn_blocking};
 
 use super::file_lock::FileLock;
 use super::lock::Request;
@@ -33,8 +33,7 @@ pub(super) struct Manager {
     folder: PathBuf,
     /// The lock, while this process holds it.
     lock: Arc<Mutex<Option<Held>>>,
-    /// The last request, which a hung file system may block indefinitely.
-    asked: Option<AbortHandle>,
+    calls: CallQueue,
 }
 
 /// The lock of this process.
@@ -60,26 +59,21 @@ impl Manager {
         Self {
             folder: folder.to_owned(),
             lock: Arc::default(),
-            asked: None,
+            calls: CallQueue::new(
+                format!("the lock folder {}", folder.display()),
+                "Its lock can be neither taken nor renewed meanwhile.",
+            ),
         }
     }
 
     /// After an error, the request may or may not have taken effect.
     pub async fn ask(&mut self, asked: Request) -> Result<Answer, String> {
-        let answer = self.answer_in_time(asked).await;
-        let answer = answer.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()));
-        answer.map_err(|error| format!("{}: {error}", self.folder.display()))
-    }
-
-    async fn answer_in_time(&mut self, asked: Request) -> Option<io::Result<Answer>> {
-        if self.asked.as_ref().is_some_and(|it| !it.is_finished()) {
-            return None;
-        }
         let (folder, lock) = (self.folder.clone(), Arc::clone(&self.lock));
         let answering = move || answer(&folder, &mut lock.lock(), asked);
-        let answering = spawn_blocking(answering);
-        self.asked = Some(answering.abort_handle());
-        tokio::time::timeout(TIMEOUT, answering).await.ok()?.ok()
+        match self.calls.call(TIMEOUT, answering).await {
+            Ok(answer) => answer.map_err(|error| format!("{}: {error}", self.folder.display())),
+            Err(error) => Err(error.to_string()),
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 //! One binding of the web server: its listening sockets and its keys.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use hind_connections::acceptor::options::AcceptorOptions;
 use hind_connections::acceptor::{binding, is_clients_fault, tls};
 use hind_connections::socket::canonical;
 use hind_logging::catalogue::{acceptors, security};
+use hind_system::blocking::{CallQueue, DEADLINE};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -30,12 +32,17 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    pub fn open(binding: &Binding, options: &WebOptions, shared: &Arc<Shared>) -> io::Result<Self> {
-        let keys = binding
-            .tls
-            .clone()
-            .map(|tls| hind_tls::Server::open(tls, &options.folder));
-        let (keys, warnings) = keys.transpose().map_err(io::Error::other)?.unzip();
+    pub async fn open(
+        binding: &Binding,
+        options: &WebOptions,
+        shared: &Arc<Shared>,
+    ) -> io::Result<Self> {
+        let (keys, warnings) = match &binding.tls {
+            Some(tls) => Some(read_keys(tls.clone(), options.folder.clone()).await?),
+            None => None,
+        }
+        .unzip();
+        binding::look_up(&binding.host).await;
         let address = AcceptorOptions::new("web", &binding.host, binding.port, Vec::new());
         let sockets = binding::bind(&address, &binding.host)?;
         let scheme = if keys.is_some() { "https" } else { "http" };
@@ -76,6 +83,18 @@ impl Listener {
         self.closed.cancel();
         self.accepting.shutdown().await;
     }
+}
+
+async fn read_keys(
+    tls: hind_tls::Options,
+    folder: PathBuf,
+) -> io::Result<(hind_tls::Server, Vec<String>)> {
+    let calls = CallQueue::shared(
+        format!("{} (web server)", tls.files()),
+        "The binding stays closed meanwhile.",
+    );
+    let read = calls.call(DEADLINE, move || hind_tls::Server::open(tls, &folder));
+    read.await?.map_err(io::Error::other)
 }
 
 async fn accept(listener: TcpListener, endpoint: Arc<Endpoint>) {

@@ -83,7 +83,7 @@ impl Server {
     pub async fn run(mut self, mut commands: mpsc::UnboundedReceiver<Command>) {
         tokio::spawn(tick(Arc::clone(&self.shared)));
         // The failures are logged, and no caller waits for them.
-        let _ = self.start();
+        let _ = self.start().await;
         let mut announcement: Option<Pending<'static, bool>> = None;
         loop {
             tokio::select! {
@@ -98,7 +98,7 @@ impl Server {
                     self.announce();
                 }
                 () = sleep(ROLE_PERIOD), if !self.contended.is_empty() => self.follow_role().await,
-                () = sleep(RETRY_PERIOD), if self.listeners.iter().any(Option::is_none) => drop(self.open()),
+                () = sleep(RETRY_PERIOD), if self.listeners.iter().any(Option::is_none) => drop(self.open().await),
             }
         }
     }
@@ -113,19 +113,19 @@ impl Server {
             web::STOPPED.log("Stopped embedded web server");
         }
         match request {
-            WebRequest::Start | WebRequest::Restart => self.start(),
+            WebRequest::Start | WebRequest::Restart => self.start().await,
             WebRequest::Stop => Ok(()),
         }
     }
 
     /// Opens the bindings, and logs those that fail. The error describes them too.
-    fn start(&mut self) -> Result<(), String> {
+    async fn start(&mut self) -> Result<(), String> {
         if self.listeners.is_empty() && self.is_announced {
             web::STARTING.log("Starting embedded web server");
         }
         self.listeners
             .resize_with(self.options.web.bindings.len(), || None);
-        let failures = self.open();
+        let failures = self.open().await;
         log_failures(&failures);
         if failures.is_empty() {
             Ok(())
@@ -142,7 +142,7 @@ impl Server {
                 listener.close().await;
             }
         }
-        let failures = self.open();
+        let failures = self.open().await;
         self.failed_rounds = match is_active && !failures.is_empty() {
             true => self.failed_rounds + 1,
             false => 0,
@@ -158,7 +158,7 @@ impl Server {
     }
 
     /// Opens the bindings that are not open and are due, and returns the failures.
-    fn open(&mut self) -> Vec<String> {
+    async fn open(&mut self) -> Vec<String> {
         let (mut has_opened, mut failures) = (false, Vec::new());
         let waits = self.options.may_be_passive && !self.is_active();
         let places = self.options.web.bindings.iter().zip(&mut self.listeners);
@@ -166,7 +166,7 @@ impl Server {
             if place.is_some() || waits && self.contended.contains(&index) {
                 continue;
             }
-            match Listener::open(binding, &self.options, &self.shared) {
+            match Listener::open(binding, &self.options, &self.shared).await {
                 Ok(listener) => (*place, has_opened) = (Some(listener), true),
                 Err(error) if waits && is_unavailable(&error) => {
                     self.contended.insert(index);

@@ -2,6 +2,7 @@
 //! `ureq` with Hind's certificate checks, and without redirects. Only a request that names a proxy uses one.
 
 use std::io::{self, Read, Write};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,7 +32,7 @@ pub fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -> Agent
 
 /// An agent whose requests take at most `timeout`, including the name lookup. An error in `tls` fails each `https` request.
 pub fn resolving_agent(timeout: Duration, tls: Result<Client, String>) -> Agent {
-    with_resolver(timeout, tls, DefaultResolver::default())
+    with_resolver(timeout, tls, Fresh)
 }
 
 fn with_resolver(
@@ -69,13 +70,31 @@ struct Cached(Resolver);
 impl resolver::Resolver for Cached {
     fn resolve(&self, uri: &Uri, _: &Config, _: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
         let server = server_of(uri).ok_or(Error::HostNotFound)?;
-        let mut addresses = self.empty();
-        // Both resolvers keep at most 16 addresses.
-        for address in self.0.cached(&server)?.into_iter().take(16) {
-            addresses.push(address);
-        }
-        Ok(addresses)
+        Ok(collect(self.empty(), self.0.cached(&server)?))
     }
+}
+
+/// Waits for a lookup. `ureq`'s own resolver would leave a thread behind for each request while a name hangs.
+#[derive(Debug)]
+pub struct Fresh;
+
+impl resolver::Resolver for Fresh {
+    fn resolve(
+        &self,
+        uri: &Uri,
+        _: &Config,
+        limit: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, Error> {
+        let server = server_of(uri).ok_or(Error::HostNotFound)?;
+        let found = Resolver::quiet().resolve_anew_blocking(&server, *limit.after)?;
+        Ok(collect(self.empty(), found))
+    }
+}
+
+fn collect(mut addresses: ResolvedSocketAddrs, found: Vec<SocketAddr>) -> ResolvedSocketAddrs {
+    // Both resolvers keep at most 16 addresses.
+    found.into_iter().take(16).for_each(|it| addresses.push(it));
+    addresses
 }
 
 /// Adds TLS to `https` connections. `ureq`'s own connector accepts no custom certificate verifier.

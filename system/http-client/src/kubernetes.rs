@@ -9,6 +9,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use hind_model::ha::kubernetes::{ApiServer, SERVICE_ACCOUNT};
+use hind_system::blocking::CallQueue;
 use hind_system::resolver::Resolver;
 use hind_tls::Pem;
 use serde_json::{Value, json};
@@ -153,7 +154,7 @@ impl Client {
             _ => "application/json",
         };
         // The kubelet replaces the token before it expires.
-        let token = read(&self.server.token_path)?;
+        let token = read(&self.server.token_path, self.timeout)?;
         let request = Request::builder()
             .method(method)
             .uri(url)
@@ -188,7 +189,7 @@ impl Client {
             return Ok(namespace.clone());
         }
         let path = format!("{SERVICE_ACCOUNT}/namespace");
-        let namespace = match fs::read_to_string(&path) {
+        let namespace = match read_within(&path, self.timeout) {
             Ok(text) => text.trim().to_owned(),
             // As in Artemis. Another error must not lead to the Lease of another namespace.
             Err(error) if error.kind() == io::ErrorKind::NotFound => "default".to_owned(),
@@ -199,7 +200,8 @@ impl Client {
 
     /// The agent is replaced when the cluster's certificate authority is.
     fn agent(&mut self, server: &str) -> Result<&ureq::Agent, String> {
-        let trusted = (!server.starts_with("http:")).then(|| read(&self.server.ca_path));
+        let trusted =
+            (!server.starts_with("http:")).then(|| read(&self.server.ca_path, self.timeout));
         let pem = trusted.transpose()?.map(|trusted| Pem {
             trusted,
             identity: None,
@@ -213,8 +215,17 @@ impl Client {
     }
 }
 
-fn read(path: &str) -> Result<String, String> {
-    fs::read_to_string(path).map_err(|error| {
+fn read_within(path: &str, limit: Duration) -> io::Result<String> {
+    let consequence = "Requests to the Kubernetes API server fail meanwhile.";
+    let (calls, path) = (
+        CallQueue::shared(path.to_owned(), consequence),
+        path.to_owned(),
+    );
+    calls.call_blocking(limit, move || fs::read_to_string(path))?
+}
+
+fn read(path: &str, limit: Duration) -> Result<String, String> {
+    read_within(path, limit).map_err(|error| {
         format!("cannot read {path}: {error} (mount the service account's token into the pod)")
     })
 }

@@ -3,6 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use hind_system::blocking::CallQueue;
+use hind_system::resolver::Resolver;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use ureq::http::header::LOCATION;
@@ -16,18 +18,28 @@ const REDIRECTS_MAX: usize = 20;
 /// # Errors
 /// The cause of the failure, for the log.
 pub(super) async fn fetch(url: Url, limit: Duration) -> Result<(), String> {
-    match (url.scheme(), url.host_str(), url.port_or_known_default()) {
-        ("https", Some(host), Some(port)) => {
-            let connected = timeout(limit, TcpStream::connect(format!("{host}:{port}"))).await;
-            let connected = connected.map_err(|_| "the connection timed out".to_owned())?;
-            connected.map(drop).map_err(|error| error.to_string())
-        }
-        ("http", ..) => {
-            let fetched = tokio::task::spawn_blocking(move || get(url, limit)).await;
-            fetched.map_err(|error| error.to_string())?
-        }
-        _ => Err("only http and https are supported".to_owned()),
+    let (scheme @ ("http" | "https"), Some(host), Some(port)) =
+        (url.scheme(), url.host_str(), url.port_or_known_default())
+    else {
+        return Err("only http and https are supported".to_owned());
+    };
+    let (server, began) = (format!("{host}:{port}"), Instant::now());
+    // Also for `http`, where `ureq` would leave a thread behind at each check while the name hangs.
+    let found = timeout(limit, Resolver::quiet().resolve_anew(&server)).await;
+    let found = found.map_err(|_| "the name lookup timed out".to_owned())?;
+    let found = found.map_err(|error| error.to_string())?;
+    let left = limit.saturating_sub(began.elapsed());
+    if scheme == "https" {
+        let connected = timeout(left, TcpStream::connect(&found[..])).await;
+        let connected = connected.map_err(|_| "the connection timed out".to_owned())?;
+        return connected.map(drop).map_err(|error| error.to_string());
     }
+    let calls = CallQueue::new(
+        format!("the network check's server {server}"),
+        "It counts as unreachable.",
+    );
+    let fetched = calls.run(move || get(url, left)).await;
+    fetched.map_err(|error| error.to_string())?
 }
 
 /// Like Java, ignores the proxy variables of the environment and takes a redirect to another scheme as the answer.

@@ -18,6 +18,8 @@ use std::time::Duration;
 use hind_config::broker::network_check::{NetworkCheck, PingCommand};
 use hind_logging::catalogue::network_check;
 use hind_logging::line::Line;
+use hind_system::blocking::CallQueue;
+use hind_system::resolver::Resolver;
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::TcpSocket;
 use tokio::process::Command;
@@ -122,11 +124,12 @@ async fn check_name(name: String, check: NetworkCheck) -> Outcome {
                 .line(format!("Ping Address {shown} wasn't reacheable.")),
         )
     };
-    let found = timeout(
-        check.timeout + GRACE,
-        tokio::net::lookup_host((name.as_str(), ECHO)),
-    )
-    .await;
+    let address = match name.contains(':') {
+        true => format!("[{name}]:{ECHO}"),
+        false => format!("{name}:{ECHO}"),
+    };
+    let found = Resolver::quiet().resolve_anew(&address);
+    let found = timeout(check.timeout + GRACE, found).await;
     let found = match found.unwrap_or_else(|_| Err(io::Error::other("the name lookup timed out"))) {
         Ok(found) => found,
         Err(error) => {
@@ -228,15 +231,27 @@ async fn ping(
     let (program, arguments) = words
         .split_first()
         .ok_or_else(|| io::Error::other("the command is empty"))?;
-    let child = Command::new(program)
+    let mut command = Command::new(program);
+    command
         .args(options)
         .args(arguments)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .status();
-    match timeout(check.timeout.max(GRACE) + GRACE, child).await {
+        .kill_on_drop(true);
+    // The start blocks until the program has been read from its disk.
+    let calls = CallQueue::shared(
+        format!("the start of {}", program.escape_debug()),
+        "The network check does without it meanwhile.",
+    );
+    let limit = check.timeout.max(GRACE) + GRACE;
+    let child = async {
+        let mut child = calls
+            .call(limit - GRACE / 2, move || command.spawn())
+            .await??;
+        child.wait().await
+    };
+    match timeout(limit, child).await {
         Ok(Ok(status)) => Ok(status.success()),
         Ok(Err(error)) => Err(io::Error::other(format!(
             "{}: {error}",

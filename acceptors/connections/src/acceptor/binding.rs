@@ -2,10 +2,13 @@
 //! Opens the listening sockets of acceptors, the web server and the witness.
 
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hind_logging::catalogue::acceptors;
+use hind_model::topology;
+use hind_system::resolver::Resolver;
 use socket2::{Domain, Socket, Type};
 use tokio::net::TcpListener;
 
@@ -15,19 +18,48 @@ use super::options::AcceptorOptions;
 pub type Bound = Vec<(TcpListener, SocketAddr)>;
 
 static IPV4_ONLY: AtomicBool = AtomicBool::new(false);
+/// Keeps the last addresses of each host, so that a failover does not depend on the name servers.
+static HOSTS: LazyLock<Resolver> = LazyLock::new(Resolver::default);
 
 /// Makes `0.0.0.0` take only IPv4 clients. Like Java's `java.net.preferIPv4Stack`, it holds for the whole process.
 pub fn prefer_ipv4() {
     IPV4_ONLY.store(true, Ordering::Relaxed);
 }
 
+/// `host` in the form that the resolver takes.
+fn name(host: &str, port: u16) -> String {
+    topology::address(host.trim_start_matches('[').trim_end_matches(']'), port)
+}
+
+/// Starts the lookups of an acceptor's hosts, so that [`bind`] need not wait later.
+pub(super) fn start_lookups(options: &AcceptorOptions) {
+    for host in &options.hosts {
+        HOSTS.prefetch(&name(host, options.port));
+    }
+}
+
+/// Blocks for as long as [`bind`] would wait for the acceptor's host names.
+#[doc(hidden)]
+pub fn await_lookups(options: &AcceptorOptions) {
+    for host in &options.hosts {
+        // `bind` reports a failure.
+        let _ = HOSTS.resolve_blocking(&name(host, options.port));
+    }
+}
+
+/// Waits for the lookup of a host name, so that [`bind`] need not block.
+#[doc(hidden)]
+pub async fn look_up(host: &str) {
+    // `bind` reports a failure.
+    let _ = HOSTS.resolve(&name(host, 0)).await;
+}
+
 /// Listens at every address of `host`; an address family the machine does not have is left out if another is there.
 pub fn bind(options: &AcceptorOptions, host: &str) -> io::Result<Bound> {
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
     let mut port = options.port;
     let mut bound = Bound::new();
     let mut missing = None;
-    for mut address in (bare, port).to_socket_addrs()? {
+    for mut address in HOSTS.resolve_blocking(&name(host, port))? {
         address.set_port(port);
         if bound.iter().any(|(_, known)| *known == address) {
             continue;
@@ -56,8 +88,10 @@ pub fn is_unavailable(host: &str, port: u16) -> bool {
         socket.set_reuse_address(true)?;
         socket.bind(&address.into())
     };
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
-    let addresses = (bare, port).to_socket_addrs().into_iter().flatten();
+    let addresses = HOSTS
+        .resolve_blocking(&name(host, port))
+        .into_iter()
+        .flatten();
     let mut results = addresses.map(try_bind).collect::<Vec<_>>();
     results.retain(|it| !it.as_ref().is_err_and(is_missing_family));
     results.is_empty() || results.iter().any(Result::is_err)

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::Acceptor;
-use super::binding::{Bound, bind};
+use super::binding::{Bound, bind, start_lookups};
 use super::peer_probe::PeerProbe;
 use super::relay::Relays;
 use crate::acceptor::options::AcceptorOptions;
@@ -330,6 +330,7 @@ impl Acceptor {
         context: &Arc<SharedContext>,
         connections: &TaskTracker,
     ) -> Arc<Self> {
+        start_lookups(&options);
         let own = options.login.as_ref().and_then(|it| it.desk.as_ref());
         let login = own.unwrap_or(&context.login);
         Arc::new(Self {

@@ -8,8 +8,8 @@ use std::time::Duration;
 use hind_engine::management::client_events::Reason;
 use hind_logging::catalogue::security;
 use hind_logging::line::Line;
+use hind_system::blocking::{CallQueue, DEADLINE};
 use hind_tls::Server;
-use tokio::task::spawn_blocking;
 
 use super::{Acceptor, LINES_PER_MINUTE};
 use crate::acceptor::options::AcceptorOptions;
@@ -60,8 +60,26 @@ pub async fn refresh_periodically(acceptor: String, tls: Weak<Server>, period: D
             return;
         };
         // A panic is reported by the panic hook, and leaves the old keys in use.
-        let _ = spawn_blocking(move || refresh(&acceptor, &tls)).await;
+        let calls = calls(&acceptor, &tls);
+        let _ = calls.run(move || refresh(&acceptor, &tls)).await;
     }
+}
+
+/// The queue for the reloads of an acceptor's stores.
+#[doc(hidden)]
+pub fn calls(acceptor: &str, tls: &Server) -> CallQueue {
+    CallQueue::shared(
+        format!("{} (acceptor {acceptor})", tls.files()),
+        "The acceptor keeps its previous keys meanwhile.",
+    )
+}
+
+/// As [`refresh`], but does not wait for stores that hang. Their queue reports them.
+#[doc(hidden)]
+pub fn refresh_in_time(acceptor: &str, tls: &Arc<Server>) {
+    let (name, keys) = (acceptor.to_owned(), Arc::clone(tls));
+    // Half, so that the reload of the configuration that calls this stays within its own deadline.
+    let _ = calls(acceptor, tls).call_blocking(DEADLINE / 2, move || refresh(&name, &keys));
 }
 
 /// Reloads the key store and trust store of an acceptor if one has changed, and logs the result.

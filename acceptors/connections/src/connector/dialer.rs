@@ -20,6 +20,7 @@ use tokio_rustls::TlsConnector;
 use super::cluster_login::{ClusterLogin, Dialled};
 use super::proof::Opening;
 use crate::socket::{Socket, revocation};
+use hind_system::blocking::{CallQueue, DEADLINE};
 use hind_system::resolver::Resolver;
 
 /// Opens connections as the broker's connectors specify. The default has no connectors, and uses plain TCP.
@@ -60,7 +61,7 @@ impl Dialer {
     #[doc(hidden)]
     pub fn check_stores(parameters: &Parameters, folder: &Path) -> io::Result<()> {
         if has_tls(parameters) {
-            open(parameters, folder)?;
+            open(&options(parameters)?, folder)?;
         }
         Ok(())
     }
@@ -245,8 +246,14 @@ impl Dialer {
     }
 
     async fn open(&self, parameters: &Parameters) -> io::Result<Client> {
-        let (parameters, folder) = (parameters.to_vec(), self.0.folder.lock().clone());
-        tokio::task::spawn_blocking(move || open(&parameters, &folder)).await?
+        let (options, folder) = (options(parameters)?, self.0.folder.lock().clone());
+        let calls = CallQueue::shared(
+            options.files(),
+            "The connections to other brokers that need it fail meanwhile.",
+        );
+        calls
+            .call(DEADLINE, move || open(&options, &folder))
+            .await?
     }
 
     /// The TLS client for these parameters, which are those of the connector for `address` if there is one.
@@ -320,10 +327,12 @@ fn has_tls(parameters: &Parameters) -> bool {
     enabled.is_some_and(|(_, value)| value == "true")
 }
 
-fn open(parameters: &Parameters, folder: &Path) -> io::Result<Client> {
+fn options(parameters: &Parameters) -> io::Result<Options> {
     let pairs = parameters.iter().map(|(name, value)| (&**name, &**value));
     let options = Options::connector().parse(pairs);
-    let options = options
-        .map_err(|bad| io::Error::other(format!("invalid connector parameter {}", bad.key)))?;
-    Client::open(&options, folder).map_err(|error| io::Error::other(error.to_string()))
+    options.map_err(|bad| io::Error::other(format!("invalid connector parameter {}", bad.key)))
+}
+
+fn open(options: &Options, folder: &Path) -> io::Result<Client> {
+    Client::open(options, folder).map_err(|error| io::Error::other(error.to_string()))
 }

@@ -11,8 +11,9 @@ use hind_http_client::kubernetes::Client;
 use hind_logging::catalogue::peers;
 use hind_model::ha::cluster::DnsGroup;
 use hind_model::topology;
+use hind_system::blocking::CallQueue;
 use hind_system::resolver::Resolver;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
@@ -118,8 +119,9 @@ async fn read(listing: &Listing, kept: &mut Option<Client>) -> Result<Addresses,
     let port = listing.port;
     match listing.registry.clone() {
         Registry::Folder(folder) => {
-            let read = detached(move || file_ping::read(folder.as_ref(), port, ADDRESSES_MAX));
-            read.await?.map_err(|error| error.to_string())
+            let calls = folder_calls(&folder);
+            let read = calls.run(move || file_ping::read(folder.as_ref(), port, ADDRESSES_MAX));
+            read.await.flatten().map_err(|error| error.to_string())
         }
         Registry::Pods {
             server,
@@ -129,7 +131,12 @@ async fn read(listing: &Listing, kept: &mut Option<Client>) -> Result<Addresses,
             let new = || Client::new(&server, Some(&namespace), REQUEST_TIMEOUT);
             let mut client = kept.take().unwrap_or_else(new);
             client.resolve().await;
-            let (hosts, client) = detached(move || (client.pod_addresses(&labels), client)).await?;
+            let calls = CallQueue::new(
+                "the Kubernetes API server's list of pods".to_owned(),
+                "This broker finds no new brokers meanwhile.",
+            );
+            let listed = calls.run(move || (client.pod_addresses(&labels), client));
+            let (hosts, client) = listed.await.map_err(|error| error.to_string())?;
             *kept = Some(client);
             let address = |host| SocketAddr::new(host, port).to_string();
             Ok(hosts?.into_iter().map(address).collect())
@@ -148,8 +155,8 @@ async fn keep_announced(folder: String, host: String, port: u16) {
     let mut has_failed = false;
     loop {
         let (path, host) = (PathBuf::from(&folder), host.clone());
-        let result = detached(move || file_ping::announce(&path, &host, port)).await;
-        let result = result.and_then(|it| it.map_err(|error| error.to_string()));
+        let announce = move || file_ping::announce(&path, &host, port);
+        let result = folder_calls(&folder).run(announce).await.flatten();
         if !std::mem::replace(&mut has_failed, result.is_err())
             && let Err(error) = result
         {
@@ -162,13 +169,9 @@ async fn keep_announced(folder: String, host: String, port: u16) {
     }
 }
 
-/// Runs a blocking call outside the runtime's pool, so that a hanging mount or server does not delay the broker's stop.
-async fn detached<T: Send + 'static>(
-    call: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, String> {
-    let (sender, result) = oneshot::channel();
-    let thread = std::thread::Builder::new().name("discovery".to_owned());
-    let started = thread.spawn(move || drop(sender.send(call())));
-    started.map_err(|error| format!("cannot start a thread: {error}"))?;
-    result.await.map_err(|error| error.to_string())
+fn folder_calls(folder: &str) -> CallQueue {
+    CallQueue::shared(
+        format!("the FILE_PING folder {folder:?}"),
+        "This broker finds no new brokers there meanwhile, and they may not find it.",
+    )
 }

@@ -9,6 +9,7 @@ use std::sync::{Arc, LazyLock, Weak};
 use std::thread;
 use std::time::Duration;
 
+use hind_http_client::agent::Fresh;
 use hind_logging::catalogue::security;
 use hind_logging::quota::Quota;
 use hind_tls::revocation::{Query, Request, Revocation, Status};
@@ -17,6 +18,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::unversioned::transport::DefaultConnector;
 
 /// The time for one answer, including the wait for a free thread.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -169,7 +171,7 @@ fn post(
         ureq::Error::Timeout(_) => no_response(),
         error => error.to_string(),
     };
-    let agent = ureq::Agent::new_with_config(config.build());
+    let agent = ureq::Agent::with_parts(config.build(), DefaultConnector::default(), Fresh);
     let sent = agent.post(url).content_type("application/ocsp-request");
     let mut response = sent.send(request).map_err(cause)?;
     if response.status() != 200 {

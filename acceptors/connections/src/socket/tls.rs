@@ -3,10 +3,12 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs};
 
+use hind_system::blocking::DEADLINE;
+use hind_system::resolver::lookup_calls;
 use hind_tls::{Certificate, Server};
-use tokio::net::lookup_host;
+use tokio::sync::Semaphore;
 use tokio::time::error::Elapsed;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::server::Acceptor as Hello;
@@ -84,13 +86,24 @@ async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Resul
 /// Whether a host that the certificate names resolves to the client's address.
 async fn is_for(certificate: &Certificate, peer: SocketAddr) -> bool {
     for name in certificate.host_names() {
-        if let Ok(mut addresses) = lookup_host((name.as_str(), 0)).await
+        if let Ok(Some(mut addresses)) = tokio::time::timeout(DEADLINE, look_up(name)).await
             && addresses.any(|address| address.ip().to_canonical() == peer.ip().to_canonical())
         {
             return true;
         }
     }
     false
+}
+
+/// A fleet of clients has too many names for a cache, so the number of lookups is limited instead.
+async fn look_up(name: &str) -> Option<impl Iterator<Item = SocketAddr> + use<>> {
+    static LOOKUPS: Semaphore = Semaphore::const_new(16);
+    let (permit, host) = (LOOKUPS.acquire().await.ok()?, name.to_owned());
+    let look_up = move || {
+        let _permit = permit;
+        (host, 0).to_socket_addrs()
+    };
+    lookup_calls(name).run(look_up).await.ok()?.ok()
 }
 
 fn reason(error: &io::Error) -> String {

@@ -19,6 +19,7 @@ use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
 use hind_ha::arbiter::{Answer, Question, Register};
 use hind_ha::policy::Etcd;
 use hind_http_client::agent as http_agent;
+use hind_system::blocking::CallQueue;
 use hind_system::resolver::Resolver;
 use hind_tls::Pem;
 use parking_lot::Mutex;
@@ -38,6 +39,7 @@ pub(super) struct Manager {
     /// `host:port` of each endpoint.
     servers: Vec<String>,
     session: Arc<Mutex<Session>>,
+    calls: CallQueue,
 }
 
 struct Session {
@@ -86,6 +88,10 @@ impl Manager {
             lease_id: None,
         };
         Self {
+            calls: CallQueue::new(
+                format!("etcd at {}", servers.join(", ")),
+                "Its lock can be neither taken nor renewed meanwhile.",
+            ),
             resolver,
             servers,
             session: Arc::new(Mutex::new(session)),
@@ -96,7 +102,10 @@ impl Manager {
     pub async fn ask(&mut self, request: Request) -> Result<Answer, String> {
         self.resolver.resolve_some(&self.servers, 1).await;
         let session = Arc::clone(&self.session);
-        let answer = tokio::task::spawn_blocking(move || session.lock().answer(&request)).await;
+        let answer = self
+            .calls
+            .run(move || session.lock().answer(&request))
+            .await;
         answer.map_err(|error| error.to_string())?
     }
 }

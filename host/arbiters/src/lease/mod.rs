@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use hind_ha::arbiter::{Answer, Question};
 use hind_model::ha::kubernetes::KubernetesLease;
+use hind_system::blocking::CallQueue;
 use jiff::Timestamp;
 use tokio::sync::Mutex;
 use ureq::http::Method;
@@ -27,7 +28,10 @@ const AGAIN: Duration = Duration::from_millis(500);
 const ROUNDS: usize = 3;
 
 /// The client of one Lease.
-pub(super) struct Manager(Arc<Mutex<Session>>);
+pub(super) struct Manager {
+    session: Arc<Mutex<Session>>,
+    calls: CallQueue,
+}
 
 struct Session {
     client: Client,
@@ -44,21 +48,26 @@ impl Manager {
             (options.timeout / 4).clamp(Duration::from_millis(700), Duration::from_secs(3));
         let system = rustix::system::uname();
         let hostname = options.hostname.clone().or(std::env::var("HOSTNAME").ok());
-        Self(Arc::new(Mutex::new(Session {
+        let session = Arc::new(Mutex::new(Session {
             client: Client::new(&options.server, options.namespace.as_deref(), timeout),
             name: options.name.clone(),
             hostname: hostname.unwrap_or_else(|| system.nodename().to_string_lossy().into_owned()),
             duration: options.timeout,
             expiry: Expiry::default(),
-        })))
+        }));
+        let calls = CallQueue::new(
+            "the Kubernetes API server".to_owned(),
+            "The Lease can be neither taken nor renewed meanwhile.",
+        );
+        Self { session, calls }
     }
 
     /// After an error, the request may or may not have taken effect.
     pub async fn ask(&mut self, request: Request) -> Result<Answer, String> {
-        let mut session = Arc::clone(&self.0).lock_owned().await;
+        let mut session = Arc::clone(&self.session).lock_owned().await;
         session.client.resolve().await;
         let asking = move || (session.answer(&request), session.pause());
-        let outcome = tokio::task::spawn_blocking(asking).await;
+        let outcome = self.calls.run(asking).await;
         let (answer, pause) = outcome.map_err(|error| error.to_string())?;
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
