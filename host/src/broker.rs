@@ -42,7 +42,7 @@ use tokio::sync::{mpsc, watch};
 
 use crate::clock_steps::log_clock_steps;
 use crate::supervisor::analyzer::{self, Monitored};
-use crate::supervisor::management::poll_for_changes;
+use crate::supervisor::management::{configuration_calls, poll_for_changes};
 use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::trim::trim_when_worthwhile;
 use crate::supervisor::{Supervisor, close_disks, stalls};
@@ -269,7 +269,7 @@ fn context(
         turn,
         backlog,
         login: Arc::new(LoginChecker::new(options.login.clone())),
-        files: tokio::sync::Mutex::default(),
+        files: configuration_calls(options),
         login_budget: Arc::default(),
         quota: Quota::default(),
         node_id: OnceLock::new(),

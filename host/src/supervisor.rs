@@ -9,6 +9,7 @@ pub(crate) mod monitor;
 mod ports;
 pub(crate) mod stalls;
 pub(crate) mod state_report;
+mod store;
 pub(crate) mod trim;
 pub mod watchdog;
 
@@ -32,8 +33,7 @@ use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::HaEvent;
-use hind_ha::shared_store::{FailoverIntent, StoreEvent, StoreRequest};
-use hind_logging::catalogue::{journal, log_files, server};
+use hind_logging::catalogue::{log_files, server};
 use hind_logging::line::Line;
 use hind_logging::lines::{self, Announcer};
 use hind_logging::pair_lines;
@@ -51,6 +51,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::ports::Binding;
+use crate::supervisor::store::StoreCalls;
 use crate::supervisor::watchdog::Watchdog;
 
 pub use hind_connections::deferred;
@@ -94,6 +95,7 @@ pub struct Supervisor {
     disks: Arc<Disks>,
     arbiter: Option<ArbiterClient>,
     store: Option<Arc<StoreLock>>,
+    store_calls: StoreCalls,
     addresses: watch::Sender<Vec<(String, SocketAddr)>>,
     began: Instant,
     failed: bool,
@@ -160,6 +162,7 @@ impl Supervisor {
             context,
             disks,
             store,
+            store_calls: StoreCalls::default(),
             addresses,
             began,
             failed: false,
@@ -187,12 +190,8 @@ impl Supervisor {
         self.deferred = Arc::clone(deferred);
         let coordinators = std::mem::take(&mut self.options.coordinators);
         self.coordinators = Coordinators::new(coordinators, deferred);
-        let mut markers = every(
-            self.options
-                .marker_directory
-                .as_ref()
-                .map(|_| markers::PERIOD),
-        );
+        let mut marker = std::pin::pin!(self.next_marker());
+        let mut store_outcomes = self.store_calls.outcomes();
         let mut scan = every(self.options.disk_scan_period);
         let mut watch = every(Some(watchdog::PERIOD));
         let mut stop_deadline = None;
@@ -213,21 +212,20 @@ impl Supervisor {
                     }
                 }
                 Ok(()) = topology.changed(), if self.has_peer() => self.adjust_ports().await,
-                () = until(self.binding.as_ref().map(|it| it.next)) => self.bind_for_clients().await,
+                () = until(self.binding.as_ref().map(|it| it.next)), if self.store_calls.is_idle() => self.bind_for_clients().await,
+                Some(outcome) = store_outcomes.recv() => self.handle_store_outcome(outcome),
                 _ = tick(&mut watch) => self.watch(),
                 _ = tick(&mut scan) => self.scan(),
                 () = disks.space.changed() => self.scan(),
-                _ = tick(&mut markers) => match self.take_marker() {
-                    Some(Marker::Kill) => return Ending::Killed,
-                    Some(Marker::Stop) => self.request_stop(&mut stop_deadline).await,
-                    Some(Marker::Activate) => {
-                        self.context.turn.submit(Input::Operator(Operation::Force));
+                found = &mut marker => {
+                    marker.set(self.next_marker());
+                    match found {
+                        Marker::Kill => return Ending::Killed,
+                        Marker::Stop => self.request_stop(&mut stop_deadline).await,
+                        Marker::Activate => self.context.turn.submit(Input::Operator(Operation::Force)),
+                        Marker::GiveUpFiles => self.context.turn.submit(Input::GiveUpFiles),
                     }
-                    Some(Marker::GiveUpFiles) => {
-                        self.context.turn.submit(Input::GiveUpFiles);
-                    }
-                    None => {}
-                },
+                }
                 () = Signals::next_reporting(&mut signals, || self.state()) => self.request_stop(&mut stop_deadline).await,
                 Some(()) = stopping.recv() => self.request_stop(&mut stop_deadline).await,
                 () = drained.notified() => self.request_stop(&mut stop_deadline).await,
@@ -444,39 +442,6 @@ impl Supervisor {
         self.publish_acceptors();
     }
 
-    /// Carries out a request of the node about the shared store and its lock.
-    fn handle_store_request(&mut self, request: StoreRequest) {
-        let Some(store) = &self.store else { return };
-        match request {
-            StoreRequest::Open => {
-                store.keep();
-                let (options, turn) = (&self.options, &self.context.turn);
-                let opened =
-                    tokio::task::block_in_place(|| self.disks.open_shared(options, turn, store));
-                if let Err(error) = opened {
-                    journal::SHARED_STORE_FAILED.log(format!(
-                        "Cannot open the shared store: {error}. The broker stops."
-                    ));
-                    self.failed = true;
-                    self.context.turn.submit(Input::Operator(Operation::Stop));
-                }
-            }
-            StoreRequest::LetGo => store.release(),
-            StoreRequest::Sign(signature) => {
-                let event = match store.sign(&signature) {
-                    Ok(()) if signature.legacy == FailoverIntent::Leaving => {
-                        return self.hand_over(Arc::clone(store));
-                    }
-                    Ok(()) => StoreEvent::Signed(signature.legacy),
-                    Err(error) => StoreEvent::Lost(format!(
-                        "the lock file of the shared store cannot be written: {error}"
-                    )),
-                };
-                self.context.turn.submit(Input::Store(event));
-            }
-        }
-    }
-
     async fn request_stop(&mut self, stop_deadline: &mut Option<tokio::time::Instant>) {
         self.monitor.set_stopping();
         self.is_network_unhealthy = false;
@@ -540,11 +505,9 @@ impl Supervisor {
         state_report::state(&self.context, uptime, &acceptors, self.connections.len())
     }
 
-    fn take_marker(&self) -> Option<Marker> {
-        markers::take(
-            self.options.marker_directory.as_deref()?,
-            self.options.kill_allowed,
-        )
+    fn next_marker(&self) -> impl Future<Output = Marker> + use<> {
+        let options = &self.options;
+        markers::next(options.marker_directory.clone(), options.kill_allowed)
     }
 
     fn watch(&mut self) {
@@ -589,7 +552,14 @@ impl Supervisor {
 }
 
 /// Closes the disks and leaves a shared store. Returns whether all their work has ended in order.
-pub(crate) fn close_disks(disks: &Disks, store: Option<&Arc<StoreLock>>, ending: Ending) -> bool {
+pub(crate) fn close_disks(
+    disks: &Arc<Disks>,
+    store: Option<&Arc<StoreLock>>,
+    ending: Ending,
+) -> bool {
+    if store.is_some_and(|store| !store::finish_calls(store, disks, ending)) {
+        return false;
+    }
     if matches!(ending, Ending::Stopped | Ending::Failed) {
         return disks.close_unless_stalled(store.cloned());
     }

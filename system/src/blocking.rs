@@ -145,14 +145,6 @@ impl CallQueue {
         })
     }
 
-    /// Runs a call on this thread, and only reports it if it hangs. The queue must have no other calls.
-    pub fn watch<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.0.state.lock().begin();
-        let result = work();
-        self.0.end();
-        result
-    }
-
     /// Whether the running call has taken `limit`. It may have begun a little after its caller began to wait.
     pub fn is_late(&self, limit: Duration) -> bool {
         let running = &self.0.state.lock().running;

@@ -43,7 +43,7 @@ pub fn discard_stale_marker(directory: &Path) {
         .as_mut()
         .is_some_and(|it| std::mem::replace(it, true));
     if !is_restart {
-        while markers::take(directory, true).is_some() {}
+        markers::discard(directory);
     }
 }
 

@@ -15,10 +15,10 @@ use hind_logging::catalogue::colocation;
 use hind_logging::line::Line;
 use hind_startup::options::BrokerOptions;
 use hind_startup::pairing;
+use hind_system::blocking::{CallQueue, DEADLINE};
 use parking_lot::Mutex;
 use tokio::io::AsyncReadExt;
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::SettingsSource;
@@ -45,8 +45,8 @@ pub(super) struct Host {
     source: SettingsSource,
     /// `None` once the process stops.
     backups: Mutex<Option<Vec<Backup>>>,
-    /// Held while a request is carried out, so that a slow disk occupies only one blocking thread.
-    answering: tokio::sync::Mutex<()>,
+    /// Carries out the requests.
+    answering: CallQueue,
 }
 
 struct Backup {
@@ -82,7 +82,10 @@ impl Host {
             lacks_backup: AtomicBool::new(false),
             source,
             backups: Mutex::default(),
-            answering: tokio::sync::Mutex::default(),
+            answering: CallQueue::new(
+                "the directories of the colocated backups".to_owned(),
+                "Requests for a backup fail meanwhile.",
+            ),
         };
         let assignments = Assignment::load_all(&options.directories).into_iter();
         let backups = assignments.map(|assignment| {
@@ -100,9 +103,10 @@ impl Host {
         Some(host)
     }
 
-    /// Stops all backups at the same time, and waits for them.
+    /// Stops all backups at the same time, and waits for them. If a request hangs, they end with the process instead.
     pub fn stop(&self) {
-        let backups = self.backups.lock().take().unwrap_or_default();
+        let backups = self.backups.try_lock_for(DEADLINE);
+        let backups = backups.and_then(|mut it| it.take()).unwrap_or_default();
         let hosted = backups.iter().filter_map(|it| it.hosted.as_ref());
         hosted.for_each(Hosted::request_stop);
     }
@@ -138,9 +142,8 @@ impl Host {
             .admits_broker(socket.peer_ip(), sent, is_right)
         {
             let (host, own_id) = (Arc::clone(&self), context.node_id.get().cloned());
-            let _answering = self.answering.lock().await;
-            let answer = spawn_blocking(move || host.answer(&request, own_id.as_deref()));
-            answer.await.ok()??
+            let answer = move || host.answer(&request, own_id.as_deref());
+            self.answering.call(DEADLINE, answer).await.ok()??
         } else {
             if context.quota.admits("", "colocation", 1).is_some() {
                 colocation::CREDENTIALS_WRONG.log(format!(

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The host's part of management: operations on files, logins and keys, reloads, and the state that attributes show.
 
-use std::sync::Arc;
+use std::io;
+use std::sync::{Arc, Weak};
 
 use hind_connections::acceptor::tls;
 use hind_connections::connection::SharedContext;
@@ -11,8 +12,8 @@ use hind_engine::management::host::{HostAnswer, HostRequest, HostState};
 use hind_ha::input::Input;
 use hind_model::id::Ticket;
 use hind_model::json::Json;
-use hind_startup::options::{InstanceFiles, News, Watch};
-use tokio::task::spawn_blocking;
+use hind_startup::options::{BrokerOptions, InstanceFiles, News, Watch};
+use hind_system::blocking::{CallQueue, DEADLINE};
 
 use super::Supervisor;
 
@@ -42,18 +43,31 @@ impl Supervisor {
                 });
             }
             HostRequest::ReloadAcceptor(name) => {
-                let keys = self.acceptors.keys_of(&name);
-                self.in_background(ticket, move || {
-                    keys.map_or(Ok(()), |keys| tls::reload(&name, &keys))?;
-                    Ok((Json::Null, None))
+                let Some(keys) = self.acceptors.keys_of(&name) else {
+                    return self.answer(ticket, Ok(Json::Null));
+                };
+                self.in_queue(tls::calls(&name, &keys), ticket, move || {
+                    tls::reload(&name, &keys).map(|()| (Json::Null, None))
                 });
             }
-            HostRequest::WebServer(request) => self.in_background(ticket, move || {
-                let web = web.ok_or("AMQ229241: Embedded web server not found")?;
-                web.operate(request).map(|()| (Json::Null, None))
-            }),
+            HostRequest::WebServer(request) => {
+                let calls = CallQueue::shared(
+                    "the web server".to_owned(),
+                    "It can be neither started nor stopped meanwhile.",
+                );
+                self.in_queue(calls, ticket, move || {
+                    let web = web.ok_or("AMQ229241: Embedded web server not found")?;
+                    web.operate(request).map(|()| (Json::Null, None))
+                });
+            }
             HostRequest::Users(request) => {
-                self.in_background(ticket, move || Ok((files(instance)?.users(request)?, None)));
+                let checkers = self.login_checkers();
+                self.in_background(ticket, move || {
+                    let result = files(instance)?.users(request)?;
+                    // The state that precedes the answer is to show the new files.
+                    checkers.iter().for_each(|it| it.reload_users());
+                    Ok((result, None))
+                });
             }
             HostRequest::ExamineFiles => self.in_background(ticket, move || {
                 files(instance)?.examine();
@@ -149,19 +163,37 @@ impl Supervisor {
     }
 
     fn in_background(&self, ticket: Ticket, work: impl FnOnce() -> Done + Send + 'static) {
-        let (context, deferred) = (Arc::clone(&self.context), Arc::clone(&self.deferred));
+        self.in_queue(self.context.files.clone(), ticket, work);
+    }
+
+    fn in_queue(
+        &self,
+        calls: CallQueue,
+        ticket: Ticket,
+        work: impl FnOnce() -> Done + Send + 'static,
+    ) {
+        let (context, deferred) = (Arc::downgrade(&self.context), Arc::clone(&self.deferred));
+        let effects = Arc::clone(&deferred);
+        // A reload that outlasts its caller is applied all the same.
+        let work = move || {
+            let (result, news) = work()?;
+            apply(news, &context, &effects);
+            Ok(result)
+        };
         tokio::spawn(async move {
-            let _files = context.files.lock().await;
-            let done = spawn_blocking(work).await;
-            let done = done.unwrap_or_else(|error| Err(format!("Internal error: {error}")));
-            let answer = done.map(|(result, news)| {
-                if let Some(news) = news {
-                    apply(news, &context, &deferred);
-                }
-                result
-            });
+            let answer = calls.call(DEADLINE, work).await;
+            let answer = answer.unwrap_or_else(|error| Err(failure(&error)));
             deferred.put(DeferredEffect::Managed(ticket, answer));
         });
+    }
+}
+
+fn failure(error: &io::Error) -> String {
+    match error.kind() {
+        io::ErrorKind::TimedOut => {
+            format!("The operation has timed out, and may still take effect: {error}")
+        }
+        _ => format!("The operation has failed: {error}"),
     }
 }
 
@@ -171,6 +203,19 @@ fn files(instance: Option<Arc<dyn InstanceFiles>>) -> Result<Arc<dyn InstanceFil
     })
 }
 
+/// The queue of the polls and of the operations on an instance's files, which must run one at a time.
+pub(crate) fn configuration_calls(options: &BrokerOptions) -> CallQueue {
+    let consequence = "The broker keeps its configuration. Reloads wait, and operations on those files fail meanwhile.";
+    let subject = match &options.marker_directory {
+        Some(etc) => format!("the configuration files in {}", etc.display()),
+        None => format!("the configuration files of {}", options.name),
+    };
+    match options.instance {
+        Some(_) => CallQueue::shared(subject, consequence),
+        None => CallQueue::new(subject, consequence),
+    }
+}
+
 /// Polls a resource for changes, and applies them. Never ends.
 pub(crate) async fn poll_for_changes(
     watch: Arc<dyn Watch>,
@@ -178,25 +223,31 @@ pub(crate) async fn poll_for_changes(
     context: Arc<SharedContext>,
     deferred: Arc<DeferredEffects>,
 ) {
-    let report = || instance.as_ref().and_then(|it| it.report());
-    loop {
-        tokio::time::sleep(watch.period()).await;
-        let _files = context.files.lock().await;
-        let (watch, before) = (Arc::clone(&watch), report());
-        // A panic is reported by the panic hook, and changes nothing.
-        if let Ok(Some(news)) = spawn_blocking(move || watch.look()).await {
-            apply(news, &context, &deferred);
-        }
+    let (calls, context) = (context.files.clone(), Arc::downgrade(&context));
+    let watched = Arc::clone(&watch);
+    let poll = Arc::new(move || {
+        let report = || instance.as_ref().and_then(|it| it.report());
+        let before = report();
+        apply(watched.look(), &context, &deferred);
         // `hind why` must know of a failed reload as soon as the log does, and not only after the supervisor's next round.
-        if let Some((before, after)) = before.zip(report())
+        if let (Some(before), Some(after), Some(context)) = (before, report(), context.upgrade())
             && !Arc::ptr_eq(&before, &after)
         {
             context.turn.submit(Input::Files(after));
         }
+    });
+    loop {
+        tokio::time::sleep(watch.period()).await;
+        let poll = Arc::clone(&poll);
+        // A panic is reported by the panic hook, and changes nothing.
+        let _ = calls.run(move || poll()).await;
     }
 }
 
-fn apply(news: News, context: &SharedContext, deferred: &DeferredEffects) {
-    context.turn.submit(news.input);
-    deferred.put(DeferredEffect::Rebuild(news.gone, news.come));
+/// A call that hangs does not keep the broker in memory.
+fn apply(news: Option<News>, context: &Weak<SharedContext>, deferred: &DeferredEffects) {
+    if let (Some(news), Some(context)) = (news, context.upgrade()) {
+        context.turn.submit(news.input);
+        deferred.put(DeferredEffect::Rebuild(news.gone, news.come));
+    }
 }

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Opens and closes the acceptors' ports as the broker becomes passive or active.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use hind_connections::acceptor::registry::ActiveAt;
-use hind_disk::store_lock::StoreLock;
 use hind_ha::input::{Input, Operation};
-use hind_ha::shared_store::{FailoverIntent, StoreEvent};
 use hind_logging::line::Line;
 use tokio::time::Instant;
 
@@ -55,7 +52,9 @@ impl Supervisor {
             until: now + timeout,
             announces: false,
         });
-        self.bind_for_clients().await;
+        if self.store_calls.is_idle() {
+            self.bind_for_clients().await;
+        }
         self.disks.fill_pool();
     }
 
@@ -100,21 +99,7 @@ impl Supervisor {
     pub(super) async fn listen(&mut self, listens: bool) {
         self.acceptors.listen(listens);
         self.adjust_ports().await;
-        if let Some(store) = &self.store {
-            tokio::task::block_in_place(|| store.set_listening(listens));
-        }
-    }
-
-    /// B7: lets the node send its clients away when the successor at the shared store listens.
-    pub(super) fn hand_over(&self, store: Arc<StoreLock>) {
-        let turn = Arc::clone(&self.context.turn);
-        tokio::task::spawn_blocking(move || {
-            if !store.await_successor() {
-                let text = "Handing over although the waiting broker has not opened its acceptors yet. Clients may have to retry.";
-                Line::server_info(text.to_owned()).log();
-            }
-            turn.submit(Input::Store(StoreEvent::Signed(FailoverIntent::Leaving)));
-        });
+        self.show_listening(listens);
     }
 
     /// Makes those acceptors listen that should, given where the active broker is.

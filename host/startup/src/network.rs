@@ -7,7 +7,7 @@ use hind_network_check::until_healthy;
 use hind_system::markers::{self, Marker};
 use hind_system::restarts;
 use hind_system::signals::Signals;
-use tokio::{runtime, time};
+use tokio::runtime;
 
 use crate::options::BrokerOptions;
 
@@ -53,11 +53,6 @@ pub fn wait_for_network_unless(
 /// Waits for a marker file that asks the broker to exit.
 #[doc(hidden)]
 pub async fn until_stop_marker(options: &BrokerOptions) {
-    let Some(directory) = &options.marker_directory else {
-        return std::future::pending().await;
-    };
-    let marker = || markers::take(directory, options.kill_allowed);
-    while !matches!(marker(), Some(Marker::Stop | Marker::Kill)) {
-        time::sleep(markers::PERIOD).await;
-    }
+    let marker = || markers::next(options.marker_directory.clone(), options.kill_allowed);
+    while !matches!(marker().await, Marker::Stop | Marker::Kill) {}
 }

@@ -17,6 +17,7 @@ use hind_ha::shared_store::{FailoverIntent, Signature, StoreEvent, WaitingBroker
 use hind_logging::catalogue::disks;
 use hind_logging::quota::Quota;
 use hind_model::time::Instant;
+use hind_system::blocking::CallQueue;
 use hind_system::clock::Clock;
 use parking_lot::{Condvar, Mutex};
 
@@ -56,6 +57,7 @@ pub struct StoreLock {
     serving: ServingLock,
     quota: Quota,
     tracker: Tracker,
+    calls: CallQueue,
 }
 
 /// Why a check of the lock has failed, for the log.
@@ -127,6 +129,10 @@ impl StoreLock {
             ended: Condvar::new(),
             serving: ServingLock::new(directory),
             quota: Quota::default(),
+            calls: CallQueue::new(
+                format!("the shared store in {}", directory.display()),
+                "This broker can neither take over nor hand over meanwhile.",
+            ),
             tracker: Tracker::default(),
         }
     }
@@ -136,6 +142,12 @@ impl StoreLock {
     #[doc(hidden)]
     pub fn with_tracker(self, tracker: Tracker) -> Self {
         Self { tracker, ..self }
+    }
+
+    /// The queue for the methods that change the lock, each of which may block on the file server.
+    #[doc(hidden)]
+    pub fn calls(&self) -> &CallQueue {
+        &self.calls
     }
 
     /// Repeats a check that the store does not answer up to `retries` times, at intervals of `period`. The monitor also

@@ -10,6 +10,7 @@ use hind_ha::input::Input;
 use hind_logging::quota::Quota;
 use hind_model::id::ConnectionId;
 use hind_model::security::rates::{RateSettings, Throttled, Throttling};
+use hind_system::blocking::CallQueue;
 use hind_system::clock::Clock;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -47,9 +48,9 @@ pub struct SharedContext {
     pub backlog: Arc<Backlog>,
     /// Checks logins, unless an acceptor has its own security domain.
     pub login: Arc<LoginChecker>,
-    /// Held while the files of the instance are reloaded or changed, so that the node gets the results in order.
+    /// Reloads and changes the files of the instance one at a time, so that the node gets the results in order.
     #[doc(hidden)]
-    pub files: tokio::sync::Mutex<()>,
+    pub files: CallQueue,
     /// The memory of connections that have not logged in.
     #[doc(hidden)]
     pub login_budget: Arc<LoginBudget>,

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use hind_acceptors::logging::catalogue::integrity::DATA_MISSING;
+use hind_acceptors::system::blocking::{CallQueue, DEADLINE};
 use hind_config::Settings;
 use hind_instance::variables;
 
@@ -12,7 +13,7 @@ use crate::failure::Failure;
 use crate::instance::Instance;
 
 /// An empty file outside the data directory, which shows that the instance has had data.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct DataMarker {
     file: PathBuf,
     is_required: bool,
@@ -56,6 +57,16 @@ impl DataMarker {
 
     /// Call when the broker has started. A read-only instance does without the file, unless its data is required.
     pub fn set(&self) {
+        let calls = CallQueue::shared(
+            self.file.display().to_string(),
+            "A later start may not notice missing data.",
+        );
+        let marker = self.clone();
+        // The queue reports a file that hangs.
+        let _ = calls.call_blocking(DEADLINE, move || marker.create());
+    }
+
+    fn create(&self) {
         let create = || {
             self.file.parent().map_or(Ok(()), fs::create_dir_all)?;
             fs::File::create(&self.file)

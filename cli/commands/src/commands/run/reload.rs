@@ -4,7 +4,7 @@
 use super::drift::FileSurvey;
 use super::log;
 use crate::instance::Instance;
-use hind_acceptors::acceptor::tls;
+use hind_acceptors::acceptor::{binding, tls};
 use hind_acceptors::auth::login_modules::Open;
 use hind_acceptors::logging::catalogue::configuration::{
     INVALID_FILE, LOG_RELOAD_FAILED, RELOAD_FAILED, RESTART_NEEDED,
@@ -114,8 +114,9 @@ impl BrokerFiles {
         news
     }
 
+    /// It holds no lock of [`LiveConfiguration`] while it reads files. Only calls of the same queue change that.
     fn take(&self, loaded: &Loaded) -> Result<News, Vec<Remark>> {
-        let mut settings = locked(&self.live.settings);
+        let settings = self.live.settings();
         let reload = settings.reload(&loaded.settings, assembly::is_alone(&settings));
         let gone = missing(&settings.acceptors, &reload.settings.acceptors);
         let new = missing(&reload.settings.acceptors, &settings.acceptors);
@@ -128,16 +129,19 @@ impl BrokerFiles {
             );
             RESTART_NEEDED.log(text);
         }
-        *settings = reload.settings;
-        let mut acceptors = locked(&self.live.acceptors);
+        let mut acceptors = self.live.acceptors();
         acceptors.retain(|acceptor| !gone.contains(&acceptor.name));
         // The files of keys may have changed with those of the broker.
         let keys = acceptors
             .iter()
             .filter_map(|it| Some((it, it.tls.as_ref()?)));
-        keys.for_each(|(acceptor, keys)| tls::refresh(&acceptor.name, keys));
+        keys.for_each(|(acceptor, keys)| tls::refresh_in_time(&acceptor.name, keys));
+        // The supervisor, which binds them, would wait instead.
+        come.iter().for_each(binding::await_lookups);
         acceptors.extend(come.iter().cloned());
-        let input = assembly::configuration_input(&settings);
+        let input = assembly::configuration_input(&reload.settings);
+        *locked(&self.live.settings) = reload.settings;
+        *locked(&self.live.acceptors) = acceptors;
         Ok(News { input, gone, come })
     }
 
