@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Notifications to systemd (`sd_notify`). Without `NOTIFY_SOCKET` nothing is sent.
 
+use std::io;
 use std::sync::Once;
 use std::time::Duration;
 
 pub use sd_notify::NotifyState;
 
 use hind_logging::catalogue::server;
+
+use crate::blocking::{CallQueue, DEADLINE};
 
 /// Whether a service manager expects notifications.
 pub fn is_listening() -> bool {
@@ -23,7 +26,7 @@ pub fn watchdog_period() -> Option<Duration> {
 pub fn notify(states: &[NotifyState<'_>]) {
     static LOGGED: Once = Once::new();
     if is_listening()
-        && let Err(error) = sd_notify::notify(states)
+        && let Err(error) = send(states)
     {
         LOGGED.call_once(|| {
             server::NOTIFY_FAILED.log(format!(
@@ -32,4 +35,14 @@ pub fn notify(states: &[NotifyState<'_>]) {
             ));
         });
     }
+}
+
+/// The socket blocks while the service manager does not read it.
+fn send(states: &[NotifyState<'_>]) -> io::Result<()> {
+    let text = Vec::from_iter(states.iter().map(ToString::to_string)).join("\n");
+    let consequence = "The service manager may stop this process as unresponsive.";
+    let calls = CallQueue::shared("NOTIFY_SOCKET".to_owned(), consequence);
+    calls.call_blocking(DEADLINE, move || {
+        sd_notify::notify(&[NotifyState::Custom(&text)])
+    })?
 }

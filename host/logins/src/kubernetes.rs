@@ -16,11 +16,12 @@ use hind_tls::FileStamp;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use crate::login_modules::{Surroundings, log_reload_failure};
+use crate::login_modules::Surroundings;
 use crate::oidc::jwt::Jwt;
 use crate::provider::{self, TOKEN_BYTES_MAX, quoted};
 use crate::reloading::Reloading;
 use crate::request_queue::RequestQueue;
+use crate::user_files::log_reload_failure;
 
 #[derive(Debug)]
 pub(crate) struct KubernetesModule {

@@ -17,6 +17,7 @@ mod provider;
 mod reloading;
 mod request_queue;
 mod scram;
+mod user_files;
 
 #[doc(hidden)]
 pub use provider::check_ca_certificate;

@@ -13,8 +13,8 @@ use hind_model::security::exchange::{Exchange, Method, Step, Validity};
 use hind_model::security::user::Identity;
 use hind_system::entropy;
 
-use crate::login_modules::{log_reload_failure, reloaded_files, stamp, user_files};
 use crate::reloading::{Reloading, STEP_WAIT};
+use crate::user_files::{log_reload_failure, reloaded_files, stamp, user_files};
 
 /// The users of one module, read again when their files change.
 #[derive(Debug)]
