@@ -19,7 +19,8 @@ import pytest
 
 from arbiters.services import Locked, locked, manager, run_etcd
 from ha.arbiter import MEMBER
-from support.broker import ACTIVE, Broker, Standby, free_offset, wait_until
+from support.broker import ACTIVE, Broker, Standby, core_settings, free_offset, wait_until
+from support.raw_stomp import RawStomp
 from support.servers import Server, free_port
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0,
@@ -169,3 +170,35 @@ def test_a_pair_and_a_later_node_find_each_other_by_one_host_name(hind, names, s
     assert f"to 127.0.0.1:{single.port('core')} is established" not in single.log_text()
     primary.kill9()
     wait_until(lambda: f"to 127.0.0.12:{backup.port('core')} is established" in single.log_text(), SECONDS, "the link to the backup")
+
+
+def test_a_backup_binds_its_host_name_at_a_failover_without_the_name_server(names, start_broker):
+    names.delay = 0
+
+    def one(kind, offset, other, *role):
+        flags = ["--replicated", *role, *MEMBER, "--static-cluster", f"tcp://127.0.0.1:{61616 + other}"]
+        return start_broker(kind, create_flags=flags, offset=offset, in_child=names.use,
+                            configure=lambda xml: xml.replace('"stomp">tcp://127.0.0.1', '"stomp">tcp://broker.test'))
+
+    first, second = free_offset(), free_offset()
+    primary, backup = one(Broker, first, second), one(Standby, second, first, "--backup")
+    assert not backup.accepts("stomp")
+    assert_fails_over_without_names(names, primary, backup)
+    assert backup.accepts("stomp")
+
+
+def test_a_network_check_whose_name_hangs_holds_one_thread_and_delays_no_login(names, start_broker):
+    names.is_dead = True
+    with names.settings.open("a", encoding="utf-8") as settings:
+        settings.write("options timeout:30 attempts:5\n")
+    # For `https`, a connection is enough, so the second URL keeps the broker running.
+    with socket.create_server(("127.0.0.1", 0), backlog=4096) as server:
+        port = server.getsockname()[1]
+        check = core_settings(network_check_period=100, network_check_list="gateway.test",
+                              network_check_URL_list=f"http://gateway.test:{port},https://127.0.0.1:{port}")
+        broker = start_broker(configure=check, in_child=names.use)
+        wait_until(lambda: 'HIND1008: No answer from the lookup of the host name "gateway.test"' in broker.log_text(), SECONDS, "the report")
+        assert len(os.listdir(f"/proc/{broker.process.pid}/task")) < 40
+        with RawStomp(broker.port("stomp")) as client:
+            client.connect()
+        assert broker.stop() == 0

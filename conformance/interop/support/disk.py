@@ -2,6 +2,7 @@
 """A file system of its own in an image file, which a test can fill, freeze or make fail. Needs root."""
 
 import contextlib
+import ctypes
 import fcntl
 import os
 import struct
@@ -15,6 +16,7 @@ import pytest
 IMAGE_MIB = 128
 # The ioctl and flag that shut ext4 down without another write.
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
+MNT_DETACH = 2
 
 
 def run(*words: str) -> None:
@@ -48,6 +50,25 @@ def frozen(mounted: Path) -> Iterator[None]:
         yield
     finally:
         run("fsfreeze", "--unfreeze", str(mounted))
+
+
+@contextlib.contextmanager
+def hung(folder: Path) -> Iterator[None]:
+    """Covers a folder with a FUSE mount that nobody serves. Every path into it blocks, as on a dead file server, and fails at the end."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    try:
+        device = os.open("/dev/fuse", os.O_RDWR)
+    except OSError as error:
+        pytest.skip(f"cannot use FUSE: {error}")
+    try:
+        if libc.mount(b"hung", bytes(folder), b"fuse", 0, f"fd={device},rootmode=40000,user_id=0,group_id=0".encode()) != 0:
+            pytest.skip(f"cannot mount a FUSE file system: {os.strerror(ctypes.get_errno())}")
+        try:
+            yield
+        finally:
+            assert libc.umount2(bytes(folder), MNT_DETACH) == 0
+    finally:
+        os.close(device)
 
 
 @contextlib.contextmanager

@@ -276,6 +276,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_token_file_that_hangs_fails_the_request() {
+        let fifo = std::env::temp_dir().join(format!("hind-token.{}", std::process::id()));
+        let made = std::process::Command::new("mkfifo").arg(&fifo).status();
+        assert!(made.expect("mkfifo runs").success());
+        let server = ApiServer {
+            url: Some("http://127.0.0.1:1".to_owned()),
+            token_path: fifo.display().to_string(),
+            ca_path: String::new(),
+        };
+        let mut client = Client::new(&server, Some("test"), Duration::from_millis(50));
+        let error = client.review("token", &[]).expect_err("no token");
+        fs::remove_file(&fifo).expect("removed");
+        assert!(error.contains("no answer from"), "{error}");
+    }
+
+    #[test]
     fn a_refusal_with_retry_after_asks_for_a_bounded_pause() {
         let seconds = |status, value: Option<&str>| {
             let header = value.map(|it| (RETRY_AFTER, it.parse().expect("a header value")));
