@@ -428,7 +428,8 @@ mod tests {
     }
 
     fn expire(resolver: &Resolver) {
-        resolver.names.lock()["broker.test"].send_modify(|name| name.finished_at = None);
+        let old = Instant::now().checked_sub(REFRESH_AGE);
+        resolver.names.lock()["broker.test"].send_modify(|name| name.finished_at = old);
     }
 
     async fn lookup_ends(resolver: &Resolver) {
