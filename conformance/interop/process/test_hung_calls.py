@@ -159,7 +159,7 @@ def test_a_backup_whose_shared_store_hangs_reports_it_and_stops(start_broker, tm
     primary.process.send_signal(signal.SIGSTOP)
     os.waitpid(primary.process.pid, os.WUNTRACED)
     with disk.hung(tmp_path / "data"):
-        await_report(backup, "the shared store in")
+        wait_for_log(backup, 0, "HIND4124", "the lock directory")
         assert backup.stop(SECONDS) == 1
 
 
