@@ -26,8 +26,8 @@ use hind_disk::store_lock::StoreLock;
 use hind_ha::input::Input;
 use hind_logging::catalogue::{connection_routers, server};
 use hind_logging::line::{self, Line};
-use hind_logging::lines;
 use hind_logging::quota::Quota;
+use hind_logging::{lines, log};
 use hind_startup::disks::{Disks, failing, prepare};
 use hind_startup::options::{BrokerOptions, Protocol};
 use hind_system::allocator;
@@ -512,6 +512,9 @@ impl BrokerHandle {
         }
         let done = close_disks(&self.disks, self.store.as_ref(), ending);
         drop(self.exporter.take());
+        if !matches!(ending, Ending::Again | Ending::CutOff) {
+            log::flush(log::EXIT_WAIT);
+        }
         if done { ending } else { Ending::Failed }
     }
 

@@ -7,6 +7,8 @@ pub mod allocator;
 pub mod blocking;
 pub mod clock;
 mod compat;
+#[doc(hidden)]
+pub mod descriptors;
 pub mod entropy;
 #[doc(hidden)]
 pub mod latencies;

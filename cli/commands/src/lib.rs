@@ -29,6 +29,7 @@ use terminal::print_line;
 #[doc(hidden)]
 pub fn main(commit: &'static str) -> ExitCode {
     commands::version::COMMIT.get_or_init(|| commit);
+    let _flush = terminal::FlushOnDrop;
     let words: Vec<_> = std::env::args_os().collect();
     let outcome = match arguments::parse(&words) {
         Request::Run(Some(command)) => perform(*command),

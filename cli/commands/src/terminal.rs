@@ -3,6 +3,9 @@
 
 use crate::failure::Failure;
 use hind_acceptors::logging::escape;
+use hind_acceptors::logging::log::console::{self, Stream};
+use hind_acceptors::logging::log::{self, EXIT_WAIT};
+use hind_acceptors::system::descriptors;
 use std::fmt;
 use std::io::{BufRead, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,7 +29,8 @@ pub fn line(text: fmt::Arguments<'_>) {
 
 /// Prints one line on standard output; false if that is closed.
 pub fn try_line(text: fmt::Arguments<'_>) -> bool {
-    writeln!(std::io::stdout(), "{}", escape::line(&text.to_string())).is_ok()
+    let line = format!("{}\n", escape::line(&text.to_string()));
+    Stream::Out.print(line).is_ok()
 }
 
 /// As [`line`], for a text of several lines.
@@ -36,12 +40,27 @@ pub fn lines(text: fmt::Arguments<'_>) {
 
 /// As [`try_line`], for a text of several lines.
 pub fn try_lines(text: fmt::Arguments<'_>) -> bool {
-    writeln!(std::io::stdout(), "{}", escape::lines(&text.to_string())).is_ok()
+    let lines = format!("{}\n", escape::lines(&text.to_string()));
+    Stream::Out.print(lines).is_ok()
 }
 
 /// Prints an error or a warning, which may have several lines, on standard error.
 pub fn warn(text: impl fmt::Display) {
-    let _ = writeln!(std::io::stderr(), "{}", escape::lines(&text.to_string()));
+    let _ = Stream::Error.print(format!("{}\n", escape::lines(&text.to_string())));
+}
+
+/// For a server: from now on, neither printing nor logging can block the process, or keep its ports open after its end.
+pub fn detach() {
+    console::detach(descriptors::isolate_thread);
+}
+
+/// Waits for the queued output when it is dropped, also after a panic.
+pub struct FlushOnDrop;
+
+impl Drop for FlushOnDrop {
+    fn drop(&mut self) {
+        log::flush(EXIT_WAIT);
+    }
 }
 
 /// Prints the program's own text, such as its help, unescaped and without adding a line end.

@@ -13,7 +13,9 @@ use hind_config::broker::core::{CriticalAnalyzer, CriticalAnalyzerPolicy};
 use hind_connections::runtime::turn::Turn;
 use hind_ha::input::Input;
 use hind_logging::catalogue::server;
+use hind_logging::log;
 use hind_startup::disks::Disks;
+use hind_system::descriptors;
 use tokio::sync::{mpsc, watch};
 
 use super::Ending;
@@ -73,7 +75,7 @@ pub fn start(settings: &CriticalAnalyzer, monitored: Monitored) -> io::Result<()
                     server::HALTED.log(format!(
                         "The process is killed, as the component {component} is not responsive"
                     ));
-                    process::exit(HALT_STATUS);
+                    halt();
                 }
             }
             has_reported = true;
@@ -81,6 +83,15 @@ pub fn start(settings: &CriticalAnalyzer, monitored: Monitored) -> io::Result<()
     };
     let thread = thread::Builder::new().name("hind-analyzer".to_owned());
     thread.stack_size(128 * 1024).spawn(monitor).map(drop)
+}
+
+/// Ends the process, also for the peer and the clients if a thread hangs on the disk.
+fn halt() -> ! {
+    /// The failover waits for this.
+    const LOG_WAIT: Duration = Duration::from_millis(250);
+    log::flush(LOG_WAIT);
+    descriptors::shut_down_sockets();
+    process::exit(HALT_STATUS)
 }
 
 /// Runs a supervisor. If the analyzer asks for a stop meanwhile, passes that on to `stop`, and makes the ending a failure: a

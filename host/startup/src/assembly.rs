@@ -20,7 +20,6 @@ use hind_ha::{Node, Seed};
 use hind_logging::catalogue::security;
 use hind_logins::login_modules;
 use hind_model::topology;
-use hind_system::allocator::LOW_MEMORY_BYTES;
 use hind_system::entropy;
 
 use crate::global_max_size::GlobalMaxSize;
@@ -105,7 +104,7 @@ pub fn options(
         .start_lines
         .extend(passive_ports::warnings(settings));
     options.backlog_limit = memory.backlog_limit();
-    options.frugal = memory.bytes.is_some_and(|bytes| bytes < LOW_MEMORY_BYTES);
+    options.frugal = memory.is_low();
     if let Some(journal) = &mut options.journal {
         journal.read_ahead = !options.frugal;
     }

@@ -5,6 +5,7 @@ use hind_config::broker::paging::{COMPUTED_GLOBAL_MAX_SIZE, GlobalMaxSize as Wri
 use hind_config::{Effective, Origin, Settings};
 use hind_logging::catalogue::limits;
 use hind_logging::line::Line;
+use hind_system::allocator::LOW_MEMORY_BYTES;
 use hind_system::memory::Memory;
 
 /// The upper bound of the backlog limit, in bytes.
@@ -30,6 +31,12 @@ impl GlobalMaxSize {
     /// The limit of these settings on this machine.
     pub fn of(settings: &Settings) -> Self {
         Self::within(settings, Memory::granted())
+    }
+
+    /// Whether the broker must keep as little free memory as it can.
+    #[doc(hidden)]
+    pub fn is_low(&self) -> bool {
+        self.bytes.is_some_and(|bytes| bytes < LOW_MEMORY_BYTES)
     }
 
     /// The limit of these settings with the given memory.

@@ -5,11 +5,13 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::net::IpAddr;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread;
 
 use hind_config::security::bootstrap::web::RequestLog;
-use hind_logging::catalogue::web;
+use hind_logging::catalogue::{log_files, web};
+use hind_logging::log;
 use hind_logging::quota::Quota;
 use hind_web::{Request, Response};
 use http::header::{REFERER, USER_AGENT};
@@ -26,19 +28,25 @@ const DAY_FORMAT: &str = "%Y_%m_%d";
 pub(super) struct RequestLogger {
     settings: RequestLog,
     lines: SyncSender<(Date, String)>,
+    /// The lines that were dropped since the last warning about that.
+    dropped: Arc<AtomicU64>,
 }
 
 impl RequestLogger {
     /// `None`, with a warning, if the system refuses the thread.
     pub fn start(settings: RequestLog) -> Option<Self> {
         let (lines, queued) = sync_channel(QUEUED_LINES_MAX);
-        let copy = settings.clone();
-        let thread = thread::Builder::new().name("hind-web-log".to_owned());
-        let started = thread.spawn(move || write_all(&copy, &queued));
+        let dropped = Arc::<AtomicU64>::default();
+        let (copy, count) = (settings.clone(), Arc::clone(&dropped));
+        let started = log::spawn_writer("hind-web-log", move || write_all(&copy, &queued, &count));
         started
             .map_err(|error| log_failure(&settings, &error))
             .ok()?;
-        Some(Self { settings, lines })
+        Some(Self {
+            settings,
+            lines,
+            dropped,
+        })
     }
 
     pub fn record(&self, remote: IpAddr, request: &Request, response: &Response) {
@@ -82,7 +90,9 @@ impl RequestLogger {
         }
         line.push('\n');
         // A request never waits for the log.
-        let _ = self.lines.try_send((now.date(), line));
+        if self.lines.try_send((now.date(), line)).is_err() {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+        }
     }
 }
 
@@ -95,7 +105,7 @@ fn covers(pattern: &str, path: &str) -> bool {
     }
 }
 
-fn write_all(settings: &RequestLog, lines: &Receiver<(Date, String)>) {
+fn write_all(settings: &RequestLog, lines: &Receiver<(Date, String)>, dropped: &AtomicU64) {
     let quota = Quota::default();
     let mut current: Option<(Date, File)> = None;
     let mut truncates = !settings.append;
@@ -104,8 +114,20 @@ fn write_all(settings: &RequestLog, lines: &Receiver<(Date, String)>) {
         let file = known.map_or_else(|| open(settings, day, truncates), |(_, file)| Ok(file));
         match file.and_then(|mut file| file.write_all(line.as_bytes()).map(|()| file)) {
             Ok(file) => (current, truncates) = (Some((day, file)), false),
-            Err(error) if quota.admits("", "", 1).is_some() => log_failure(settings, &error),
-            Err(_) => {}
+            Err(error) => {
+                dropped.fetch_add(1, Ordering::Relaxed);
+                if quota.admits("", "failed", 1).is_some() {
+                    log_failure(settings, &error);
+                }
+                continue;
+            }
+        }
+        if dropped.load(Ordering::Relaxed) > 0 && quota.admits("", "dropped", 1).is_some() {
+            log_files::LINES_DROPPED.log(format!(
+                "Dropped {} log lines: {} was blocked, too slow or not writable. No message is affected.",
+                dropped.swap(0, Ordering::Relaxed),
+                settings.filename
+            ));
         }
     }
 }
@@ -173,7 +195,7 @@ mod tests {
                 .expect("room");
         }
         drop(lines);
-        write_all(&settings, &queued);
+        write_all(&settings, &queued, &AtomicU64::new(0));
         let entries = fs::read_dir(folder.path()).expect("listed").flatten();
         let mut names: Vec<_> = entries.map(|it| it.file_name()).collect();
         names.sort();

@@ -1,25 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The log: lines on stdout and in rolling files, in log4j's patterns or as JSON.
+//!
+//! Each destination has a thread of its own. One that blocks holds up neither the code that logs nor the other destinations.
 
 mod archives;
+#[doc(hidden)]
+pub mod console;
 pub mod pattern;
 #[doc(hidden)]
 pub mod recent;
 mod rolling_file;
 mod schedule;
+mod sink;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Write as _};
-use std::io::{self, Write};
-use std::path::PathBuf;
-use std::sync::OnceLock;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use console::Stream;
 use hind_config::logging::log4j2::Rollover;
 use jiff::Zoned;
 use parking_lot::Mutex;
 use pattern::{LogEvent, Pattern};
 use rolling_file::RollingFile;
+use sink::{BLOCKED_AFTER, Sink};
+#[doc(hidden)]
+pub use sink::{flush, spawn_writer};
 use tracing::field::{Field, Visit};
 pub use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Metadata, Subscriber};
@@ -29,6 +38,10 @@ use tracing_subscriber::reload::{self, Handle};
 
 use super::catalogue;
 use super::line::{Line, Logger};
+
+/// How long a broker or a process that ends waits for its last lines.
+#[doc(hidden)]
+pub const EXIT_WAIT: Duration = BLOCKED_AFTER;
 
 /// The configuration of the log: levels, appenders and the routes between them.
 #[derive(Clone, Debug)]
@@ -90,12 +103,12 @@ impl Default for LogOptions {
 /// The handle through which [`change`] reconfigures the log of this process.
 static INSTALLED: OnceLock<Handle<Log, Registry>> = OnceLock::new();
 
-/// Installs the log for the whole process. The first one installed stays.
+/// Installs the log for the whole process. The first one installed stays. A file whose opening blocks counts as opened.
 ///
 /// # Errors
 /// A file cannot be opened, or a log is installed already.
 pub fn install(options: LogOptions) -> io::Result<()> {
-    let (log, handle) = reload::Layer::new(Log::open(options, true)?);
+    let (log, handle) = reload::Layer::new(Log::open(options, None)?);
     let subscriber = tracing_subscriber::registry().with(log);
     tracing::subscriber::set_global_default(subscriber).map_err(io::Error::other)?;
     // Only the first call gets past `set_global_default`, so the cell is empty.
@@ -110,35 +123,29 @@ pub fn install(options: LogOptions) -> io::Result<()> {
 pub fn change(options: LogOptions) -> io::Result<()> {
     let installed = INSTALLED.get();
     let installed = installed.ok_or_else(|| io::Error::other("no log is installed"))?;
-    installed
-        .reload(Log::open(options, false)?)
-        .map_err(io::Error::other)
+    let sinks = installed.with_current(Log::file_sinks);
+    let log = Log::open(options, Some(sinks.map_err(io::Error::other)?))?;
+    installed.reload(log).map_err(io::Error::other)
 }
 
-/// An open appender.
-trait Output: Send {
-    /// Writes one line that was logged at `now`.
-    fn line(&mut self, now: &Zoned, line: &str) -> io::Result<()>;
+/// The sinks of log files, by path.
+type FileSinks = BTreeMap<PathBuf, Arc<Sink>>;
 
-    /// The warning about a failure of this output, if it has not been logged yet.
-    fn take_problem(&mut self) -> Option<Line> {
-        None
-    }
-}
-
-impl Output for io::Stdout {
-    fn line(&mut self, _now: &Zoned, line: &str) -> io::Result<()> {
-        self.write_all(line.as_bytes())?;
-        self.flush()
-    }
+fn start_file(path: &Path, rollover: Rollover, at_startup: bool) -> io::Result<Arc<Sink>> {
+    let (name, path) = (path.display().to_string(), path.to_owned());
+    let open = move || {
+        let file = RollingFile::open(&path, rollover.clone(), at_startup)?;
+        Ok(Box::new(file) as _)
+    };
+    Sink::start(name, open, Line::log).map(Arc::new)
 }
 
 /// The layer that writes lines.
 struct Log {
     options: LogOptions,
     patterns: Vec<Pattern>,
-    /// One for each appender.
-    outputs: Mutex<Vec<Box<dyn Output>>>,
+    /// One for each appender. Appenders with the same destination share theirs.
+    sinks: Vec<Arc<Sink>>,
     of_libraries: Mutex<Recent>,
 }
 
@@ -165,23 +172,39 @@ impl Recent {
 }
 
 impl Log {
-    fn open(options: LogOptions, at_startup: bool) -> io::Result<Self> {
-        let mut outputs: Vec<Box<dyn Output>> = Vec::new();
+    /// `earlier`: at a reload, the sinks of the current log. A file keeps its sink, and so the order of its lines.
+    fn open(options: LogOptions, earlier: Option<FileSinks>) -> io::Result<Self> {
+        let (at_startup, mut files) = (earlier.is_none(), earlier.unwrap_or_default());
+        let (mut sinks, mut rollovers) = (Vec::new(), Vec::new());
         for (index, appender) in options.appenders.iter().enumerate() {
-            outputs.push(match &appender.file {
-                Some(file) => {
-                    let rollover = options.rollovers.get(&index).cloned();
-                    let rollover =
-                        rollover.unwrap_or_else(|| Rollover::daily(&file.to_string_lossy()));
-                    Box::new(RollingFile::open(file, rollover, at_startup)?)
-                }
-                None => Box::new(io::stdout()),
-            });
+            let Some(file) = &appender.file else {
+                sinks.push(Stream::Out.sink()?);
+                continue;
+            };
+            let rollover = options.rollovers.get(&index).cloned();
+            let rollover = rollover.unwrap_or_else(|| Rollover::daily(&file.to_string_lossy()));
+            if files.contains_key(file) {
+                rollovers.push((index, rollover));
+            } else {
+                files.insert(file.clone(), start_file(file, rollover, at_startup)?);
+            }
+            sinks.push(Arc::clone(&files[file]));
         }
-        Ok(Self::new(options, outputs))
+        let deadline = Instant::now() + BLOCKED_AFTER;
+        sinks.iter().try_for_each(|it| it.await_open(deadline))?;
+        for (index, rollover) in rollovers {
+            sinks[index].set_rollover(rollover);
+        }
+        Ok(Self::new(options, sinks))
     }
 
-    fn new(mut options: LogOptions, outputs: Vec<Box<dyn Output>>) -> Self {
+    fn file_sinks(&self) -> FileSinks {
+        let all = self.options.appenders.iter().zip(&self.sinks);
+        all.filter_map(|(appender, sink)| Some((appender.file.clone()?, Arc::clone(sink))))
+            .collect()
+    }
+
+    fn new(mut options: LogOptions, sinks: Vec<Arc<Sink>>) -> Self {
         // The most specific name first.
         let by_length = |name: &String| std::cmp::Reverse(name.len());
         options.levels.sort_by_key(|(name, _)| by_length(name));
@@ -189,7 +212,7 @@ impl Log {
         let patterns = options.appenders.iter();
         Self {
             patterns: patterns.map(|it| Pattern::read(&it.pattern)).collect(),
-            outputs: Mutex::new(outputs),
+            sinks,
             of_libraries: Mutex::default(),
             options,
         }
@@ -201,13 +224,23 @@ impl Log {
         matching.map_or(self.options.root, |(_, level)| *level)
     }
 
-    fn write(&self, outputs: &mut [Box<dyn Output>], index: usize, log_event: &LogEvent<'_>) {
-        let line = match self.options.json {
-            true => json_line(log_event),
-            false => self.patterns[index].write(log_event),
-        };
-        // A log that cannot be written must not stop the broker, and there is nowhere to report it.
-        let _ = outputs[index].line(log_event.now, &line);
+    fn write(&self, log_event: &LogEvent<'_>) {
+        recent::keep(log_event);
+        for index in self.appenders_of(log_event.logger) {
+            let line = match self.options.json {
+                true => json_line(log_event),
+                false => self.patterns[index].write(log_event),
+            };
+            // Not through `tracing`, which drops an event that is raised inside another.
+            if let Some(warning) = self.sinks[index].push(log_event.now, line) {
+                self.write(&LogEvent {
+                    level: Level::WARN,
+                    logger: Logger::SERVER,
+                    message: &warning.text,
+                    ..*log_event
+                });
+            }
+        }
     }
 
     /// The indexes of a logger's appenders, without duplicates.
@@ -250,30 +283,12 @@ impl<S: Subscriber> Layer<S> for Log {
         if !is_own && !self.of_libraries.lock().is_new(Instant::now(), &message.0) {
             return;
         }
-        let log_event = LogEvent {
+        self.write(&LogEvent {
             now: &now,
             level: *meta.level(),
             logger: meta.target(),
             message: &message.0,
-        };
-        recent::keep(&log_event);
-        let mut outputs = self.outputs.lock();
-        for index in self.appenders_of(meta.target()) {
-            self.write(&mut outputs, index, &log_event);
-            // Not through `tracing`, which drops an event that is raised inside another.
-            if let Some(problem) = outputs[index].take_problem() {
-                let warning = LogEvent {
-                    level: Level::WARN,
-                    logger: Logger::SERVER,
-                    message: &problem.text,
-                    ..log_event
-                };
-                recent::keep(&warning);
-                for index in self.appenders_of(Logger::SERVER) {
-                    self.write(&mut outputs, index, &warning);
-                }
-            }
-        }
+        });
     }
 }
 
@@ -325,11 +340,27 @@ fn json_line(log_event: &LogEvent<'_>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::sink::Output;
     use super::*;
-    use std::sync::Arc;
 
     #[derive(Clone, Default)]
     struct Captured(Arc<Mutex<Vec<String>>>);
+
+    impl Captured {
+        fn sink(&self) -> Arc<Sink> {
+            let output = self.clone();
+            let open = move || Ok(Box::new(output.clone()) as _);
+            Arc::new(Sink::start(String::new(), open, Line::log).expect("a thread"))
+        }
+
+        /// The lines, once the sink is dropped and its thread has ended.
+        fn lines(&self) -> Vec<String> {
+            while Arc::strong_count(&self.0) > 1 {
+                std::thread::yield_now();
+            }
+            self.0.lock().clone()
+        }
+    }
 
     impl Output for Captured {
         fn line(&mut self, _: &Zoned, line: &str) -> io::Result<()> {
@@ -381,7 +412,7 @@ mod tests {
             ],
             ..LogOptions::default()
         };
-        let log = Log::new(options, vec![Box::new(captured.clone())]);
+        let log = Log::new(options, vec![captured.sink()]);
         let subscriber = tracing_subscriber::registry().with(log);
         tracing::subscriber::with_default(subscriber, || {
             tracing::info!(target: "org.a", "too fine");
@@ -391,7 +422,7 @@ mod tests {
             tracing::error!(target: "org.b.c", "off");
             tracing::info!(target: "elsewhere", "three");
         });
-        let lines = captured.0.lock();
+        let lines = captured.lines();
         let texts: Vec<_> = lines
             .iter()
             .map(|line| line.rsplit("] ").next().unwrap_or_default().trim_end())
@@ -420,17 +451,14 @@ mod tests {
             ],
             ..LogOptions::default()
         };
-        let outputs = all
-            .iter()
-            .map(|captured| Box::new(captured.clone()) as Box<dyn Output>);
-        let log = Log::new(options, outputs.collect());
+        let log = Log::new(options, all.iter().map(Captured::sink).collect());
         let subscriber = tracing_subscriber::registry().with(log);
         tracing::subscriber::with_default(subscriber, || {
             tracing::info!(target: "audit.base", "a");
             tracing::info!(target: "both", "b");
             tracing::info!(target: "other", "o");
         });
-        let [first, second] = all.map(|captured| captured.0.lock().join(" "));
+        let [first, second] = all.map(|captured| captured.lines().join(" "));
         assert_eq!((first.as_str(), second.as_str()), ("b o", "a b"));
     }
 

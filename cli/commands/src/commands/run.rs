@@ -20,8 +20,10 @@ use hind_acceptors::http::WebServer;
 use hind_acceptors::options::BrokerOptions;
 use hind_acceptors::reporter::{Reporter, Stage};
 use hind_acceptors::startup::assembly;
+use hind_acceptors::startup::global_max_size::GlobalMaxSize;
 use hind_acceptors::supervisor::network::wait_for_network;
 use hind_acceptors::supervisor::restarts::Restarts;
+use hind_acceptors::system::allocator;
 use hind_instance::broker_properties;
 use hind_instance::configuration::{Configuration, Overrides, Remark};
 use hind_instance::options::broker_options;
@@ -93,6 +95,9 @@ pub enum LogFormat {
 }
 
 pub fn run(arguments: &Arguments) -> Outcome {
+    if !arguments.check {
+        crate::terminal::detach();
+    }
     let mut instance = Instance::at(&arguments.instance.directory()?)?;
     if let Some(paths) = &arguments.properties {
         broker_properties::name(&mut instance, paths);
@@ -113,6 +118,10 @@ pub fn run(arguments: &Arguments) -> Outcome {
     }
     arguments.folders.apply_to(&mut configuration)?;
     let json = arguments.log_format == LogFormat::Json;
+    if GlobalMaxSize::of(&configuration.loaded.settings).is_low() {
+        // Before the threads of the log start, or each would get an arena.
+        allocator::minimize_retention();
+    }
     log::install(&instance, &configuration.log, json)?;
     notes.iter().for_each(Remark::log);
     if configuration.log.root.appenders.is_empty() {

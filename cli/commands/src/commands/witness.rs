@@ -41,6 +41,7 @@ pub struct Arguments {
 }
 
 pub fn witness(arguments: &Arguments) -> Outcome {
+    crate::terminal::detach();
     log::install(LogOptions::default()).map_err(|error| Failure::new(error.to_string()))?;
     let options = WitnessOptions {
         tls: tls(arguments)?,

@@ -27,6 +27,7 @@ const STOMP_HANDSHAKE_SECONDS: u32 = 300;
 
 /// Runs `./hind-instance`, which the first start creates with loopback acceptors and anonymous access.
 pub fn run() -> Outcome {
+    crate::terminal::detach();
     let folder = Path::new(FOLDER);
     if folder.join("etc").join("bootstrap.xml").exists() {
         print_line!("Starting the instance in ./{FOLDER}.");

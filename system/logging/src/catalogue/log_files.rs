@@ -12,7 +12,12 @@ subject! {
         meaning: "A log archive could not be compressed, and stays uncompressed.",
         action: "Check the permissions and free space of the log directory.";
     LINES_DROPPED = HIND1203, Warn,
-        meaning: "Events occurred faster than they could be logged, and their lines were dropped. Messages are not \
-            affected.",
+        meaning: "Log lines were dropped, because events occurred faster than they could be logged, or because the \
+            destination in the line was blocked or not writable. Messages are not affected.",
         action: "Use a faster log destination, or turn off the audit log of messages.";
+    #[doc(hidden)]
+    UNWRITABLE = HIND1204, Warn,
+        meaning: "A log file or a standard stream is [blocked](configuration.md#a-log-that-blocks), or a write to it has \
+            failed. The broker and the other destinations are not affected.",
+        action: "Check the disk of the file, or the program that reads the stream.";
 }

@@ -10,9 +10,9 @@ use std::thread::{self, JoinHandle};
 use hind_config::logging::log4j2::{Rollover, Trigger};
 use jiff::{SignedDuration, Timestamp, Zoned};
 
-use super::Output;
 use super::archives::{self, Archives};
 use super::schedule::next_rollover;
+use super::sink::Output;
 use crate::catalogue::log_files;
 use crate::line::Line;
 
@@ -155,11 +155,15 @@ impl Output for RollingFile {
     fn take_problem(&mut self) -> Option<Line> {
         self.problem.take()
     }
+
+    fn set_rollover(&mut self, rollover: Rollover) {
+        self.due = next_rollover(&rollover.triggers, &self.began);
+        self.rollover = rollover;
+    }
 }
 
 impl Drop for RollingFile {
     fn drop(&mut self) {
-        // After a reload, another appender numbers the same archives.
         self.finish_compression();
     }
 }
