@@ -91,6 +91,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not reach its arbiter ({{ $labels.kind }}), so the pair cannot fail over."
+      - alert: HindArbiterCannotStore
+        expr: artemis_fault{cause="arbiter-cannot-store"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A witness or voter of {{ $labels.instance }} cannot store votes. Check its disk before you stop a broker of the pair."
 
   - name: hind-messages
     rules:

@@ -511,6 +511,9 @@ impl Supervisor {
     }
 
     fn watch(&mut self) {
+        if let Some(arbiter) = &self.arbiter {
+            *self.monitor.failing_voters.lock() = arbiter.failing_voters();
+        }
         if let Some(line) = self.watchdog.check(&self.context.turn) {
             line.log();
         }

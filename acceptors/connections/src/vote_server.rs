@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The vote server of a broker or witness: its [`Voter`], the file with its state, and its connections.
+//! The vote server of a broker or witness: its votes and its connections.
 //!
 //! A vote is synced to disk before it is answered. A voter with closed ports [offers](VoteServer::offer) its vote to the
 //! vote servers of the others, which use it for their own broker and forward the questions of further ones.
@@ -8,24 +8,21 @@ mod frames;
 mod offering;
 mod offers;
 mod own_address;
+mod vote_file;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_disk::atomic_file::{recover, replace};
-use hind_ha::identity::NodeId;
 use hind_ha::peer::codec::Greeting;
-use hind_ha::quorum::codec::{decode_file, decode_question, encode_file, encode_reply};
+use hind_ha::quorum::codec::{decode_question, encode_reply};
 use hind_ha::quorum::offer::{Purpose, fields_of, frame_of, take_greeting};
-use hind_ha::quorum::voter::{Vote, Voter};
 use hind_logging::catalogue::arbiters;
 use hind_model::topology::Topology;
 use hind_system::clock::Clock;
-use tokio::sync::{Mutex, Semaphore, watch};
-use tokio::task::spawn_blocking;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use crate::connector::proof::{Opening, Secret};
@@ -37,6 +34,8 @@ pub use offers::Offer;
 use offers::Offers;
 use own_address::OwnAddress;
 pub use own_address::brokers;
+use vote_file::VoteFile;
+pub use vote_file::about;
 
 /// The idle timeout of a connection. An active broker asks twice a second, a passive one once.
 const IDLE: Duration = Duration::from_secs(60);
@@ -56,10 +55,8 @@ pub struct VoteServerOptions {
 /// A voter and the file that stores its state.
 #[derive(Debug)]
 pub struct VoteServer {
-    options: VoteServerOptions,
-    clock: Clock,
-    /// `None`: the disk has failed, and what is on it is not known any more.
-    voter: Mutex<Option<Voter>>,
+    member: Option<Greeting>,
+    votes: Arc<VoteFile>,
     connection_permits: Arc<Semaphore>,
     /// `None` in a witness, and in a broker that belongs to no replicated pair.
     own: Option<Arc<OwnAddress>>,
@@ -75,13 +72,11 @@ impl VoteServer {
     /// # Errors
     /// The file cannot be read, or is damaged.
     pub fn open(options: VoteServerOptions, clock: Clock) -> io::Result<Self> {
-        let voter = Voter::recovered(read(&options.path)?, clock.monotonic());
         Ok(Self {
             secret: options.member.clone().map(Secret::new),
-            options,
+            member: options.member,
             throttle: Arc::default(),
-            clock,
-            voter: Mutex::new(Some(voter)),
+            votes: Arc::new(VoteFile::open(options.path, clock)?),
             connection_permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
             own: None,
             offers: Offers::default(),
@@ -105,13 +100,18 @@ impl VoteServer {
     }
 
     /// Answers the fields of a question with those of this voter's answer, if it gives one. May be cancelled.
-    pub async fn ask_own(self: &Arc<Self>, question: Bytes) -> Option<Bytes> {
-        let server = Arc::clone(self);
-        let answer = tokio::spawn(async move {
-            let answer = server.answer(&question).await;
-            answer.inspect_err(log_not_stored).ok()?
-        });
-        Some(fields_of(&answer.await.ok()??))
+    pub async fn ask_own(&self, question: Bytes) -> Option<Bytes> {
+        Some(fields_of(&self.answer(&question).await?))
+    }
+
+    /// Starts a test of the disk if one is due, as a broker's storage check does. Must be called inside a runtime.
+    pub fn test_disk(&self) {
+        self.votes.test();
+    }
+
+    /// Why votes cannot be stored, if the last write or test has failed.
+    pub fn disk_fault(&self) -> Option<String> {
+        self.votes.fault()
     }
 
     /// The connection on which the voter with this address answers, if it has made an offer.
@@ -119,18 +119,14 @@ impl VoteServer {
         self.offers.find(address)
     }
 
-    /// Serves one connection until it ends; `read` holds the bytes received so far. Must not be cancelled, or two tasks
-    /// could write the file at once.
-    ///
-    /// # Errors
-    /// The state cannot be written. No request is answered from then on.
-    pub async fn admit(&self, socket: Socket, read: BytesMut) -> io::Result<()> {
+    /// Serves one connection until it ends; `read` holds the bytes received so far.
+    pub async fn vote(self: Arc<Self>, socket: Socket, read: BytesMut) {
         let Ok(_permit) = self.connection_permits.try_acquire() else {
-            return Ok(());
+            return;
         };
         let mut frames = Frames { socket, read };
         match self.welcome(&mut frames).await {
-            Some(Purpose::Ask) => self.answer_all(frames).await?,
+            Some(Purpose::Ask) => self.answer_all(frames).await,
             Some(Purpose::Offer { address, run }) if !self.is_own(&address) => {
                 let brokers = || self.brokers();
                 self.offers.serve(frames, (address, run), brokers).await;
@@ -140,14 +136,6 @@ impl VoteServer {
             }
             Some(Purpose::Offer { .. }) | None => {}
         }
-        Ok(())
-    }
-
-    /// As [`admit`](Self::admit), in a broker, which goes on without its vote.
-    pub async fn vote(self: Arc<Self>, socket: Socket, read: BytesMut) {
-        if let Err(error) = self.admit(socket, read).await {
-            log_not_stored(&error);
-        }
     }
 
     fn brokers(&self) -> Vec<String> {
@@ -155,12 +143,11 @@ impl VoteServer {
         all.flat_map(|it| brokers(&it.topology.borrow())).collect()
     }
 
-    async fn answer_all(&self, mut frames: Frames) -> io::Result<()> {
+    async fn answer_all(&self, mut frames: Frames) {
         while let Ok(Some(question)) = timeout(IDLE, frames.receive()).await
-            && let Some(answer) = self.answer(&question).await?
+            && let Some(answer) = self.answer(&question).await
             && frames.send(&answer).await.is_some()
         {}
-        Ok(())
     }
 
     /// Passes questions to the voter with this address, as long as it has an offer here and answers.
@@ -201,7 +188,7 @@ impl VoteServer {
             }
         };
         let (member, purpose) = timeout(GREETING, greeting).await.ok()??;
-        let Some(known) = &self.options.member else {
+        let Some(known) = &self.member else {
             return Some(purpose);
         };
         let (sent, is_right) = (
@@ -221,49 +208,11 @@ impl VoteServer {
         is_welcome.then_some(purpose)
     }
 
-    async fn answer(&self, fields: &[u8]) -> io::Result<Option<Bytes>> {
-        let Some((number, asker, ask)) = decode_question(fields) else {
-            return Ok(None);
-        };
+    async fn answer(&self, fields: &[u8]) -> Option<Bytes> {
+        let (number, asker, ask) = decode_question(fields)?;
         if self.own.as_ref().is_some_and(|it| it.is_shared()) {
-            return Ok(None);
+            return None;
         }
-        let mut guard = self.voter.lock().await;
-        let Some(voter) = guard.as_mut() else {
-            return Ok(None);
-        };
-        let Some((reply, changed)) = voter.ask(self.clock.monotonic(), asker, ask) else {
-            return Ok(None);
-        };
-        if changed {
-            let (path, content) = (self.options.path.clone(), encode_file(voter.votes()));
-            let written = spawn_blocking(move || replace(&path, &content)).await;
-            if let Err(error) = written.unwrap_or_else(|error| Err(io::Error::other(error))) {
-                *guard = None;
-                return Err(about(&self.options.path)(error));
-            }
-        }
-        Ok(Some(encode_reply(number, &reply)))
-    }
-}
-
-fn log_not_stored(error: &io::Error) {
-    arbiters::VOTE_NOT_STORED.log(format!(
-        "Cannot write vote state {error}. This broker no longer votes on other pairs; check the disk, then restart it."
-    ));
-}
-
-pub fn about(path: &Path) -> impl Fn(io::Error) -> io::Error {
-    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-}
-
-fn read(path: &Path) -> io::Result<Vec<(NodeId, Vote)>> {
-    match recover(path) {
-        Ok(bytes) => decode_file(&bytes).map_err(|cause| {
-            let problem = format!("cannot read vote state {}: {cause}", path.display());
-            io::Error::new(io::ErrorKind::InvalidData, problem)
-        }),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        Err(error) => Err(about(path)(error)),
+        Some(encode_reply(number, &self.votes.ask(asker, ask).await?))
     }
 }

@@ -12,6 +12,8 @@
 //! file       "HINDVOTE", u32 version, u32 checksum of the rest, list of node ids and votes
 //! ```
 //! Numbers and texts are those of the durable formats (little-endian; a u32 length before a text).
+//!
+//! A look with both ids nil and the highest set version is the storage check: `done` says whether the voter can store votes.
 
 use std::fmt;
 use std::time::Duration;
@@ -313,6 +315,17 @@ mod tests {
             let fields = take_frame(&mut bytes).expect("well-formed").expect("whole");
             assert_eq!(decode_reply(&fields), Some((8, reply)));
         }
+    }
+
+    #[test]
+    fn the_storage_check_has_its_bytes_and_is_a_plain_look_to_an_earlier_voter() {
+        let frame = encode_question(1, Asker::STORAGE_CHECK, &Ask::Look);
+        let head = b"\x31\0\0\0\x01\0\0\0\0\0\0\0";
+        assert_eq!(frame, [&head[..], &[0; 32], &[0xff; 8], &[0]].concat());
+        let mut voter = crate::quorum::voter::Voter::default();
+        let asked = voter.ask(Default::default(), Asker::STORAGE_CHECK, Ask::Look);
+        let (reply, changed) = asked.expect("an answer");
+        assert_eq!((reply.done, changed), (true, false));
     }
 
     #[test]

@@ -38,6 +38,17 @@ pub struct Asker {
     pub electorate: u64,
 }
 
+impl Asker {
+    /// With [`Ask::Look`], asks whether the voter can store votes: `done` is false if it cannot. No pair has these ids, so a
+    /// voter of an earlier release answers that it can.
+    #[doc(hidden)]
+    pub const STORAGE_CHECK: Self = Self {
+        node: NodeId([0; 16]),
+        broker: BrokerId([0; 16]),
+        electorate: u64::MAX,
+    };
+}
+
 /// A voter's durable state for one node id.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Vote {
@@ -112,6 +123,16 @@ impl Voter {
     /// The state that has to be durable.
     pub fn votes(&self) -> impl Iterator<Item = (&NodeId, &Vote)> {
         self.nodes.iter().map(|(node, entry)| (node, &entry.vote))
+    }
+
+    /// A copy that knows only this node id.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn only(&self, node: NodeId) -> Self {
+        let entry = self.nodes.get(&node).map(|entry| (node, entry.clone()));
+        Self {
+            nodes: entry.into_iter().collect(),
+        }
     }
 
     /// The reply to a request, and whether [`votes`](Self::votes) changed; if so, they must be durable before the reply

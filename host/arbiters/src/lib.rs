@@ -11,6 +11,7 @@ mod file_lock;
 pub use hind_http_client::kubernetes;
 mod lease;
 mod lock;
+mod storage_check;
 mod voter_link;
 mod voter_set;
 mod voters;
@@ -37,6 +38,7 @@ use hind_connections::vote_server::VoteServer;
 use hind_system::entropy;
 pub use lock::LockOptions;
 use lock::Manager;
+use storage_check::StorageCheck;
 use voter_link::Access;
 
 #[doc(hidden)]
@@ -69,12 +71,22 @@ impl ArbiterOptions {
             Self::Voters { .. } | Self::Cluster(_) => None,
         }
     }
+
+    /// The credentials for the voters, and their addresses if those are configured; `None` for a lock manager.
+    fn voters(&self) -> Option<(&Greeting, Option<&Vec<String>>)> {
+        match self {
+            Self::Voters { seats, member } => Some((member, Some(seats))),
+            Self::Cluster(search) => Some((&search.member, None)),
+            Self::Lock(_) => None,
+        }
+    }
 }
 
 /// Sends requests to the arbiter, one at a time.
 #[derive(Debug)]
 pub struct ArbiterClient {
     questions: mpsc::UnboundedSender<Asked>,
+    storage: Option<Arc<StorageCheck>>,
 }
 
 enum Backend {
@@ -133,6 +145,28 @@ pub fn read_register(
     Ok(answer.filter(|answer| *answer != Answer::Unknown))
 }
 
+/// As [`ArbiterClient::failing_voters`], from outside a broker. `voters` applies if the brokers of the cluster vote.
+///
+/// # Errors
+/// The system provides no runtime.
+#[doc(hidden)]
+pub fn read_failing_voters(
+    options: &ArbiterOptions,
+    dialer: &Dialer,
+    voters: &VoterSet,
+) -> io::Result<Vec<String>> {
+    let Some((member, witnesses)) = options.voters() else {
+        return Ok(Vec::new());
+    };
+    let access = Access::new(member, dialer, None);
+    let mut links = storage_check::links_to(witnesses.unwrap_or(&voters.seats), &access);
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let answers = runtime.block_on(storage_check::ask_all(&mut links));
+    runtime.shutdown_background();
+    let failing = answers.into_iter().filter(|(_, can_store)| !can_store);
+    Ok(failing.map(|(address, _)| address).collect())
+}
+
 impl ArbiterClient {
     /// Starts the client. Every answer goes to `turn`. Must be called inside a runtime.
     pub fn open(options: &ArbiterOptions, dialer: &Dialer, turn: &Arc<Turn>) -> Self {
@@ -155,11 +189,28 @@ impl ArbiterClient {
         // Bounded by the node, which sends a request only after the last was answered.
         let (questions, asked) = mpsc::unbounded_channel();
         tokio::spawn(run_requests(backend, asked, Arc::downgrade(turn)));
-        Self { questions }
+        let storage = options.voters().map(|(member, witnesses)| {
+            let access = Access::new(member, dialer, vote_server);
+            StorageCheck::start(witnesses.cloned(), access, turn)
+        });
+        Self { questions, storage }
+    }
+
+    /// The addresses of the witnesses or voters that have reported that they cannot store votes.
+    #[doc(hidden)]
+    pub fn failing_voters(&self) -> Vec<String> {
+        let storage = self.storage.iter();
+        storage.flat_map(|it| it.failing.lock().clone()).collect()
     }
 
     /// Queues a request.
     pub fn ask(&self, asked: Asked) {
+        if let Some(storage) = &self.storage {
+            storage
+                .last_asked
+                .lock()
+                .clone_from(&asked.electorate.seats);
+        }
         // The receiver ends only with the broker.
         let _ = self.questions.send(asked);
     }

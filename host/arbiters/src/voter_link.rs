@@ -55,7 +55,7 @@ impl Access {
 
 /// The link to one voter of a set.
 pub(super) struct VoterLink {
-    address: String,
+    pub address: String,
     /// The voters that may forward to this one.
     others: Vec<String>,
     access: Access,

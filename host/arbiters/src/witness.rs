@@ -5,7 +5,7 @@ use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use hind_connections::acceptor::binding;
@@ -24,7 +24,9 @@ use hind_system::systemd::{self, NotifyState};
 use hind_tls::Server;
 use tokio::net::TcpListener;
 use tokio::runtime;
-use tokio::sync::mpsc;
+
+/// How long a stop waits for a running write.
+const WRITE_WAIT: Duration = Duration::from_secs(1);
 
 /// The options of a witness.
 #[derive(Clone, Debug)]
@@ -42,10 +44,10 @@ pub struct WitnessOptions {
 /// Runs until a signal stops it.
 ///
 /// # Errors
-/// The folder or the address cannot be used, or what was written there cannot be read; or the disk fails later on.
+/// The folder or the address cannot be used, or what was written there cannot be read.
 pub fn run(options: WitnessOptions) -> io::Result<()> {
     data_directory::create(&options.data).map_err(about(&options.data))?;
-    let _lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
+    let lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
     let path = options.data.join("witness.state");
     if !path.exists() {
         // An earlier run may have created the folder, and failed to sync it.
@@ -53,11 +55,12 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
     }
     let member = options.member;
     let server = VoteServer::open(VoteServerOptions { path, member }, Clock::start())?;
+    let server = Arc::new(server);
     let runtime = runtime::Builder::new_current_thread()
         .max_blocking_threads(1)
         .enable_all()
         .build()?;
-    runtime.block_on(async {
+    let outcome = runtime.block_on(async {
         let mut signals = Some(Signals::new()?);
         let (listener, address) = listen(&options.listen).map_err(|error| {
             io::Error::new(
@@ -72,13 +75,42 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
         .log();
         systemd::notify(&[NotifyState::Ready]);
         tokio::spawn(feed_watchdog());
-        let outcome = tokio::select! {
-            error = accept(&listener, Arc::new(server), options.tls) => Err(error),
-            () = Signals::next(&mut signals) => Ok(()),
-        };
+        tokio::select! {
+            () = accept(&listener, &server, options.tls) => {}
+            () = watch_disk(&server) => {}
+            () = Signals::next_reporting(&mut signals, || status(&server)) => {}
+        }
         systemd::notify(&[NotifyState::Stopping]);
-        outcome
-    })
+        Ok(())
+    });
+    let stopping = Instant::now();
+    runtime.shutdown_timeout(WRITE_WAIT);
+    if stopping.elapsed() >= WRITE_WAIT {
+        // No other witness may use the folder while a write can still arrive.
+        std::mem::forget(lock);
+    }
+    outcome
+}
+
+/// Tests the disk whether or not a broker asks, and keeps the status that `systemctl status` shows. Never ends.
+async fn watch_disk(server: &VoteServer) {
+    let mut shown = String::new();
+    loop {
+        server.test_disk();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let status = status(server);
+        if status != shown {
+            systemd::notify(&[NotifyState::Status(&status)]);
+            shown = status;
+        }
+    }
+}
+
+fn status(server: &VoteServer) -> String {
+    match server.disk_fault() {
+        Some(cause) => format!("the witness cannot store votes: {cause}"),
+        None => "the witness can store votes".to_owned(),
+    }
 }
 
 /// Listens at the first address of `host:port` that can be bound.
@@ -102,22 +134,13 @@ async fn feed_watchdog() {
     }
 }
 
-/// Accepts connections until the disk fails.
-async fn accept(
-    listener: &TcpListener,
-    server: Arc<VoteServer>,
-    tls: Option<Arc<Server>>,
-) -> io::Error {
-    let (failed, mut failure) = mpsc::unbounded_channel();
+/// Never ends.
+async fn accept(listener: &TcpListener, server: &Arc<VoteServer>, tls: Option<Arc<Server>>) {
     let quota = Quota::default();
     loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            Some(error) = failure.recv() => return error,
-        };
-        match accepted {
+        match listener.accept().await {
             Ok((socket, peer)) => {
-                let (server, failed, tls) = (Arc::clone(&server), failed.clone(), tls.clone());
+                let (server, tls) = (Arc::clone(server), tls.clone());
                 tokio::spawn(async move {
                     let socket = match &tls {
                         Some(tls) => match tls::accept(tls, socket, peer).await {
@@ -126,10 +149,7 @@ async fn accept(
                         },
                         None => Socket::Plain(socket),
                     };
-                    if let Err(error) = server.admit(socket, BytesMut::new()).await {
-                        // The receiver ends the process.
-                        let _ = failed.send(error);
-                    }
+                    server.vote(socket, BytesMut::new()).await;
                 });
             }
             // Usually a lack of descriptors, which ends when a connection closes.

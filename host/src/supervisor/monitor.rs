@@ -38,6 +38,7 @@ pub(crate) struct BrokerMonitor {
     disks: Weak<Disks>,
     host: Mutex<Host>,
     pub(super) certificates: Mutex<Vec<ServerCertificate>>,
+    pub(super) failing_voters: Mutex<Vec<String>>,
     /// Why the acceptors could not be opened.
     pub failure: OnceLock<String>,
 }
@@ -69,6 +70,7 @@ impl BrokerMonitor {
             disks: Arc::downgrade(disks),
             host: Mutex::default(),
             certificates: Mutex::default(),
+            failing_voters: Mutex::default(),
             failure: OnceLock::new(),
         }
     }
@@ -200,6 +202,10 @@ impl Monitor for BrokerMonitor {
             Some(wait) => Some(DiskStall::Waiting(disks.describe(wait.place), wait.age)),
             None => (self.host.lock().has_withdrawn).then_some(DiskStall::Withdrawn),
         }
+    }
+
+    fn failing_voters(&self) -> Vec<String> {
+        self.failing_voters.lock().clone()
     }
 
     fn certificates(&self) -> Vec<ServerCertificate> {

@@ -51,6 +51,11 @@ impl Monitor for Attached {
         monitor.map(|it| it.certificates()).unwrap_or_default()
     }
 
+    fn failing_voters(&self) -> Vec<String> {
+        let monitor = self.monitor.read().clone();
+        monitor.map(|it| it.failing_voters()).unwrap_or_default()
+    }
+
     fn throttling(&self) -> Throttling {
         let monitor = self.monitor.read().clone();
         monitor.map(|it| it.throttling()).unwrap_or_default()

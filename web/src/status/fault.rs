@@ -67,6 +67,9 @@ pub enum Condition {
     /// An operation on a data directory does not end, or the broker has withdrawn for that reason.
     #[doc(hidden)]
     DiskStalled,
+    /// A witness or voter cannot store votes.
+    #[doc(hidden)]
+    ArbiterCannotStore,
 }
 
 /// How bad a [`Fault`] is, in rising order.
@@ -108,6 +111,7 @@ impl Condition {
             Self::ClusterCredentials,
             Self::FilesUnavailable,
             Self::DiskStalled,
+            Self::ArbiterCannotStore,
         ])
     }
 
@@ -127,6 +131,7 @@ impl Condition {
             Self::ReplicaSynchronizing => "replica-synchronizing",
             Self::PeerMissing => "peer-missing",
             Self::ArbiterUnreachable => "arbiter-unreachable",
+            Self::ArbiterCannotStore => "arbiter-cannot-store",
             Self::MinInSync => "min-in-sync",
             Self::Spare => "spare",
             Self::ClusterCredentials => "cluster-credentials",
@@ -191,6 +196,14 @@ impl Status {
                  Mount the volume, or restore the files; if they are lost, run `artemis data give-up`."
             );
             add(Condition::FilesUnavailable, text);
+        }
+        if let voters @ [_, ..] = &monitor.failing_voters()[..] {
+            let text = format!(
+                "These witnesses or voters cannot store votes: {}. Without a majority that can, the pair stops serving when one \
+                 of its brokers stops. Check their disks; their logs name the cause.",
+                voters.join(", ")
+            );
+            add(Condition::ArbiterCannotStore, text);
         }
         if monitor.lacks_cluster_credentials() {
             add(

@@ -49,6 +49,12 @@ pub trait Monitor: Send + Sync {
         Vec::new()
     }
 
+    /// The addresses of the witnesses or voters that cannot store votes.
+    #[doc(hidden)]
+    fn failing_voters(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Whom the rate limits have affected.
     #[doc(hidden)]
     fn throttling(&self) -> Throttling {

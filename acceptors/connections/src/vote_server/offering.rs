@@ -45,7 +45,7 @@ struct Offering {
 impl VoteServer {
     /// Offers this broker's vote to the `known` addresses and to the members of its cluster, until it is cancelled.
     pub async fn offer(self: Arc<Self>, dialer: Dialer, known: impl Fn() -> Vec<String>) {
-        let (Some(own), Some(member)) = (self.own.clone(), &self.options.member) else {
+        let (Some(own), Some(member)) = (self.own.clone(), &self.member) else {
             return;
         };
         let purpose = Purpose::Offer {

@@ -113,8 +113,15 @@ fn list_remote(
     }
     let dialer = pairing::dialer(&configuration.loaded.settings, folder)
         .map_err(|error| Failure::new(error.to_string()))?;
+    let failed = |error| Failure::new(format!("Cannot query the arbiter: {error}"));
     let answer = arbiter::read_register(&arbiter, &dialer, state.node_id, state.electorate.clone())
-        .map_err(|error| Failure::new(format!("Cannot query the arbiter: {error}")))?;
+        .map_err(failed)?;
+    let failing = arbiter::read_failing_voters(&arbiter, &dialer, &state.electorate);
+    for address in failing.map_err(failed)? {
+        crate::terminal::warn(format!(
+            "warn: {address} cannot store votes; check its disk and its log"
+        ));
+    }
     let Some(Answer::Stands { register, leased }) = answer else {
         return Err(Failure::new(
             "The arbiter did not answer; check that it is running and reachable",

@@ -9,8 +9,10 @@ subject! {
             until a retry succeeds. Each cause is logged once a minute.",
         action: "Correct the cause that the line names, and see [Arbiters](../guides/ha-arbiters.md).";
     VOTE_NOT_STORED = HIND5202, Error,
-        meaning: "The broker cannot store its vote on another pair, and no longer votes. It still serves its own clients.",
-        action: "Check the disk, then restart the broker.";
+        meaning: "A witness or a voting broker [cannot store votes](../guides/ha-arbiters.md#when-a-witness-cannot-store): a \
+            write has failed, or has taken 5 s. It only renews leases until the disk works again. A broker still serves its \
+            own clients.",
+        action: "Check the disk and its free space.";
     VOTE_CREDENTIALS_WRONG = HIND5203, Warn,
         meaning: "A request for a vote was refused, because its cluster credentials are wrong.",
         action: "Give the voter or witness the `cluster-user` and `cluster-password` of the pair.";
@@ -28,4 +30,9 @@ subject! {
         meaning: "The pair no longer votes, because too few voters remain or its policy has changed. Under `safe`, it \
             does not fail over when a host dies.",
         action: "Start the missing brokers, or add a witness.";
+    #[doc(hidden)]
+    VOTER_CANNOT_STORE = HIND5208, Warn,
+        meaning: "A witness or voter of this pair reports that it cannot store votes. Without a majority that can, the pair \
+            stops serving when one of its brokers stops.",
+        action: "Check the disk of the host in the line. Stop neither broker until it works.";
 }
