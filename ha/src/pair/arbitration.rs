@@ -348,6 +348,11 @@ impl Pair {
     fn on_no_answer(&mut self, purpose: Purpose, view: &mut View<'_>) {
         let again = view.now.after(RETRY_INTERVAL);
         self.arbitration.again_at = again;
+        if purpose == Purpose::Count {
+            // C8: an arbiter that cannot store still renews. The renewal also shows whether it is silent.
+            self.arbitration.renew_at = view.now;
+            return;
+        }
         self.arbitration.renew_at = again;
         if !self.arbitration.silent {
             self.arbitration.silent = true;

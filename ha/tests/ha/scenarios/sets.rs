@@ -61,6 +61,8 @@ struct Set {
     last_link: u64,
     register: Option<Register>,
     has_silent_arbiter: bool,
+    /// The arbiter answers only what leaves the register as it is.
+    has_read_only_arbiter: bool,
 }
 
 fn address(side: usize) -> Arc<str> {
@@ -95,6 +97,7 @@ impl Set {
             last_link: 0,
             register: None,
             has_silent_arbiter: false,
+            has_read_only_arbiter: false,
         };
         set.pass(2_000);
         set.restart(C);
@@ -207,6 +210,11 @@ impl Set {
             let is_held = holder.is_some_and(|it| it != asked.broker) && !is_released;
             let answer = match asked.question {
                 _ if self.isolated == Some(side) || self.has_silent_arbiter => Answer::Unknown,
+                Question::Set { value, .. }
+                    if self.has_read_only_arbiter && self.register.as_ref() != Some(&value) =>
+                {
+                    Answer::Unknown
+                }
                 Question::Set { expected, value } if !is_held && expected == self.register => {
                     self.register = Some(value);
                     Answer::Done { trusted: LEASE }

@@ -285,3 +285,19 @@ fn an_active_broker_whose_hand_over_waits_for_its_disk_gives_way() {
         assert_eq!(set.brokers[B].queue_len("q"), Some(1));
     }
 }
+
+#[test]
+fn a_sole_broker_keeps_its_lease_while_the_arbiter_cannot_store_the_count_in() {
+    let mut set = Set::pair(ARBITRATED);
+    set.kill(&[B]);
+    set.pass(3_000);
+    set.has_read_only_arbiter = true;
+    set.restart(B);
+    set.pass(5_000);
+    assert_eq!(set.roles(), ["active", "other", "down"]);
+    assert!(!set.brokers[A].ha_events.contains(&HaEvent::ArbiterSilent));
+    set.send(A);
+    set.has_read_only_arbiter = false;
+    set.pass(1_000);
+    assert_eq!(set.roles(), ["active", "replica", "down"]);
+}
