@@ -94,6 +94,16 @@ impl DeferredEffects {
                 list.lost += 1;
             }
         }
+        if list.lost > 0
+            && matches!(
+                commands.last(),
+                Some(HostCommand::Exit(_) | HostCommand::Again)
+            )
+        {
+            // Nothing is taken from the queue after that command.
+            let lost = std::mem::take(&mut list.lost);
+            list.deferred.push_back(DeferredEffect::Lost(lost));
+        }
         list.deferred
             .extend(commands.drain(..).map(DeferredEffect::Door));
         drop(list);
