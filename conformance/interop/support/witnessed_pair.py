@@ -14,8 +14,10 @@ CREDENTIALS = ("--cluster-user", "pair", "--cluster-password", "pair-secret")
 class WitnessedPair:
     """Starts all three, and returns when the backup is in sync. `stack` ends them."""
 
-    def __init__(self, hind: Path, home: Path, stack: ExitStack, backup_flags: tuple[str, ...] = ()) -> None:
+    def __init__(self, hind: Path, home: Path, stack: ExitStack, backup_flags: tuple[str, ...] = (), *, witness_data: Path | None = None,
+                 witness_program: Path | None = None) -> None:
         self.hind, self.home, self.stack = hind, home, stack
+        self.witness_data, self.witness_program = witness_data or home / "witness", witness_program or hind
         self.witness_port = free_port()
         self.start_witness()
         first, second = free_offset(), free_offset()
@@ -25,7 +27,7 @@ class WitnessedPair:
     def start_witness(self) -> None:
         log = self.home / "witness.log"
         log.write_bytes(b"")
-        words = [self.hind, "witness", "--listen", f"127.0.0.1:{self.witness_port}", "--data", self.home / "witness", *CREDENTIALS]
+        words = [self.witness_program, "witness", "--listen", f"127.0.0.1:{self.witness_port}", "--data", self.witness_data, *CREDENTIALS]
         self.witness = self.stack.enter_context(Server(log, words))
         wait_until(lambda: b"witness at" in log.read_bytes(), 60, "the start of the witness")
 

@@ -2,13 +2,15 @@
 //! What a broker writes to its log between start and stop.
 
 use std::fs;
-use std::io::Write;
+use std::io::{Read, Write};
+use std::process::Stdio;
 use std::sync::Arc;
+use std::thread;
 
 use crate::toy::{self, Client, Seen, durable_options, start};
 use hind_acceptors::broker::Ending;
 use hind_acceptors::logging::log::pattern::Pattern;
-use hind_acceptors::logging::log::{self, Appender, LogOptions};
+use hind_acceptors::logging::log::{self, Appender, LogOptions, console};
 use hind_acceptors::options::{Protocol, Served};
 use tempfile::TempDir;
 
@@ -111,4 +113,23 @@ fn a_broker_whose_port_is_taken_does_not_log_that_it_is_active() {
         assert!(log.contains("Address already in use"), "{log}");
         assert!(!log.contains("AMQ221007"), "{log}");
     });
+}
+
+#[test]
+fn a_panic_does_not_wait_for_a_standard_error_that_nobody_reads() {
+    if std::env::var_os(crate::ISOLATED).is_some() {
+        console::detach(|| {});
+        let exceeds_a_pipe = "x".repeat(2 << 20);
+        let panicking = thread::spawn(move || panic!("{exceeds_a_pipe}"));
+        assert!(panicking.join().is_err());
+        return log::flush(log::EXIT_WAIT);
+    }
+    let mut command = crate::this_test();
+    command.env(crate::ISOLATED, "1");
+    let piped = command.stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut child = piped.spawn().expect("starts");
+    assert!(child.wait().expect("ends").success());
+    let (mut stderr, mut text) = (child.stderr.expect("piped"), String::new());
+    stderr.read_to_string(&mut text).expect("text");
+    assert!(text.starts_with("thread '<unnamed>' panicked at ") && text.ends_with("xxx"));
 }
