@@ -157,15 +157,17 @@ def test_a_pair_serves_and_fails_over_while_the_log_file_of_the_killed_broker_ha
         assert pair.primary.runs(), "the thread of the log cannot end yet"
 
 
-def test_a_broker_stops_and_starts_again_while_its_log_file_hangs(volume, broker):
+@pytest.mark.parametrize(("by", "status"), [(signal.SIGTERM, 0), (signal.SIGKILL, -9)])
+def test_a_broker_ends_and_starts_again_while_its_log_file_hangs(volume, broker, by, status):
     move_log_to(volume, broker)
+    first = broker.process
     with frozen(volume):
-        first = broker.process
-        first.terminate()
-        wait_for_log(broker, 0, "Server stopped!")
+        wait_for_warning(broker, broker.log_text, "artemis.log")
+        first.send_signal(by)
+        wait_until(lambda: len(os.listdir(f"/proc/{first.pid}/task")) == 2, SECONDS, "only the log's thread beside the dead main thread")
         broker.start()
         send(broker)
-    assert first.wait(SECONDS) == 0
+    assert first.wait(SECONDS) == status
 
 
 def test_a_halt_disconnects_the_clients_although_the_journal_and_the_log_hang(volume, start_broker):
