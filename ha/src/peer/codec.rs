@@ -145,7 +145,7 @@ pub fn is_welcome(answer: &[u8]) -> Result<bool, Malformed> {
     }
 }
 
-mod kind {
+pub(super) mod kind {
     pub const HELLO: u8 = 1;
     pub const JOIN: u8 = 2;
     pub const JOIN_AT: u8 = 3;
@@ -168,6 +168,8 @@ mod kind {
     pub const STEP_OUT: u8 = 20;
     pub const CHECKS_NETWORK: u8 = 30;
     pub const RECOGNIZED: u8 = 21;
+    pub const PART: u8 = 43;
+    pub const RECEIVED: u8 = 44;
     pub const CLOSES_PORT: u8 = 31;
     pub const SPARE: u8 = 32;
     pub const WAITS: u8 = 33;
@@ -287,6 +289,11 @@ fn number(kind: u8, number: u64, frame: &mut BytesMut) {
 /// # Errors
 /// The frame is too long, of an unknown kind, or malformed.
 pub fn decode(input: &mut BytesMut) -> Result<Option<Message>, Malformed> {
+    take_frame(input)?.map(decode_frame).transpose()
+}
+
+/// Takes the kind and fields of the next frame off the front of `input`; `None` if it is incomplete.
+pub(super) fn take_frame(input: &mut BytesMut) -> Result<Option<Bytes>, Malformed> {
     let Some(length) = Reader(input).u32() else {
         return Ok(None);
     };
@@ -299,19 +306,22 @@ pub fn decode(input: &mut BytesMut) -> Result<Option<Message>, Malformed> {
         return Ok(None);
     }
     input.advance(4);
-    let mut frame = input.split_to(length).freeze();
+    Ok(Some(input.split_to(length).freeze()))
+}
+
+pub(super) fn decode_frame(mut frame: Bytes) -> Result<Message, Malformed> {
     if frame[0] == kind::RECORDS {
-        return Ok(Some(Message::Records(vec![frame.split_off(1)])));
+        return Ok(Message::Records(vec![frame.split_off(1)]));
     }
     if frame[0] == kind::RESCUE {
-        return Ok(Some(Message::Rescue(frame.split_off(1))));
+        return Ok(Message::Rescue(frame.split_off(1)));
     }
     if frame[0] == kind::FILE {
         let message = FileMessage::decode(frame.split_off(1));
         let message = message.map(|(file, message)| Message::File(file, message));
-        return message.map(Some).ok_or(Malformed);
+        return message.ok_or(Malformed);
     }
-    message(Reader(&frame)).map(Some).ok_or(Malformed)
+    message(Reader(&frame)).ok_or(Malformed)
 }
 
 fn message(mut from: Reader<'_>) -> Option<Message> {

@@ -2,11 +2,14 @@
 //! The messages between the brokers of a pair, and the events and requests of their links.
 //!
 //! The host keeps a link to every broker that the configuration names. The messages of a link arrive in order or not at
-//! all, and a new link shares no state with an earlier one.
+//! all, except for those that overtake bulk data (`ha/PROTOCOL.md`, §20). A new link shares no state with an earlier one.
 
 pub mod codec;
 mod configuration;
 mod file;
+#[doc(hidden)]
+pub mod transport;
+mod window;
 
 use std::sync::Arc;
 use std::time::Duration;

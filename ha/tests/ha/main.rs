@@ -4,5 +4,7 @@
 #[path = "../harness/mod.rs"]
 mod harness;
 mod identity;
+mod line;
 mod pair;
 mod scenarios;
+mod transport;

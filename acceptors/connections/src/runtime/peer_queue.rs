@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The queues from the turn to the replication links.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use hind_ha::peer::codec::encode;
+use hind_ha::peer::transport::{Feedback, Sender};
 use hind_ha::peer::{LinkId, Message, PeerRequest};
+use hind_model::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
@@ -81,57 +81,38 @@ impl PeerQueue {
 /// The encoded messages that wait for the socket of one link.
 #[derive(Debug, Default)]
 pub(crate) struct SendQueue {
-    outgoing: Mutex<Outgoing>,
+    outgoing: Mutex<Sender>,
     changed: Notify,
     closed: CancellationToken,
 }
 
-#[derive(Debug, Default)]
-struct Outgoing {
-    /// Whole messages, in order.
-    messages: VecDeque<Vec<Bytes>>,
-    /// Heartbeats and their replies, which must not wait behind journal data.
-    heartbeats: VecDeque<Vec<Bytes>>,
-    is_closed: bool,
-}
-
 impl SendQueue {
     fn send(&self, message: &Message) {
-        let mut pieces = Vec::new();
-        encode(message, &mut pieces);
-        let mut outgoing = self.outgoing.lock();
-        match message {
-            Message::Beat { .. }
-            | Message::Echo { .. }
-            | Message::DiskWait(_)
-            | Message::Withdraw => outgoing.heartbeats.push_back(pieces),
-            _ => outgoing.messages.push_back(pieces),
-        }
-        drop(outgoing);
+        self.outgoing.lock().push(message);
         self.changed.notify_one();
     }
 
     fn close(&self) {
-        self.outgoing.lock().is_closed = true;
+        self.outgoing.lock().close();
         self.changed.notify_one();
         self.closed.cancel();
     }
 
-    /// Moves messages to `outbox` until it is full, heartbeats first. Returns whether the node has closed the link.
-    pub fn take(&self, outbox: &mut Outbox) -> bool {
-        let outgoing = &mut *self.outgoing.lock();
-        while !outbox.is_full()
-            && let Some(message) = outgoing
-                .heartbeats
-                .pop_front()
-                .or_else(|| outgoing.messages.pop_front())
-        {
-            message.into_iter().for_each(|piece| outbox.push(piece));
+    /// Takes what the link has learnt from a read.
+    pub fn on_feedback(&self, now: Instant, feedback: Feedback) {
+        if self.outgoing.lock().on_feedback(now, feedback) {
+            self.changed.notify_one();
         }
-        outgoing.is_closed
     }
 
-    /// Waits until a message is added or the link is closed.
+    /// Moves what may be sent to `outbox`, until that is full. Returns whether the node has closed the link.
+    pub fn take(&self, now: Instant, outbox: &mut Outbox) -> bool {
+        let outgoing = &mut *self.outgoing.lock();
+        while !outbox.is_full() && outgoing.pop(now, &mut |piece| outbox.push(piece)) {}
+        outgoing.is_closed()
+    }
+
+    /// Waits until there may be more to send, or the link is closed.
     pub async fn changed(&self) {
         self.changed.notified().await;
     }

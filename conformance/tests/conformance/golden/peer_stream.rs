@@ -13,9 +13,11 @@ use hind_engine::management::drift::{FileError, SharedFiles};
 use hind_engine::merge::{Item, Progress, Tail};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::peer::codec::{self, Greeting};
+use hind_ha::peer::transport::{Receiver, Sender};
 use hind_ha::peer::{DiskWait, FileMessage, Hello, Message, PeerRole, Rank};
 use hind_ha::policy::IsolationPolicy;
 use hind_model::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
+use hind_model::time::Instant;
 
 /// The lines of a level's `peer-stream.txt`: a name, and bytes in hexadecimal.
 fn golden(level: usize) -> BTreeMap<String, Vec<u8>> {
@@ -232,6 +234,24 @@ fn every_frame_that_level_6_adds_has_its_golden_bytes() {
         ("withdraw", Message::Withdraw),
     ];
     assert_eq!(check_frames(6, messages), [41, 42].into());
+}
+
+#[test]
+fn a_frame_in_parts_and_its_report_have_their_golden_bytes() {
+    let golden = golden(6);
+    let (mut sender, mut receiver) = (Sender::default(), Receiver::default());
+    let frames = ["level", "first-part", "last-part"].map(|name| &golden[name][..]);
+    let mut input = BytesMut::from(&frames.concat()[..]);
+    let records = Message::Records(vec!["records".into()]);
+    for message in [Message::Level(Level(6)), records] {
+        assert_eq!(receiver.decode(&mut input), Ok(Some(message)));
+    }
+    let (now, mut sent) = (Instant::default(), Vec::new());
+    sender.on_feedback(now, receiver.feedback());
+    sender.push(&Message::Records(vec![vec![0; 10_000].into()]));
+    while sender.pop(now, &mut |piece| sent.extend(piece)) {}
+    let expected = [&golden["received"][..], &golden["part-of-10000-bytes"]].concat();
+    assert_eq!(sent[..expected.len()], expected);
 }
 
 #[test]
