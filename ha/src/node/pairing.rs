@@ -188,7 +188,7 @@ impl Node {
             }
             Order::EndFeed => {
                 let replication = self.replication.as_mut().expect(PAIRED);
-                replication.end_feed(&mut self.storage);
+                replication.interrupt_feed(now.monotonic, &mut self.storage);
             }
             Order::Arbiter(at, question) => {
                 let pair = self.replication.as_ref().expect(PAIRED).pair();
@@ -277,6 +277,12 @@ impl Node {
     /// The end of a turn of a broker that serves.
     pub(super) fn finish_active(&mut self, now: Now, is_frozen: bool, effects: &mut Effects) {
         let replication = self.replication.as_mut().expect(PAIRED);
+        if replication.release_kept_segments(now.monotonic, &mut self.storage)
+            && let Some(batch) = self.storage.take_batch()
+        {
+            self.store_batch(batch, effects);
+        }
+        let replication = self.replication.as_mut().expect(PAIRED);
         replication.release_deferred_deletes(self.storage.stored(), self.engine.state(), effects);
         // A9 does not apply: the merging broker can become the replica only afterwards.
         let merged = replication.durable(self.storage.stored());
@@ -297,7 +303,9 @@ impl Node {
         }
         let replication = self.replication.as_mut().expect(PAIRED);
         let (storage, engine) = (&mut self.storage, &mut self.engine);
-        match replication.advance_stream(self.work_budget, storage, engine, effects) {
+        let last = self.identity.as_ref().and_then(|it| it.history.last());
+        let epoch = last.map(|entry| entry.branch);
+        match replication.advance_stream(epoch, self.work_budget, storage, engine, effects) {
             Ok(()) => {}
             Err(StreamEnd::Cleared) => self.restart(effects),
             Err(StreamEnd::Rejected(link, error)) => {

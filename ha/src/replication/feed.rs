@@ -13,12 +13,15 @@ use crate::peer::{FileMessage, LinkId, Message};
 /// The limit on segments that are in flight to a replica that catches up.
 const SEGMENTS_AHEAD: usize = 2;
 /// The limit on new bytes that are buffered while the last segment is read. Beyond it, the files are read again.
-const BEHIND: usize = 32 * 1024 * 1024;
+const BEHIND: u64 = 32 * 1024 * 1024;
+/// Clients may wait for so many bytes of the catch-up. For more there is another round, if the line is faster than the load.
+const LAST_ROUND: u64 = 64 * 1024;
 
 /// The state of the record stream to the replica.
 #[derive(Debug)]
 pub(super) struct Feed {
-    /// The first record that has not been sent.
+    /// The first record of this feed, and the first that has not been sent.
+    first: Position,
     next: Position,
     /// The segments to read, up to `until`.
     segments: VecDeque<Segment>,
@@ -43,13 +46,49 @@ pub(super) struct Feed {
 enum Phase {
     /// From the journal's files.
     Files,
-    /// From files up to `to`; later batches are buffered.
-    Last {
-        to: Position,
-        behind: Vec<Vec<Bytes>>,
-    },
+    /// From files or an earlier round up to `to`; later batches are buffered.
+    Last { to: Position, behind: Round },
     /// From each turn's batch.
     Live,
+}
+
+/// What the active broker has written while the replica was catching up.
+#[derive(Debug)]
+struct Round {
+    batches: Vec<Vec<Bytes>>,
+    /// The last position in them.
+    end: Position,
+    record_bytes: u64,
+    /// The bytes appended to files, which the replica has to fetch.
+    file_bytes: u64,
+    /// The size of the round before.
+    previous_bytes: u64,
+}
+
+impl Round {
+    fn after(end: Position, previous_bytes: u64) -> Phase {
+        let behind = Self {
+            batches: Vec::new(),
+            end,
+            record_bytes: 0,
+            file_bytes: 0,
+            previous_bytes,
+        };
+        Phase::Last { to: end, behind }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.record_bytes + self.file_bytes
+    }
+
+    /// T6: whether clients are to wait for this round: it is short, or the rounds hardly shrink.
+    fn is_last(&self) -> bool {
+        self.bytes() <= LAST_ROUND || self.bytes() > self.previous_bytes / 10 * 9
+    }
+}
+
+fn length(pieces: &[Bytes]) -> u64 {
+    pieces.iter().map(|piece| piece.len() as u64).sum()
 }
 
 impl Feed {
@@ -68,6 +107,7 @@ impl Feed {
         storage.keep_from(Some(next));
         effects.send_to_peer(partner, Message::JoinAt { first: next });
         Self {
+            first: next,
             next,
             segments: VecDeque::new(),
             until: from,
@@ -81,12 +121,25 @@ impl Feed {
         }
     }
 
+    /// Whether the replica still catches up.
+    pub fn is_catching_up(&self) -> bool {
+        !matches!(self.phase, Phase::Live)
+    }
+
     /// The replica has synced everything up to `position`.
-    pub fn arrived(&mut self, position: Position) {
+    pub fn arrived(&mut self, position: Position, storage: &mut Storage) {
         self.arrived = position;
+        if self.is_catching_up() {
+            self.keep_segments(storage);
+        }
         while let Some((_, bytes)) = self.under_way.pop_front_if(|(end, _)| *end <= position) {
             self.under_way_bytes -= bytes;
         }
+    }
+
+    /// T5: what has been sent is kept too until the replica has synced it, because a cut of the link loses it.
+    fn keep_segments(&self, storage: &mut Storage) {
+        storage.keep_from(Some(self.arrived.next().clamp(self.first, self.next)));
     }
 
     /// The replica has written or skipped so many file bytes.
@@ -101,23 +154,29 @@ impl Feed {
 
     /// Whether a change to a file is sent to the replica. Until the feed is live, the replica fetches the files it needs.
     pub fn mirrors(&mut self, change: &FileMessage) -> bool {
-        let mirrors = matches!(self.phase, Phase::Live);
-        if let FileMessage::Append { pieces, .. } = change
-            && mirrors
-        {
-            self.files.0 += pieces.iter().map(|piece| piece.len() as u64).sum::<u64>();
+        if let FileMessage::Append { pieces, .. } = change {
+            match &mut self.phase {
+                Phase::Files => {}
+                Phase::Last { behind, .. } => behind.file_bytes += length(pieces),
+                Phase::Live => self.files.0 += length(pieces),
+            }
         }
-        mirrors
+        !self.is_catching_up()
     }
 
     /// Sends a turn's batch to the replica.
     pub fn ship(&mut self, batch: &Batch, partner: Option<LinkId>, effects: &mut Effects) {
         match &mut self.phase {
             Phase::Files => {}
-            Phase::Last { behind, .. } => behind.push(batch.stream()),
+            Phase::Last { behind, .. } => {
+                let pieces = batch.stream();
+                behind.record_bytes += length(&pieces);
+                behind.end = batch.end;
+                behind.batches.push(pieces);
+            }
             Phase::Live => {
                 let pieces = batch.stream();
-                let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
+                let bytes = length(&pieces);
                 let last = self.under_way.back();
                 assert!(
                     last.is_none_or(|(end, _)| *end <= batch.end),
@@ -148,7 +207,7 @@ impl Feed {
             self.ahead.pop_front();
         }
         if let Phase::Last { behind, .. } = &self.phase
-            && behind.iter().flatten().map(Bytes::len).sum::<usize>() > BEHIND
+            && behind.record_bytes > BEHIND
         {
             self.phase = Phase::Files;
         }
@@ -156,7 +215,7 @@ impl Feed {
             match &self.phase {
                 Phase::Live => return false,
                 Phase::Last { to, .. } if self.next > *to => {
-                    return self.go_live(storage, partner, effects);
+                    return self.end_round(storage, partner, effects);
                 }
                 Phase::Last { to, .. } if stored < *to => return false,
                 Phase::Last { to, .. } => self.until = *to,
@@ -165,12 +224,9 @@ impl Feed {
             let segments = storage.segments_from(self.next).unwrap_or_default();
             // Little is left. Buffering new batches from now on lets the catch-up end.
             if segments.len() <= 1 && matches!(self.phase, Phase::Files) {
-                self.phase = Phase::Last {
-                    to: appended,
-                    behind: Vec::new(),
-                };
+                self.phase = Round::after(appended, u64::MAX);
                 if self.next > appended {
-                    return self.go_live(storage, partner, effects);
+                    return self.end_round(storage, partner, effects);
                 }
             }
             self.segments = segments.into();
@@ -220,15 +276,15 @@ impl Feed {
             .pop_front_if(|segment| storage.last_in(*segment) < next)
             .is_some()
         {}
-        storage.keep_from(Some(next));
         for piece in pieces {
             effects.send_to_peer(partner, Message::Records(vec![piece]));
         }
         Ok(())
     }
 
-    /// Switches to live batches once the replica has synced all that was read, so that its fetching delays no client.
-    fn go_live(
+    /// Once the replica has synced all that was sent, sends what has been buffered. Returns whether that is so little that
+    /// the feed has become live, from when on clients wait for the replica.
+    fn end_round(
         &mut self,
         storage: &mut Storage,
         partner: Option<LinkId>,
@@ -238,11 +294,17 @@ impl Feed {
             return false;
         }
         if let Phase::Last { behind, .. } = std::mem::replace(&mut self.phase, Phase::Live) {
-            for pieces in behind {
+            if !behind.is_last() {
+                self.next = behind.end.next();
+                self.phase = Round::after(behind.end, behind.bytes());
+            }
+            for pieces in behind.batches {
                 effects.send_to_peer(partner, Message::Records(pieces));
             }
         }
-        storage.keep_from(None);
-        true
+        if !self.is_catching_up() {
+            storage.keep_from(None);
+        }
+        !self.is_catching_up()
     }
 }

@@ -15,10 +15,11 @@ mod replica_wait;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_engine::engine::Engine;
 use hind_engine::journal::request::{Batch, Completion, Request, Segment};
-use hind_engine::journal::{Content, Damage, Level, PeerSynced, Position, Storage};
+use hind_engine::journal::{Branch, Content, Damage, Level, PeerSynced, Position, Storage};
 use hind_engine::state::State;
 use hind_model::time::Instant;
 
@@ -39,6 +40,9 @@ use replica_wait::ReplicaWait;
 #[doc(hidden)]
 pub use crate::compat::replication::*;
 
+/// How long the segments of an interrupted catch-up are kept for the replica's return.
+const SEGMENTS_KEPT: Duration = Duration::from_secs(60);
+
 /// The state of a node that is one broker of a replicated pair.
 #[derive(Debug)]
 pub(crate) struct Replication {
@@ -47,6 +51,8 @@ pub(crate) struct Replication {
     feed: Option<Feed>,
     /// Where a replica has joined while this broker rewrites its journal or verifies its files.
     feed_waits: Option<Position>,
+    /// Until when the segments of an interrupted catch-up are kept.
+    kept_until: Option<Instant>,
     repairs: Repairs,
     holders: Holders,
     /// Client input that is held back during a hand-over or a suspension.
@@ -78,6 +84,7 @@ impl Replication {
             pair,
             feed: None,
             feed_waits: None,
+            kept_until: None,
             repairs: Repairs::default(),
             holders: Holders::default(),
             frozen: None,
@@ -116,6 +123,7 @@ impl Replication {
             .chain(self.repairs.deadline())
             .chain(self.reads.deadline())
             .chain(warning)
+            .chain(self.kept_until.filter(|_| self.pair.serves()))
             .min()
     }
 
@@ -300,9 +308,29 @@ impl Replication {
         }
     }
 
-    pub fn end_feed(&mut self, storage: &mut Storage) {
+    fn end_feed(&mut self, storage: &mut Storage) {
         storage.keep_from(None);
-        (self.feed, self.feed_waits) = (None, None);
+        (self.feed, self.feed_waits, self.kept_until) = (None, None, None);
+    }
+
+    /// The replica is gone. T5: if it was catching up, the segments that it lacks stay for a while.
+    pub fn interrupt_feed(&mut self, now: Instant, storage: &mut Storage) {
+        match self.feed.take().is_some_and(|feed| feed.is_catching_up()) {
+            true => self.kept_until = Some(now.after(SEGMENTS_KEPT)),
+            false => self.end_feed(storage),
+        }
+    }
+
+    /// The end of a turn: gives up the segments of an interrupted catch-up when their time is over, or the journal needs that.
+    /// Returns whether it has, which may need a batch.
+    #[must_use]
+    pub fn release_kept_segments(&mut self, now: Instant, storage: &mut Storage) -> bool {
+        let is_due = |until| until <= now || storage.is_space_scarce() || storage.is_rewriting();
+        let is_over = self.kept_until.take_if(|until| is_due(*until)).is_some();
+        if is_over {
+            storage.release_kept();
+        }
+        is_over
     }
 
     pub fn has_feed(&self) -> bool {
@@ -356,7 +384,7 @@ impl Replication {
     /// The replica has synced its journal so far.
     pub fn on_durable(&mut self, synced: PeerSynced, storage: &mut Storage) {
         if let Some(feed) = &mut self.feed {
-            feed.arrived(synced.position);
+            feed.arrived(synced.position, storage);
             storage.record_peer_synced(synced);
         }
     }
@@ -414,16 +442,19 @@ impl Replication {
         self.stream.answered(completion);
     }
 
-    /// Processes the stream as far as its files are synced, within one work budget.
+    /// Processes the stream as far as its files are synced, within one work budget. `epoch` is the active broker's.
     pub fn advance_stream(
         &mut self,
+        epoch: Option<Branch>,
         work_budget: u64,
         storage: &mut Storage,
         engine: &mut Engine,
         effects: &mut Effects,
     ) -> Result<(), StreamEnd> {
         self.sync_stream_link(storage);
-        let advanced = self.stream.advance(work_budget, storage, engine, effects);
+        let advanced = self
+            .stream
+            .advance(epoch, work_budget, storage, engine, effects);
         if !matches!(advanced, Err(StreamEnd::Rejected(..))) {
             let level = self.followed().map(|link| self.pair.level_of(link));
             let can_repair = level >= Some(Level::REPAIR);
@@ -441,6 +472,9 @@ impl Replication {
     /// The end of a turn: deletes the files that are needed no more, reports what is synced, and asks for compaction.
     pub fn finish_stream(&mut self, storage: &Storage, state: &State, effects: &mut Effects) {
         self.stream.finish(storage.stored(), state, effects);
+        if self.is_replica_in_sync() {
+            self.stream.delete_leftovers(effects);
+        }
         // Until it is in sync, a replica does not know all live records.
         if self.is_replica_in_sync()
             && let Some(last) = storage.compaction_needed()

@@ -12,7 +12,7 @@ use hind_engine::journal::request::{
     Completion, FileRead, FileRequest, LargeCompletion, LargeRequest, PageCompletion, PageRequest,
     Request,
 };
-use hind_engine::journal::{Position, ReceivedUnits, Storage, StreamError};
+use hind_engine::journal::{Branch, Position, ReceivedUnits, Storage, StreamError};
 use hind_engine::state::State;
 
 use super::replica_files::{ReplicaFiles, concat};
@@ -30,8 +30,8 @@ pub(super) struct Stream {
     phase: Phase,
     /// Messages that have arrived and are not processed yet.
     arrived: VecDeque<Message>,
-    /// Records that wait for their files.
-    next: Option<ReceivedUnits>,
+    /// Records that wait for their files, in order.
+    waiting: VecDeque<Waiting>,
     files: ReplicaFiles,
     /// Files that no record after the given position needs.
     unneeded: VecDeque<(Position, File)>,
@@ -41,6 +41,14 @@ pub(super) struct Stream {
     compaction_requested: Position,
     /// The work budget has ended before the messages that had arrived.
     lags: bool,
+}
+
+/// Units that are appended together.
+#[derive(Debug)]
+struct Waiting {
+    units: ReceivedUnits,
+    /// The files that they were lacking.
+    files: Vec<File>,
 }
 
 /// What a stream waits for.
@@ -127,9 +135,10 @@ impl Stream {
         }
     }
 
-    /// Processes the stream as far as its files are synced.
+    /// Processes the stream as far as its files are synced. `epoch` is the active broker's.
     pub fn advance(
         &mut self,
+        epoch: Option<Branch>,
         work_budget: u64,
         storage: &mut Storage,
         engine: &mut Engine,
@@ -149,7 +158,7 @@ impl Stream {
                 effects.disk.extend(lists);
             }
             Phase::Looking { lists: 2, found } => {
-                self.files.begin(found, engine.state(), effects);
+                self.files.begin(epoch, found, engine.state(), effects);
                 engine.take_unneeded_files();
                 self.phase = Phase::Filling;
             }
@@ -166,7 +175,7 @@ impl Stream {
             }
             is_spent = engine.work_done() >= limit;
         }
-        self.lags = is_spent && !self.arrived.is_empty();
+        self.lags = is_spent && !(self.arrived.is_empty() && self.waiting.is_empty());
         taken.map(drop)
     }
 
@@ -193,7 +202,27 @@ impl Stream {
             let marks = Directory::ALL.map(|it| Request::File(FileRequest::Mark(it)));
             effects.disk.extend(marks);
         }
-        matches!(self.phase, Phase::Following) && !self.files.lacks()
+        let Some(Waiting { files, .. }) = self.waiting.front_mut() else {
+            return matches!(self.phase, Phase::Following) && !self.files.lacks();
+        };
+        while files.pop_if(|file| !self.files.is_lacking(*file)).is_some() {}
+        files.is_empty()
+    }
+
+    /// Has the files of these units fetched. A unit waits only for its own and for earlier ones, so that the journal records
+    /// the progress: one piece of the stream can refer to thousands of files.
+    fn await_files(&mut self, units: ReceivedUnits, effects: &mut Effects) {
+        let files = &mut self.files;
+        files.need(units.records().flat_map(Record::files), effects);
+        if !files.lacks() {
+            let files = Vec::new();
+            return self.waiting.push_back(Waiting { units, files });
+        }
+        let lacking = |it: &Record| it.files().into_iter().filter(|it| files.is_lacking(*it));
+        for units in units.split_before(|record| lacking(record).next().is_some()) {
+            let files = units.records().flat_map(lacking).collect();
+            self.waiting.push_back(Waiting { units, files });
+        }
     }
 
     /// Processes the next message of the stream, and returns whether there was one.
@@ -204,13 +233,13 @@ impl Stream {
         engine: &mut Engine,
         effects: &mut Effects,
     ) -> Result<bool, StreamEnd> {
-        if let Some(stretch) = self.next.take() {
+        if let Some(Waiting { units, files }) = self.waiting.pop_front() {
             assert!(
-                !self.files.lacks(),
+                files.is_empty(),
                 "a replica appends a record only when its files are synced"
             );
             let before = storage.appended();
-            storage.take(stretch, &mut |live, _, record| engine.follow(&record, live));
+            storage.take(units, &mut |live, _, record| engine.follow(&record, live));
             let end = storage.appended();
             assert!(
                 end >= before,
@@ -222,11 +251,7 @@ impl Stream {
         }
         match self.arrived.pop_front() {
             Some(Message::Records(pieces)) => match storage.read_ahead(concat(pieces)) {
-                Ok(stretch) => {
-                    let files = stretch.records().flat_map(Record::files);
-                    self.files.need(files, effects);
-                    self.next = Some(stretch);
-                }
+                Ok(units) => self.await_files(units, effects),
                 // A power loss has left segments without a complete record. They would pass for the lost beginning of a
                 // journal that starts after position 1, and are deleted so that their numbers can be used again.
                 Err(error)
@@ -253,6 +278,11 @@ impl Stream {
     pub fn finish(&mut self, stored: Position, state: &State, effects: &mut Effects) {
         self.delete_unneeded_files(stored, state, effects);
         self.report(stored, effects);
+    }
+
+    /// The replica is in sync: deletes the copies from earlier links that no record has needed.
+    pub fn delete_leftovers(&mut self, effects: &mut Effects) {
+        self.files.delete_leftovers(effects);
     }
 
     /// Reports the replica's progress to the active broker.
@@ -286,7 +316,7 @@ impl Stream {
     /// Deletes files once the record that ends their use is stored.
     fn delete_unneeded_files(&mut self, stored: Position, state: &State, effects: &mut Effects) {
         // The waiting records may rely on one of these files.
-        if self.next.is_some() {
+        if !self.waiting.is_empty() {
             return;
         }
         while let Some((_, file)) = self.unneeded.pop_front_if(|(end, _)| *end <= stored) {
@@ -309,6 +339,7 @@ impl Stream {
         }
         let mut files = std::mem::take(self).files;
         files.delete_staged(effects);
+        files.delete_leftovers(effects);
         for file in files.files() {
             if !state.needs(file) {
                 files.delete(file, effects);

@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
+use hind_engine::journal::Branch;
 use hind_engine::journal::file::File;
 use hind_engine::journal::request::{FileRead, FileRequest, Request};
 use hind_engine::state::State;
@@ -64,6 +65,16 @@ impl FileState {
             _ => false,
         }
     }
+
+    /// Whether it is all or the beginning of a file that the active broker has sealed, and so does not change in its epoch.
+    fn is_of_sealed_file(&self) -> bool {
+        match self {
+            Self::Fetched(fetch) => fetch.is_staged && fetch.ended,
+            Self::Checked(check) => check.is_fetched,
+            Self::Complete => true,
+            Self::Mirrored(_) | Self::Sealing | Self::Gone => false,
+        }
+    }
 }
 
 /// The progress of a fetch.
@@ -84,14 +95,29 @@ struct Fetch {
     is_staged: bool,
 }
 
+impl Fetch {
+    /// Whether there is a next piece that is not requested yet. If so, the caller queues the file.
+    fn queue_request(&mut self) -> bool {
+        let is_due = self.asks.is_none() && (self.ended || self.received < self.known_length);
+        if is_due {
+            self.asks = Some(false);
+        }
+        is_due
+    }
+}
+
 /// The pages and large bodies of a replica.
 ///
-/// *Invariant*: a record is appended only when no file is [lacking](Self::lacks) for it, so the journal never refers to a
+/// *Invariant*: a record is appended only when no file is [lacking](Self::is_lacking) for it, so the journal never refers to a
 /// file that a crash could leave incomplete.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaFiles {
     files: BTreeMap<File, FileState>,
-    /// The files that the next record waits for.
+    /// Copies from an earlier link that no record has needed on this one yet. None of them is in `files`.
+    leftovers: BTreeMap<File, FileState>,
+    /// The active broker's epoch when the current link began.
+    epoch: Option<Branch>,
+    /// The files that records wait for.
     lacking: BTreeSet<File>,
     /// The files whose next piece is to be requested, or whose next part is to be verified.
     queue: VecDeque<File>,
@@ -118,6 +144,11 @@ impl ReplicaFiles {
         !self.lacking.is_empty()
     }
 
+    /// Whether this file is needed, and not synced yet.
+    pub fn is_lacking(&self, file: File) -> bool {
+        self.lacking.contains(&file)
+    }
+
     /// The bytes of [`FileMessage::Append`] that were written or skipped.
     pub fn taken(&self) -> u64 {
         self.taken
@@ -133,13 +164,28 @@ impl ReplicaFiles {
     }
 
     /// Starts from the files `found` on the disk: deletes those that are not needed, verifies the others once, and fetches
-    /// those that are missing.
-    pub fn begin(&mut self, found: &[File], state: &State, effects: &mut Effects) {
+    /// those that are missing. T4: if the active broker's `epoch` is that of the last link, what came over that link stays.
+    pub fn begin(
+        &mut self,
+        epoch: Option<Branch>,
+        found: &[File],
+        state: &State,
+        effects: &mut Effects,
+    ) {
         debug_assert!(self.is_idle(), "nothing is being written");
+        let needed = state.files();
+        self.files.append(&mut self.leftovers);
+        if std::mem::replace(&mut self.epoch, epoch) == epoch {
+            let found: BTreeSet<_> = found.iter().collect();
+            let stays = |file: &File, copy: &mut FileState| {
+                copy.is_of_sealed_file() && (copy.is_staged() || found.contains(file))
+            };
+            self.leftovers = self.files.extract_if(.., stays).collect();
+        }
         self.delete_staged(effects);
         self.queue.clear();
-        let (before, needed) = (std::mem::take(&mut self.files), state.files());
-        for file in found {
+        let before = std::mem::take(&mut self.files);
+        for file in found.iter().filter(|it| !self.leftovers.contains_key(it)) {
             let copy = match before.get(file) {
                 _ if !needed.contains(file) => None,
                 Some(FileState::Mirrored(_)) => None,
@@ -164,9 +210,30 @@ impl ReplicaFiles {
         effects.disk.extend(staged.map(|(file, _)| file.delete()));
     }
 
-    /// Makes the next record wait for these files.
+    /// Deletes the copies from earlier links that no record has needed since.
+    pub fn delete_leftovers(&mut self, effects: &mut Effects) {
+        while let Some((file, _)) = self.leftovers.pop_first() {
+            effects.disk.push(file.delete());
+        }
+    }
+
+    /// Goes on with the copy of a file from an earlier link, if there is one.
+    fn resume(&mut self, file: File) {
+        let Some(mut copy) = self.leftovers.remove(&file) else {
+            return;
+        };
+        match &mut copy {
+            FileState::Fetched(fetch) => fetch.asks = None,
+            FileState::Checked(_) => self.queue.push_back(file),
+            _ => {}
+        }
+        self.files.insert(file, copy);
+    }
+
+    /// Makes records wait for these files.
     pub fn need(&mut self, files: impl IntoIterator<Item = File>, effects: &mut Effects) {
         for file in files {
+            self.resume(file);
             match self.files.get(&file) {
                 Some(FileState::Complete | FileState::Gone) => continue,
                 Some(FileState::Sealing | FileState::Checked(_)) => {}
@@ -196,6 +263,10 @@ impl ReplicaFiles {
 
     fn append(&mut self, file: File, offset: u64, bytes: Bytes, effects: &mut Effects) {
         let length = bytes.len() as u64;
+        debug_assert!(
+            !self.leftovers.contains_key(&file),
+            "T4: a sealed file is not written again in its epoch"
+        );
         let end = match self.files.get(&file) {
             Some(FileState::Mirrored(end)) => Some(*end),
             None => Some(0),
@@ -238,10 +309,8 @@ impl ReplicaFiles {
     /// Queues a request for the file's next piece, if there is one and it is not requested yet.
     fn ask(&mut self, file: File) {
         if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file)
-            && fetch.asks.is_none()
-            && (fetch.ended || fetch.received < fetch.known_length)
+            && fetch.queue_request()
         {
-            fetch.asks = Some(false);
             self.queue.push_back(file);
         }
     }
@@ -377,7 +446,10 @@ impl ReplicaFiles {
             self.taken += bytes;
         } else if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) {
             fetch.asks = None;
-            self.ask(file);
+            // It goes before the files that are not begun, so that records can be appended one by one.
+            if fetch.queue_request() {
+                self.queue.push_front(file);
+            }
         }
     }
 
@@ -399,11 +471,8 @@ impl ReplicaFiles {
     /// Deletes a file after the record that ends its use is durable.
     pub fn delete(&mut self, file: File, effects: &mut Effects) {
         self.checking.remove(&file);
-        if self
-            .files
-            .remove(&file)
-            .is_some_and(|it| it != FileState::Gone)
-        {
+        let copy = self.files.remove(&file).or(self.leftovers.remove(&file));
+        if copy.is_some_and(|it| it != FileState::Gone) {
             effects.disk.push(file.delete());
         }
     }

@@ -15,4 +15,5 @@ mod pair_files;
 mod pairs;
 mod sets;
 mod shared_store;
+mod slow_line;
 mod unavailable_files;

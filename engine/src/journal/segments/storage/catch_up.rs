@@ -64,6 +64,14 @@ impl Storage {
         self.keep = position;
     }
 
+    /// Ends [`keep_from`](Self::keep_from), and has the kept segments released by the next batch, even on an idle broker.
+    #[doc(hidden)]
+    pub fn release_kept(&mut self) {
+        if self.keep.take().is_some() && self.live.oldest_retired().is_some() {
+            self.note();
+        }
+    }
+
     /// The request that deletes all segments before a replica starts with new storage; `None` if there are none.
     pub fn clear_request(&self) -> Option<Request> {
         let stale = self.stale.segments.iter().map(|(segment, _)| *segment);

@@ -86,6 +86,26 @@ impl ReceivedUnits {
     pub fn records(&self) -> impl Iterator<Item = &Record> {
         self.0.iter().map(|received| &received.record)
     }
+
+    /// Splits before each unit that has such a record. The results are to be [taken](Storage::take) in order.
+    #[doc(hidden)]
+    pub fn split_before(self, begins: impl Fn(&Record) -> bool) -> Vec<Self> {
+        let (mut stretches, mut unit) = (Vec::<Self>::new(), Vec::new());
+        for received in self.0 {
+            let is_last = !received.head.more;
+            unit.push(received);
+            if is_last {
+                match stretches.last_mut() {
+                    Some(last) if !unit.iter().any(|it| begins(&it.record)) => {
+                        last.0.append(&mut unit)
+                    }
+                    _ => stretches.push(Self(std::mem::take(&mut unit))),
+                }
+            }
+        }
+        assert!(unit.is_empty(), "only complete units are read ahead");
+        stretches
+    }
 }
 
 /// The head of the last record read.
