@@ -8,6 +8,7 @@ mod frames;
 mod offering;
 mod offers;
 mod own_address;
+mod pair_file;
 mod vote_file;
 
 use std::io;
@@ -19,6 +20,7 @@ use bytes::{Bytes, BytesMut};
 use hind_ha::peer::codec::Greeting;
 use hind_ha::quorum::codec::{decode_question, encode_reply};
 use hind_ha::quorum::offer::{Purpose, fields_of, frame_of, take_greeting};
+use hind_ha::quorum::pair_records;
 use hind_logging::catalogue::arbiters;
 use hind_model::topology::Topology;
 use hind_system::clock::Clock;
@@ -34,6 +36,7 @@ pub use offers::Offer;
 use offers::Offers;
 use own_address::OwnAddress;
 pub use own_address::brokers;
+use pair_file::PairFile;
 use vote_file::VoteFile;
 pub use vote_file::about;
 
@@ -57,6 +60,7 @@ pub struct VoteServerOptions {
 pub struct VoteServer {
     member: Option<Greeting>,
     votes: Arc<VoteFile>,
+    pairs: Arc<PairFile>,
     connection_permits: Arc<Semaphore>,
     /// `None` in a witness, and in a broker that belongs to no replicated pair.
     own: Option<Arc<OwnAddress>>,
@@ -76,6 +80,7 @@ impl VoteServer {
             secret: options.member.clone().map(Secret::new),
             member: options.member,
             throttle: Arc::default(),
+            pairs: Arc::new(PairFile::open(&options.path)?),
             votes: Arc::new(VoteFile::open(options.path, clock)?),
             connection_permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
             own: None,
@@ -157,7 +162,9 @@ impl VoteServer {
         loop {
             let output = frame_of(&answer);
             let question = timeout(IDLE, frames.exchange(&output)).await.ok()??;
-            decode_question(&question)?;
+            if pair_records::decode_question(&question).is_none() {
+                decode_question(&question)?;
+            }
             answer = self.offer_of(address)?.ask(question).await?;
         }
     }
@@ -209,10 +216,15 @@ impl VoteServer {
     }
 
     async fn answer(&self, fields: &[u8]) -> Option<Bytes> {
-        let (number, asker, ask) = decode_question(fields)?;
         if self.own.as_ref().is_some_and(|it| it.is_shared()) {
             return None;
         }
+        if let Some(question) = pair_records::decode_question(fields) {
+            return Some(pair_records::encode_answer(
+                self.pairs.answer(question).await,
+            ));
+        }
+        let (number, asker, ask) = decode_question(fields)?;
         Some(encode_reply(number, &self.votes.ask(asker, ask).await?))
     }
 }

@@ -2,6 +2,7 @@
 """What is done to a pair while clients work: `a` is the primary, `b` the backup."""
 
 import itertools
+import shutil
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -196,6 +197,24 @@ def isolated(run: Run, name: str, others: list[str]) -> None:
     run.serves()
 
 
+def empty_primary(run: Run) -> None:
+    """The primary returns on an empty volume, and reaches the arbiter and the clients but not its backup."""
+    run.begin(checks_for_active)
+    run.kill(run.a)
+    run.serves()
+    shutil.rmtree(run.a.instance / "data")
+    run.network.separate("a", "b")
+    run.event("start of a without its data")
+    run.a.launch()
+    run.a.wait_for("its arbiter knows the pair", seconds=run.pace.served_seconds)
+    run.serves()
+    assert not run.a.says(ACTIVE), "the empty primary serves"
+    run.event("link healed")
+    run.network.join("a", "b")
+    run.paired()
+    run.serves()
+
+
 def flapping(run: Run) -> None:
     """The link between them comes and goes, ever faster."""
     run.begin(checks_for_active)
@@ -323,6 +342,7 @@ SCENARIOS = {
         "active cut off from its peer and the arbiter", partial(isolated, name="a", others=["b", "witness"]), arbitrated=True),
     "isolated-passive": Scenario(
         "passive cut off from its peer and the arbiter", partial(isolated, name="b", others=["a", "witness"]), arbitrated=True),
+    "empty-primary": Scenario("the primary returns empty, cut off from its peer", empty_primary, arbitrated=True, part=True),
     "flapping": Scenario("link between the two comes and goes", flapping, arbitrated=True),
     "arbiter-killed": Scenario("kill -9 of the arbiter, then of the active", arbiter_killed, arbitrated=True),
     "arbiter-lacks-one": Scenario(

@@ -67,7 +67,7 @@ CI = {
                                                 None: ["join"]}),
     "disks that hang": (Setup(protocols=STOMP), {"closed": ["disk-hangs-active", "disks-hang"], "redirect": ["disk-hangs-passive"]}),
     "shared store": (Setup("shared-store", STOMP), {"closed": suited("shared-store")[::2], "redirect": suited("shared-store")[1::2]}),
-    "witness": (Setup("witness", PYTHON_PROTOCOLS), {"closed": ["kill-active"], "redirect": ["isolated-active"]}),
+    "witness": (Setup("witness", PYTHON_PROTOCOLS), {"closed": ["kill-active", "empty-primary"], "redirect": ["isolated-active"]}),
     "voting cluster": (Setup("cluster", PYTHON_PROTOCOLS), {"closed": ["isolated-active"], "redirect": ["arbiter-lacks-one"]}),
     "OpenWire": (Setup(protocols=["openwire"]), {None: ["rolling-restart", "cut"], "redirect": ["wrong-stop-b-first", "kill-active"]}),
 }

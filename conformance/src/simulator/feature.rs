@@ -144,6 +144,7 @@ features! {
     AllPaired: Deployment, [Pair], "a backup for every node";
     Outages: Event, [], "passing read errors of pages and large bodies, and absent volumes";
     Stalls: Event, [Pair], "disks that hang, and brokers that withdraw for that";
+    EmptyPrimary: Depth, [Witness], "a primary that returns empty, and reaches its witness but not its backup";
 }
 
 /// Features that have an effect mostly beside others. A run with any of the first, or each run if there are none, gets one of the

@@ -100,11 +100,14 @@ pub enum Planted {
     ReordersWithoutRedistribution,
     /// A large body that cannot be read seems to be empty. The same as a broker that takes an absent volume for damage.
     TakesUnavailableForDamaged,
+    /// A witness knows no pair. The same as an empty primary that takes a node id without asking.
+    ForgetsPairs,
 }
 
 impl Planted {
     /// Each bug, with the features of the runs that find it.
-    const TABLE: [(Self, &str); 39] = [
+    const TABLE: [(Self, &str); 40] = [
+        (Self::ForgetsPairs, "StompInDepth,Witness,EmptyPrimary"),
         (Self::TakesUnavailableForDamaged, "Large,Outages"),
         (
             Self::AcknowledgesBeforeSync,

@@ -6,6 +6,8 @@
 //! register over a witness or over voters.
 
 pub mod codec;
+#[doc(hidden)]
+pub mod identity;
 
 use std::time::Duration;
 
@@ -44,6 +46,9 @@ pub enum Question {
         /// The new value.
         value: Register,
     },
+    /// Read or store the node id of the pair. It may be in flight beside another request.
+    #[doc(hidden)]
+    Identity(identity::IdentityQuestion),
 }
 
 /// An arbiter's answer to a [`Question`].
@@ -63,6 +68,9 @@ pub enum Answer {
     },
     /// There was no answer. The request may have taken effect, or may still do so.
     Unknown,
+    /// The only answer to [`Question::Identity`].
+    #[doc(hidden)]
+    Identity(identity::Identity),
 }
 
 /// A [`Question`] with its sender and subject, as the host passes it to an arbiter.

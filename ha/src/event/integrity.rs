@@ -109,6 +109,15 @@ pub enum Integrity {
     },
     /// A primary without data has met its backup, which has some: it joins that node.
     JoinsExistingNode,
+    /// This primary is empty, and waits for its peer: the arbiter knows the pair under this node id.
+    #[doc(hidden)]
+    PairExists(crate::identity::NodeId),
+    /// This primary is empty, and waits until its arbiter says whether the pair exists.
+    #[doc(hidden)]
+    PairRecordUnknown,
+    /// This primary is empty, and its witness is too old to say whether the pair exists.
+    #[doc(hidden)]
+    PairRecordUnsupported,
     /// The peer is empty, damaged or older than this broker, which therefore serves although it was not the last to.
     PeerLostData,
     /// The active broker lacks records that it once had synced: it was restored from a backup, or its disk lost them.

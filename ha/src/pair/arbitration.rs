@@ -317,13 +317,17 @@ impl Pair {
 
     /// The arbiter's answer to the request that was sent at `asked`.
     pub fn arbitrated(&mut self, asked: Instant, answer: Answer, view: &mut View<'_>) {
+        if let Answer::Identity(identity) = answer {
+            self.on_identity(asked, identity, view);
+            return self.advance(view);
+        }
         let pending = self.arbitration.asked.take_if(|it| it.at == asked);
         let Some(Pending { at, purpose, value }) = pending else {
             // The request was given up, or went to an earlier voter set.
             return;
         };
         match answer {
-            Answer::Unknown => self.on_no_answer(purpose, view),
+            Answer::Unknown | Answer::Identity(_) => self.on_no_answer(purpose, view),
             Answer::Done { trusted } => {
                 self.note_arbiter_reachable(view);
                 if let Some(value) = value {
@@ -338,6 +342,9 @@ impl Pair {
             }
             Answer::Stands { register, leased } => {
                 self.note_arbiter_reachable(view);
+                if register.is_none() {
+                    self.pair_record.store_again();
+                }
                 self.arbitration.known = register;
                 self.on_register_reported(purpose, leased, view);
             }

@@ -82,6 +82,10 @@ impl Pair {
             let refused = HaEvent::Integrity(Integrity::DamagedNotForced);
             return view.orders.push(Order::Tell(refused));
         }
+        if self.reads_pair_record(view) {
+            self.pair_record.is_forced = true;
+            return;
+        }
         let alone = matches!(self.role, Role::Idle | Role::Probing { .. });
         if !alone || self.is_spare() || self.writing.is_some() {
             view.orders.push(Order::Tell(HaEvent::NotForced));

@@ -37,6 +37,7 @@ mod min_in_sync;
 mod network_check;
 mod options;
 mod order;
+mod pair_record;
 mod partner;
 mod passive;
 mod peer_lookup;
@@ -75,6 +76,7 @@ use network_check::Check;
 #[doc(hidden)]
 pub use options::PairOptions;
 pub use order::{Order, View};
+use pair_record::PairRecord;
 pub(crate) use partner::Source;
 use port::Port;
 use probe::Probe;
@@ -134,6 +136,7 @@ pub struct Pair {
     step_out_sent: bool,
     /// The state of the requests to the arbiter, if there is one.
     arbitration: Arbitration,
+    pair_record: PairRecord,
     /// The running test of whether the peer's process is dead.
     probe: Option<Probe>,
     /// Under `available`: when this broker becomes active if it finds no peer.
@@ -188,6 +191,7 @@ impl Pair {
             held: VecDeque::new(),
             granted_until: Instant::default(),
             arbitration: Arbitration::default(),
+            pair_record: PairRecord::default(),
             probe: None,
             no_peer_until: None,
             refusals: RefusalLog::default(),
@@ -307,6 +311,7 @@ impl Pair {
         }
         self.choose_partner(view);
         self.run_due_transitions(view);
+        self.ask_about_pair_record(view);
         self.refresh_hellos(view);
         self.report_spare(view);
         if self.serves() {

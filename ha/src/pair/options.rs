@@ -18,6 +18,8 @@ pub struct PairOptions {
     pub stall_timeout: Option<Duration>,
     /// How often earlier runs of this broker have withdrawn lately.
     pub withdrawals: u32,
+    /// The arbiter is a witness or a lock manager, and so keeps a record of the pair's node id.
+    pub has_pair_record: bool,
 }
 
 impl Default for PairOptions {
@@ -28,6 +30,7 @@ impl Default for PairOptions {
             min_in_sync: 1,
             stall_timeout: Some(Duration::from_secs(10)),
             withdrawals: 0,
+            has_pair_record: false,
         }
     }
 }

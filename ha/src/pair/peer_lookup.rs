@@ -9,6 +9,7 @@ use hind_model::random::Random;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
+use crate::arbiter::identity::Identity;
 use crate::event::Integrity;
 use crate::identity::{Mark, NodeId};
 use crate::peer::{Hello, LinkId, Message, PeerRequest, PeerRole};
@@ -20,6 +21,8 @@ const KNOWN_PEER_TIMEOUT: Duration = Duration::from_secs(6);
 const SHORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long it still waits after a refusal that may come from a closed port. A backup dials every 100 ms while it is refused.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(300);
+/// How often a primary that waits for its arbiter looks at the last answer.
+const RECORD_PERIOD: Duration = Duration::from_millis(50);
 
 impl Pair {
     /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without asking it.
@@ -37,6 +40,7 @@ impl Pair {
         };
         self.lookup_until = Some(view.now.after(wait));
         self.end_lookup_if_due(view);
+        self.ask_about_pair_record(view);
         if let Some(address) = address.filter(|_| self.lookup_until.is_some()) {
             view.orders
                 .push(Order::Peer(PeerRequest::Probe(LinkId::NONE, address)));
@@ -82,16 +86,26 @@ impl Pair {
             self.lookup_until = Some(view.now.after(SHORT_TIMEOUT));
             return;
         }
+        // D13: if its only peer is empty too, no broker has the data that a record stands for.
+        if !is_answered && self.reads_pair_record(view) && self.awaits_known_pair(view) {
+            self.lookup_until = Some(view.now.after(RECORD_PERIOD));
+            return;
+        }
         self.lookup_until = None;
         if self.needs_node_id(view) {
-            match node {
-                Some(node) => {
+            match (node, self.pair_record.found) {
+                // Under the pair's node id the claim waits for the peer's lease, and the peer's messages are merged.
+                (None, Some(Identity::Node(node))) if !is_answered => {
+                    (view.state.node_id, view.state.mark) = (node, Mark::Sole);
+                    self.arbitration.force(view.now);
+                }
+                (Some(node), _) => {
                     view.state.node_id = node;
                     view.orders.push(Order::Tell(HaEvent::Integrity(
                         Integrity::JoinsExistingNode,
                     )));
                 }
-                None => {
+                (None, _) => {
                     take_node_id(view);
                     view.state.mark = Mark::Sole;
                 }
@@ -100,7 +114,7 @@ impl Pair {
         self.begin(view);
     }
 
-    fn needs_node_id(&self, view: &View<'_>) -> bool {
+    pub(super) fn needs_node_id(&self, view: &View<'_>) -> bool {
         self.settings.primary && view.state.is_new() && self.damage.is_none()
     }
 

@@ -200,12 +200,34 @@ pub fn encode_file<'a>(votes: impl Iterator<Item = (&'a NodeId, &'a Vote)>) -> B
         fields.put(&node.0);
         encode_vote(vote, &mut fields);
     }
+    seal_file(MAGIC, VERSION, &fields)
+}
+
+/// The fields of a voter's file, behind their header.
+pub(super) fn seal_file(magic: &[u8], version: u32, fields: &[u8]) -> Bytes {
     let mut out = BytesMut::with_capacity(fields.len() + 16);
-    out.put(MAGIC);
-    out.u32(VERSION);
-    out.u32(crc32c::crc32c(&fields));
-    out.put(&fields);
+    out.put(magic);
+    out.u32(version);
+    out.u32(crc32c::crc32c(fields));
+    out.put(fields);
     out.freeze()
+}
+
+/// Checks what [`seal_file`] has written, and returns the fields.
+pub(super) fn open_file<'a>(
+    magic: &[u8],
+    expected: u32,
+    bytes: &'a [u8],
+) -> Result<Reader<'a>, VoteFileError> {
+    let mut from = Reader(bytes.strip_prefix(magic).ok_or(VoteFileError::Foreign)?);
+    let (version, checksum) = from.u32().zip(from.u32()).ok_or(VoteFileError::Malformed)?;
+    if version != expected {
+        return Err(VoteFileError::Version(version));
+    }
+    if crc32c::crc32c(from.0) != checksum {
+        return Err(VoteFileError::Checksum);
+    }
+    Ok(from)
 }
 
 /// Why a voter's file cannot be read.
@@ -227,7 +249,7 @@ impl fmt::Display for VoteFileError {
             Self::Foreign => f.write_str("not a vote state file of Hind"),
             Self::Version(version) => write!(
                 f,
-                "format version {version}, but this build reads only {VERSION}"
+                "format version {version}, which this build does not read"
             ),
             Self::Checksum => f.write_str("bad checksum"),
             Self::Malformed => f.write_str("truncated or malformed content"),
@@ -242,14 +264,7 @@ impl std::error::Error for VoteFileError {}
 /// # Errors
 /// The file is damaged, or was written by another program or version.
 pub fn decode_file(bytes: &[u8]) -> Result<Vec<(NodeId, Vote)>, VoteFileError> {
-    let mut from = Reader(bytes.strip_prefix(MAGIC).ok_or(VoteFileError::Foreign)?);
-    let (version, checksum) = from.u32().zip(from.u32()).ok_or(VoteFileError::Malformed)?;
-    if version != VERSION {
-        return Err(VoteFileError::Version(version));
-    }
-    if crc32c::crc32c(from.0) != checksum {
-        return Err(VoteFileError::Checksum);
-    }
+    let mut from = open_file(MAGIC, VERSION, bytes)?;
     let votes = list(&mut from, 26, |from| {
         Some((NodeId(from.id()?), decode_vote(from)?))
     });

@@ -18,6 +18,8 @@
 pub mod codec;
 #[doc(hidden)]
 pub mod offer;
+#[doc(hidden)]
+pub mod pair_records;
 pub mod proposer;
 #[cfg(test)]
 mod sample;

@@ -89,7 +89,7 @@ impl Proposer {
     /// Opens a request, and gives up any earlier one. Returns what to send to every voter.
     pub fn begin(&mut self, asked: Asked) -> Ask {
         let step = match (&asked.question, &self.standing) {
-            (Question::Read, _) => Phase::Looking,
+            (Question::Read | Question::Identity(_), _) => Phase::Looking,
             (Question::Set { expected, value }, Some((ballot, standing)))
                 if expected.as_ref() == Some(value) && value == standing =>
             {
@@ -154,7 +154,7 @@ impl Proposer {
             }
             (Phase::Restoring(ballot, register), _) => (*ballot, register.clone(), false),
             (Phase::Looking, _) => return Ask::Look,
-            (Phase::Changing(_), Question::Read) => {
+            (Phase::Changing(_), _) => {
                 unreachable!("§7: a read proposes no new value")
             }
         };
@@ -228,7 +228,7 @@ impl Proposer {
                 self.open = None;
                 self.stands(Some(register))
             }
-            (Phase::Changing(_), Question::Read) => {
+            (Phase::Changing(_), _) => {
                 unreachable!("§7: a read proposes no new value")
             }
         }

@@ -3,7 +3,7 @@
 //!
 //! The active broker locks the file `<node id>` for as long as its process lives. `ML:<node id>` holds the epoch as eight
 //! big-endian bytes, as Artemis writes its activation sequence, and `<node id>.register` the holder and the in-sync set. A
-//! lock has no expiry time, so a broker that finds it taken polls.
+//! lock has no expiry time, so a broker that finds it taken polls. `<pair key>.pair` holds the node id of a pair.
 
 use std::fs;
 use std::io;
@@ -14,12 +14,14 @@ use std::time::Duration;
 use hind_disk::atomic_file::replace;
 use hind_disk::data_directory;
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
+use hind_ha::arbiter::identity::IdentityQuestion;
 use hind_ha::arbiter::{Answer, Question, Register};
+use hind_ha::identity::NodeId;
 use hind_system::blocking::CallQueue;
 use parking_lot::Mutex;
 
 use super::file_lock::FileLock;
-use super::lock::Request;
+use super::lock::{Request, node_id};
 
 /// How long the file system may take. A request that is given up may still take effect.
 const TIMEOUT: Duration = Duration::from_millis(500);
@@ -68,9 +70,21 @@ impl Manager {
 
     /// After an error, the request may or may not have taken effect.
     pub async fn ask(&mut self, asked: Request) -> Result<Answer, String> {
-        let (folder, lock) = (self.folder.clone(), Arc::clone(&self.lock));
-        let answering = move || answer(&folder, &mut lock.lock(), asked);
-        match self.calls.call(TIMEOUT, answering).await {
+        let lock = Arc::clone(&self.lock);
+        self.run(move |folder| answer(folder, &mut lock.lock(), asked))
+            .await
+    }
+
+    pub async fn identify(&mut self, question: IdentityQuestion) -> Result<Option<NodeId>, String> {
+        self.run(move |folder| identify(folder, question)).await
+    }
+
+    async fn run<T: Send + 'static>(
+        &mut self,
+        call: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, String> {
+        let folder = self.folder.clone();
+        match self.calls.call(TIMEOUT, move || call(&folder)).await {
             Ok(answer) => answer.map_err(|error| format!("{}: {error}", self.folder.display())),
             Err(error) => Err(error.to_string()),
         }
@@ -121,6 +135,21 @@ fn answer(folder: &Path, held: &mut Option<Held>, asked: Request) -> io::Result<
         *held = None;
     }
     Ok(Answer::Done { trusted: TRUSTED })
+}
+
+fn identify(folder: &Path, question: IdentityQuestion) -> io::Result<Option<NodeId>> {
+    let path = folder.join(format!("{}.pair", question.key));
+    if let Some(node) = question.store {
+        return replace(&path, &node.0).map(|()| Some(node));
+    }
+    match fs::read(&path) {
+        Ok(record) => node_id(&record, path.display())
+            .map(Some)
+            .map_err(io::Error::other),
+        // A folder that is missing says nothing about the pair.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => fs::metadata(folder).map(|_| None),
+        Err(error) => Err(error),
+    }
 }
 
 fn read(path: &Path) -> io::Result<Option<Register>> {

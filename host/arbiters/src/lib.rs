@@ -11,6 +11,7 @@ mod file_lock;
 pub use hind_http_client::kubernetes;
 mod lease;
 mod lock;
+mod pair_record;
 mod storage_check;
 mod voter_link;
 mod voter_set;
@@ -22,6 +23,9 @@ use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use hind_ha::arbiter::identity::IdentityQuestion;
+#[doc(hidden)]
+pub use hind_ha::arbiter::identity::{Identity, PairKey};
 pub use hind_ha::arbiter::{Answer, Asked, Question, Register};
 use hind_ha::identity::{BrokerId, NodeId, VoterSet};
 use hind_ha::input::Input;
@@ -86,6 +90,7 @@ impl ArbiterOptions {
 #[derive(Debug)]
 pub struct ArbiterClient {
     questions: mpsc::UnboundedSender<Asked>,
+    identity_questions: mpsc::UnboundedSender<(Instant, IdentityQuestion)>,
     storage: Option<Arc<StorageCheck>>,
 }
 
@@ -167,6 +172,27 @@ pub fn read_failing_voters(
     Ok(failing.map(|(address, _)| address).collect())
 }
 
+/// Reads the arbiter's record of a pair from outside a broker.
+///
+/// # Errors
+/// The system provides no runtime.
+#[doc(hidden)]
+pub fn read_identity(
+    options: &ArbiterOptions,
+    dialer: &Dialer,
+    key: PairKey,
+) -> io::Result<Identity> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let question = IdentityQuestion { key, store: None };
+    let answer = runtime.block_on(async {
+        pair_record::Client::new(options, dialer, None)
+            .ask(question)
+            .await
+    });
+    runtime.shutdown_background();
+    Ok(answer)
+}
+
 impl ArbiterClient {
     /// Starts the client. Every answer goes to `turn`. Must be called inside a runtime.
     pub fn open(options: &ArbiterOptions, dialer: &Dialer, turn: &Arc<Turn>) -> Self {
@@ -193,7 +219,16 @@ impl ArbiterClient {
             let access = Access::new(member, dialer, vote_server);
             StorageCheck::start(witnesses.cloned(), access, turn)
         });
-        Self { questions, storage }
+        let (identity_questions, asked) = mpsc::unbounded_channel();
+        let (options, dialer, vote_server) =
+            (options.clone(), dialer.clone(), vote_server.cloned());
+        let client = move || pair_record::Client::new(&options, &dialer, vote_server.as_ref());
+        tokio::spawn(run_identity_requests(client, asked, Arc::downgrade(turn)));
+        Self {
+            questions,
+            identity_questions,
+            storage,
+        }
     }
 
     /// The addresses of the witnesses or voters that have reported that they cannot store votes.
@@ -205,6 +240,11 @@ impl ArbiterClient {
 
     /// Queues a request.
     pub fn ask(&self, asked: Asked) {
+        if let Question::Identity(question) = asked.question {
+            // As below.
+            let _ = self.identity_questions.send((asked.at, question));
+            return;
+        }
         if let Some(storage) = &self.storage {
             storage
                 .last_asked
@@ -226,6 +266,21 @@ async fn run_requests(
         let answer = backend.ask(asked).await.unwrap_or(Answer::Unknown);
         let Some(turn) = turn.upgrade() else { return };
         turn.submit(Input::Arbiter(at, answer));
+    }
+}
+
+/// The client is kept only while the requests fail: a broker asks once or twice in a run.
+async fn run_identity_requests(
+    new_client: impl Fn() -> pair_record::Client,
+    mut questions: mpsc::UnboundedReceiver<(Instant, IdentityQuestion)>,
+    turn: Weak<Turn>,
+) {
+    let mut client = None;
+    while let Some((at, question)) = questions.recv().await {
+        let answer = client.get_or_insert_with(&new_client).ask(question).await;
+        client.take_if(|_| answer != Identity::Unknown);
+        let Some(turn) = turn.upgrade() else { return };
+        turn.submit(Input::Arbiter(at, Answer::Identity(answer)));
     }
 }
 

@@ -4,8 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use hind_ha::arbiter::identity::{Identity, IdentityQuestion};
 use hind_ha::arbiter::{Answer, Asked, Question};
-use hind_ha::identity::BrokerId;
+use hind_ha::identity::{BrokerId, NodeId};
 use hind_ha::policy::{Etcd, TlsParameters, ZooKeeper};
 use hind_logging::catalogue::arbiters;
 use hind_model::ha::kubernetes::KubernetesLease;
@@ -151,6 +152,39 @@ impl Manager {
             }
         }
     }
+
+    /// Reads or stores the node id of a pair.
+    pub async fn identify(&mut self, question: IdentityQuestion) -> Identity {
+        let (service, outcome) = match &mut self.backend {
+            Backend::Files(manager) => ("the lock folder", manager.identify(question).await),
+            Backend::ZooKeeper(manager) => ("ZooKeeper", manager.identify(question).await),
+            Backend::Etcd(manager) => ("etcd", manager.identify(question).await),
+            Backend::Kubernetes(manager) => ("Kubernetes", manager.identify(question).await),
+        };
+        let cause = match outcome {
+            Ok(node) => return node.map_or(Identity::New, Identity::Node),
+            Err(cause) => cause,
+        };
+        if self.failures.is_new(Instant::now(), &cause) {
+            let consequence = match question.store {
+                Some(_) => {
+                    "The pair's node id is not stored there, so a primary that loses its data could serve beside its backup"
+                }
+                None => "This empty primary cannot learn whether its pair exists",
+            };
+            let cause = hind_logging::escape::line(&cause);
+            arbiters::LOCK_REQUEST_FAILED.log(format!(
+                "Request to {service} failed: {cause}. {consequence}, until a retry succeeds."
+            ));
+        }
+        Identity::Unknown
+    }
+}
+
+/// The node id in the record of a pair, which is at `place`.
+pub(super) fn node_id(record: &[u8], place: impl std::fmt::Display) -> Result<NodeId, String> {
+    let id = record.try_into().map(NodeId);
+    id.map_err(|_| format!("{place} is damaged or was not written by Hind"))
 }
 
 /// The failures that were logged in the last minute. A failed request is repeated four times a second.

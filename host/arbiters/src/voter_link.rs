@@ -84,7 +84,8 @@ impl VoterLink {
         (of == step).then_some(reply)
     }
 
-    async fn exchange(&mut self, question: &Bytes) -> Option<Bytes> {
+    /// Sends a frame, and returns the fields of its answer.
+    pub async fn exchange(&mut self, question: &Bytes) -> Option<Bytes> {
         let connection = self.connection.take().and_then(open);
         if let Some(server) = &self.access.vote_server {
             if server.is_own(&self.address) {

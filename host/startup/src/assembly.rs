@@ -16,6 +16,7 @@ use hind_connections::session_permits::SessionPermits;
 use hind_core::BeforeLogin;
 use hind_disk::usage::{FreeSpaceLimit, Fullest};
 use hind_ha::pair::PairOptions;
+use hind_ha::policy::Arbiter;
 use hind_ha::{Node, Seed};
 use hind_logging::catalogue::security;
 use hind_logins::login_modules;
@@ -194,6 +195,7 @@ fn pair_options(settings: &Settings) -> PairOptions {
         replacement_delay: settings.replacement_delay,
         min_in_sync: replication.min_in_sync,
         stall_timeout: settings.disk_stall_timeout,
+        has_pair_record: !matches!(replication.arbiter, Arbiter::Members(_)),
         withdrawals: pairing::pair_settings(settings)
             .map_or(0, |it| withdrawals::count(&it.address)),
     }

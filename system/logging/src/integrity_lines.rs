@@ -89,6 +89,8 @@ pub fn line(event: &Integrity) -> Line {
             "This primary has no node.state, but its backup holds data. It takes the backup's node id and copies the data \
              before it serves.",
         ),
+        Integrity::PairExists(node) => pair_exists(&node.to_string()),
+        Integrity::PairRecordUnknown | Integrity::PairRecordUnsupported => no_pair_record(event),
         Integrity::PeerLostData => integrity::PEER_LOST_DATA.line(
             "The other broker of the pair served last, but its data is now missing, damaged or older than this broker's. \
              This broker serves; whatever only the other one can still read is merged.",
@@ -102,6 +104,27 @@ pub fn line(event: &Integrity) -> Line {
              node and becomes its backup.",
             address.escape_debug()
         )),
+    }
+}
+
+fn pair_exists(node: &str) -> Line {
+    integrity::AWAITING_EXISTING_NODE.line(format!(
+        "This primary has no data, but its arbiter knows the pair as node {node}, so the backup may be active. This broker \
+         waits, and copies the backup when it reaches it. If the pair's data is gone for good, run `artemis activation force \
+         --node-id {node}`."
+    ))
+}
+
+fn no_pair_record(event: &Integrity) -> Line {
+    match event {
+        Integrity::PairRecordUnsupported => integrity::WITNESS_TOO_OLD.line(
+            "This primary has no data, and its witness is too old to say whether the pair exists. It serves under a new node \
+             id, also if its backup is active. Upgrade the witness.",
+        ),
+        _ => integrity::AWAITING_EXISTING_NODE.line(
+            "This primary has no data, and its arbiter does not say whether the pair exists. This broker waits for the \
+             arbiter or its backup; check the connections to both.",
+        ),
     }
 }
 

@@ -6,11 +6,13 @@ use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
 use crate::print_line;
-use hind_acceptors::arbiter::{self, Answer, ArbiterOptions};
+use hind_acceptors::arbiter::{self, Answer, ArbiterOptions, Identity, PairKey};
+use hind_acceptors::connector::dialer::Dialer;
 use hind_acceptors::disk::aside::Aside;
 use hind_acceptors::identity::{BrokerId, Mark, NodeState, TailState};
 use hind_acceptors::startup::{assembly, pairing};
 use hind_instance::configuration::{Configuration, Overrides};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Subcommand)]
@@ -63,8 +65,15 @@ pub fn activation(command: &Command) -> Outcome {
     }
 }
 
+/// What an instance knows of its pair.
+enum State {
+    Stored(NodeState),
+    /// It is a primary without data, and this is its arbiter's record of the pair.
+    Empty(Identity),
+}
+
 /// Reads the instance's configuration and `node.state`, whether the broker runs or not.
-fn state(arguments: &stop::Arguments) -> Result<(NodeState, Instance, Configuration), Failure> {
+fn state(arguments: &stop::Arguments) -> Result<(State, Instance, Configuration), Failure> {
     let instance = arguments.instance.find()?;
     let overrides = Overrides {
         bootstrap: arguments.configuration.as_deref(),
@@ -76,14 +85,80 @@ fn state(arguments: &stop::Arguments) -> Result<(NodeState, Instance, Configurat
         .directory
         .join(&configuration.loaded.settings.paths.journal);
     let path = journal.join("node.state");
-    let bytes = std::fs::read(&path).map_err(|error| Failure::io("read", &path, &error))?;
+    let bytes = match std::fs::read(&path) {
+        Err(error)
+            if error.kind() == ErrorKind::NotFound
+                && let Some(identity) = pair_record(&instance, &configuration)? =>
+        {
+            return Ok((State::Empty(identity), instance, configuration));
+        }
+        read => read.map_err(|error| Failure::io("read", &path, &error))?,
+    };
     let state = NodeState::decode(&bytes)
         .map_err(|error| Failure::new(format!("{}: {error}", path.display())))?;
-    Ok((state, instance, configuration))
+    Ok((State::Stored(state), instance, configuration))
+}
+
+/// The arbiter's record of the pair, if this broker is a primary that asks for it.
+fn pair_record(
+    instance: &Instance,
+    configuration: &Configuration,
+) -> Result<Option<Identity>, Failure> {
+    let settings = &configuration.loaded.settings;
+    let pair = pairing::pair_settings(settings)
+        .filter(|it| it.primary && it.isolation.is_none() && it.coordination.is_none());
+    let (Some(pair), Some(mut arbiter)) = (pair, pairing::arbiter(settings, &instance.directory))
+    else {
+        return Ok(None);
+    };
+    let dialer = connect(&mut arbiter, configuration)?;
+    let identity =
+        arbiter::read_identity(&arbiter, &dialer, PairKey::new(&pair.group, &pair.address));
+    identity.map(Some).map_err(query_failed)
+}
+
+/// Opens the key stores with which the arbiter is reached.
+fn connect(arbiter: &mut ArbiterOptions, configuration: &Configuration) -> Result<Dialer, Failure> {
+    let folder = configuration.broker_xml.parent().unwrap_or(Path::new("."));
+    if let Some(lock) = arbiter.lock() {
+        lock.secure(folder).map_err(Failure::new)?;
+    }
+    pairing::dialer(&configuration.loaded.settings, folder)
+        .map_err(|error| Failure::new(error.to_string()))
+}
+
+fn query_failed(error: std::io::Error) -> Failure {
+    Failure::new(format!("Cannot query the arbiter: {error}"))
+}
+
+/// What `--node-id` must be for a broker without data.
+fn shown_node_id(identity: Identity) -> String {
+    match identity {
+        Identity::Node(node) => node.to_string(),
+        _ => "none".to_owned(),
+    }
+}
+
+fn list_empty(identity: Identity) {
+    print_line!("node id   {}", shown_node_id(identity));
+    print_line!("holds     nothing: the data directory is empty");
+    let record = match identity {
+        Identity::Node(_) => "knows the pair under this node id",
+        Identity::New => "has no record of this pair",
+        Identity::Unsupported => "is too old to keep a record of the pair",
+        Identity::Unknown => "did not say whether the pair exists",
+    };
+    print_line!("remote    the arbiter {record}");
 }
 
 fn list(arguments: &ListArguments) -> Outcome {
-    let (state, instance, configuration) = state(&arguments.broker)?;
+    let (state, instance, configuration) = match state(&arguments.broker)? {
+        (State::Stored(state), instance, configuration) => (state, instance, configuration),
+        (State::Empty(identity), ..) => {
+            list_empty(identity);
+            return Ok(());
+        }
+    };
     let arbiter = pairing::arbiter(&configuration.loaded.settings, &instance.directory);
     if arguments.local || !arguments.remote {
         let directories =
@@ -107,17 +182,11 @@ fn list_remote(
     mut arbiter: ArbiterOptions,
     configuration: &Configuration,
 ) -> Outcome {
-    let folder = configuration.broker_xml.parent().unwrap_or(Path::new("."));
-    if let Some(lock) = arbiter.lock() {
-        lock.secure(folder).map_err(Failure::new)?;
-    }
-    let dialer = pairing::dialer(&configuration.loaded.settings, folder)
-        .map_err(|error| Failure::new(error.to_string()))?;
-    let failed = |error| Failure::new(format!("Cannot query the arbiter: {error}"));
+    let dialer = connect(&mut arbiter, configuration)?;
     let answer = arbiter::read_register(&arbiter, &dialer, state.node_id, state.electorate.clone())
-        .map_err(failed)?;
+        .map_err(query_failed)?;
     let failing = arbiter::read_failing_voters(&arbiter, &dialer, &state.electorate);
-    for address in failing.map_err(failed)? {
+    for address in failing.map_err(query_failed)? {
         crate::terminal::warn(format!(
             "warn: {address} cannot store votes; check its disk and its log"
         ));
@@ -182,18 +251,20 @@ fn list_local(state: &NodeState, aside: &Aside) {
 }
 
 fn force(arguments: &ForceArguments) -> Outcome {
-    let (state, ..) = state(&arguments.broker)?;
-    if state.node_id.to_string() != arguments.node_id {
+    let (node_id, epoch) = match state(&arguments.broker)?.0 {
+        State::Stored(state) => (state.node_id.to_string(), state.epoch),
+        State::Empty(identity) => (shown_node_id(identity), 0),
+    };
+    if node_id != arguments.node_id {
         return Err(Failure::new(format!(
-            "--node-id does not match: this broker has the node id {}, not {}",
-            state.node_id, arguments.node_id
+            "--node-id does not match: this broker has the node id {node_id}, not {}",
+            arguments.node_id
         )));
     }
     arguments.broker.mark("ACTIVATE_ME")?;
     print_line!(
-        "Requested activation without the peer. Messages that the peer acknowledged since epoch {} are unavailable \
-         until it returns.",
-        state.epoch
+        "Requested activation without the peer. Messages that the peer acknowledged since epoch {epoch} are unavailable \
+         until it returns."
     );
     Ok(())
 }

@@ -43,6 +43,7 @@ const CHANCES: &[(Feature, u64)] = &[
     (LostFiles, 20),
     (Outages, 40),
     (Stalls, 40),
+    (EmptyPrimary, 40),
 ];
 
 const POLICIES: &[Feature] = &[Block, Fail, Drop];

@@ -145,7 +145,7 @@ impl Deployment for Layout {
             replacement_delay: self.replacement_delay,
             min_in_sync: 1 + u32::from(self.features.has(MinInSync)),
             stall_timeout: Some(STALL_TIMEOUT),
-            withdrawals: 0,
+            ..PairOptions::default()
         }
     }
 

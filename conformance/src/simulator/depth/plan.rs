@@ -69,6 +69,7 @@ impl Plan {
             (WipeBackup, Host(WipeBackup), 1, 2),
             (Outages, Host(Outages), 2, 5),
             (Stalls, Host(Stalls), 1, 3),
+            (EmptyPrimary, Host(EmptyPrimary), 1, 1),
         ] {
             if features.has(feature) {
                 for _ in 0..random.between(low, high) {

@@ -3,15 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use hind_ha::arbiter::{Answer, Asked};
+use hind_ha::arbiter::identity::{Identity, IdentityQuestion};
+use hind_ha::arbiter::{Answer, Asked, Question};
 use hind_ha::identity::VoterSet;
 use hind_ha::input::Input;
+use hind_ha::quorum::pair_records::Records;
 use hind_ha::quorum::proposer::{Next, Proposer};
 use hind_ha::quorum::voter::{Ask, Asker, Reply, Voter};
 use hind_model::time::Instant;
 
 use super::{Deployment, HostEvent, Hosts, Incarnation};
 use crate::simulator::clock::MILLISECOND;
+use crate::simulator::planted::Planted;
 
 /// The timeout of a request to the arbiter.
 const REQUEST_TIMEOUT: u64 = 500 * MILLISECOND;
@@ -22,6 +25,8 @@ const CLUSTER_VOTERS: usize = 5;
 #[derive(Debug, Default)]
 pub(super) struct Arbiter {
     voters: Vec<Voter>,
+    /// By voter, the node id of each pair.
+    records: BTreeMap<usize, Records>,
     /// By voter and machine, the time before which nothing passes between them.
     cut_until: BTreeMap<(usize, usize), u64>,
     /// Each machine's request in progress.
@@ -83,6 +88,9 @@ impl<D: Deployment> Hosts<D> {
 
     /// Starts a request of a process. A request that times out may still take effect.
     pub(super) fn ask_arbiter(&mut self, of: Incarnation, asked: Asked) {
+        if let Question::Identity(question) = asked.question {
+            return self.ask_for_record(of, asked.at, question);
+        }
         let (at, is_cluster) = (asked.at, self.layout.has_voters());
         let asker = Asker {
             node: asked.node,
@@ -112,6 +120,36 @@ impl<D: Deployment> Hosts<D> {
         self.poll(of.machine, &ask);
         let timeout = Input::Arbiter(at, Answer::Unknown);
         self.input_at(self.now + REQUEST_TIMEOUT, of, timeout);
+    }
+
+    /// Reads or stores the record of a pair at the witnesses that the process reaches now.
+    fn ask_for_record(&mut self, of: Incarnation, at: Instant, question: IdentityQuestion) {
+        let (now, forgets) = (self.now, self.planted == Some(Planted::ForgetsPairs));
+        let arbiter = self.arbiter(of.machine);
+        let answers = (0..arbiter.voters.len()).map(|voter| {
+            if arbiter.cut_until.get(&(voter, of.machine)) > Some(&now) {
+                return Identity::Unknown;
+            }
+            let records = arbiter.records.entry(voter).or_default();
+            records.extend(question.store.map(|node| (question.key, node)));
+            let known = records
+                .get(&question.key)
+                .filter(|_| !forgets || question.store.is_some());
+            known.copied().map_or(Identity::New, Identity::Node)
+        });
+        let answer = Identity::of_voters(question, &answers.collect::<Vec<_>>());
+        self.input_at(
+            now + MILLISECOND,
+            of,
+            Input::Arbiter(at, Answer::Identity(answer)),
+        );
+    }
+
+    /// The operator deletes the record of a pair whose disks are all gone.
+    pub(super) fn forget_pair(&mut self, node: usize) {
+        if let Some(arbiter) = self.arbiters.get_mut(&node) {
+            arbiter.records.clear();
+        }
     }
 
     /// Sends the next step of a request to every voter.

@@ -12,6 +12,7 @@ use hind_model::id::PageId;
 
 use super::{Deployment, Hosts, Machine};
 use crate::simulator::check::Violation;
+use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::bulk::Name;
 use crate::simulator::disk::fault::Fault;
 use crate::simulator::disk::loss::Loss;
@@ -80,6 +81,30 @@ impl<D: Deployment> Hosts<D> {
             (damage.intact, damage.has_lost_files) = (Some(intact), true);
             damage.is_overruled |= matches!(loss, Loss::Wiped | Loss::Restored);
             self.count_fault(at, loss.counter());
+        }
+    }
+
+    /// The primary returns with an empty disk after its backup has taken over, and reaches only the witnesses for some time.
+    /// Unlike after other losses, it must not serve beside its peer.
+    pub fn replace_primary(&mut self, node: usize) {
+        const DOWNTIME: u64 = 3_000 * MILLISECOND;
+        const APART: u64 = 11_000 * MILLISECOND;
+        let machines = self.machines_of(node);
+        let at = machines[0];
+        if !self.can_lose_files(at) {
+            return;
+        }
+        self.machines[at].downtime = DOWNTIME;
+        self.crash(at, Crash::Kill);
+        let Machine { disk, damage, .. } = &mut self.machines[at];
+        let intact = disk.clone();
+        if damage.flipped.is_none() && disk.apply_loss(Loss::Wiped, None, &mut self.random) {
+            (damage.intact, damage.has_lost_files) = (Some(intact), true);
+            self.count_fault(at, "lost.primary_replaced");
+            for &other in &machines[1..] {
+                self.hold(at, other, self.now + APART);
+                self.hold(other, at, self.now + APART);
+            }
         }
     }
 
@@ -189,6 +214,7 @@ impl<D: Deployment> Hosts<D> {
             Integrity::StateRestored(_) => "repair.state_restored",
             Integrity::FileRepaired { .. } => "repair.file",
             Integrity::JoinsExistingNode => "repair.joins_existing_node",
+            Integrity::PairExists(_) => "repair.awaits_existing_node",
             Integrity::PeerLostData => "repair.peer_lost_data",
             Integrity::PeerLostRecords => "repair.peer_lost_records",
             Integrity::PrimaryReplaced(_) => "repair.primary_replaced",

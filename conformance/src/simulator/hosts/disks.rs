@@ -49,6 +49,7 @@ impl<D: Deployment> Hosts<D> {
     pub fn replace_disks(&mut self, node: usize, disks: Vec<Disk>) {
         self.kill_node(node);
         self.reset_store(node);
+        self.forget_pair(node);
         let mut disks = disks.into_iter();
         for at in self.machines_with_data(node) {
             self.replace_disk(at, disks.next());

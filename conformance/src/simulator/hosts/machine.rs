@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use hind_engine::work::BUDGET;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
-use hind_ha::pair::{Progress, Role};
+use hind_ha::pair::{PairOptions, Progress, Role};
 use hind_ha::{ClusteredSettings, Node, Seed};
 use hind_model::outgoing::Request;
 use hind_model::time::Now;
@@ -188,9 +188,13 @@ impl<D: Deployment> Hosts<D> {
         let incarnation = self.next_number();
         let machine = &mut self.machines[at];
         let configuration = self.layout.configuration(machine.broker);
+        let pair = configuration.node.pair.as_ref();
         let setup = Setup {
             work_budget: budget,
-            pair: self.layout.pair_options(machine.broker),
+            pair: PairOptions {
+                has_pair_record: pair.is_some_and(|it| it.isolation.is_none()),
+                ..self.layout.pair_options(machine.broker)
+            },
             acceptors: self.layout.acceptors(),
             is_observed: D::IS_OBSERVED,
             planted: self.planted,

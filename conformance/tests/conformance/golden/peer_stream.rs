@@ -11,11 +11,13 @@ use hind_engine::journal::record::{PagePlace, Record};
 use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::management::drift::{FileError, SharedFiles};
 use hind_engine::merge::{Item, Progress, Tail};
+use hind_ha::arbiter::identity::{Identity, IdentityQuestion, PairKey};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::peer::codec::{self, Greeting};
 use hind_ha::peer::transport::{Receiver, Sender};
 use hind_ha::peer::{DiskWait, FileMessage, Hello, Message, PeerRole, Rank};
 use hind_ha::policy::IsolationPolicy;
+use hind_ha::quorum::pair_records::{self, Records};
 use hind_model::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
 use hind_model::time::Instant;
 
@@ -252,6 +254,35 @@ fn a_frame_in_parts_and_its_report_have_their_golden_bytes() {
     while sender.pop(now, &mut |piece| sent.extend(piece)) {}
     let expected = [&golden["received"][..], &golden["part-of-10000-bytes"]].concat();
     assert_eq!(sent[..expected.len()], expected);
+}
+
+#[test]
+fn the_record_of_a_pair_has_its_golden_bytes_at_a_witness() {
+    let (golden, key, node) = (golden(6), PairKey([1; 16]), NodeId([2; 16]));
+    for (name, store) in [("pair-read", None), ("pair-store", Some(node))] {
+        let (question, fields) = (IdentityQuestion { key, store }, &golden[name][4..]);
+        assert_eq!(pair_records::encode_question(question), golden[name]);
+        assert_eq!(pair_records::decode_question(fields), Some(question));
+        assert!(
+            (0..fields.len()).all(|end| pair_records::decode_question(&fields[..end]).is_none())
+        );
+    }
+    for (name, answer) in [
+        ("pair-new", Identity::New),
+        ("pair-node", Identity::Node(node)),
+        ("pair-unknown", Identity::Unknown),
+    ] {
+        assert_eq!(pair_records::encode_answer(answer), golden[name]);
+        assert_eq!(pair_records::decode_answer(&golden[name][4..]), answer);
+    }
+    let (records, file) = (Records::from([(key, node)]), &golden["pair-file"]);
+    assert_eq!(pair_records::encode_file(&records), file);
+    assert_eq!(pair_records::decode_file(file), Ok(records));
+    for bit in 0..file.len() * 8 {
+        let mut damaged = file.clone();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        assert!(pair_records::decode_file(&damaged).is_err(), "bit {bit}");
+    }
 }
 
 #[test]

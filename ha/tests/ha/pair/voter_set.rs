@@ -73,7 +73,7 @@ fn served_by_three() -> Broker {
             Some(Question::Set { .. }) => Answer::Done {
                 trusted: Duration::from_secs(600),
             },
-            None => continue,
+            _ => continue,
         };
         let at = orders.iter().find_map(|order| match order {
             Order::Arbiter(at, _) => Some(*at),

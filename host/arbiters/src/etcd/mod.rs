@@ -4,6 +4,7 @@
 //! ```text
 //! <prefix>/<node id>/register   the epoch, the holder and the in-sync set
 //! <prefix>/<node id>/holder     the broker that holds the lock; attached to its etcd lease
+//! <prefix>/pairs/<pair key>     the node id of a pair
 //! ```
 //! Every change is one transaction over both keys. A renewal writes nothing, because etcd keeps every revision until an
 //! operator compacts it.
@@ -16,7 +17,9 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
+use hind_ha::arbiter::identity::IdentityQuestion;
 use hind_ha::arbiter::{Answer, Question, Register};
+use hind_ha::identity::NodeId;
 use hind_ha::policy::Etcd;
 use hind_http_client::agent as http_agent;
 use hind_system::blocking::CallQueue;
@@ -25,7 +28,7 @@ use hind_tls::Pem;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use super::lock::{Request, granted};
+use super::lock::{Request, granted, node_id};
 use gateway::Gateway;
 
 /// When to look again at a lock that another broker holds.
@@ -100,11 +103,22 @@ impl Manager {
 
     /// After an error, the request may or may not have taken effect.
     pub async fn ask(&mut self, request: Request) -> Result<Answer, String> {
+        self.run(move |session| session.answer(&request)).await
+    }
+
+    pub async fn identify(&mut self, question: IdentityQuestion) -> Result<Option<NodeId>, String> {
+        self.run(move |session| session.identify(question)).await
+    }
+
+    async fn run<T: Send + 'static>(
+        &mut self,
+        call: impl FnOnce(&mut Session) -> Result<T, String> + Send + 'static,
+    ) -> Result<T, String> {
         self.resolver.resolve_some(&self.servers, 1).await;
         let session = Arc::clone(&self.session);
         let answer = self
             .calls
-            .run(move || session.lock().answer(&request))
+            .run(move || call(&mut session.lock()))
             .await;
         answer.map_err(|error| error.to_string())?
     }
@@ -151,6 +165,22 @@ impl Session {
             }
         }
         Err(failure)
+    }
+
+    fn identify(&mut self, question: IdentityQuestion) -> Result<Option<NodeId>, String> {
+        let name = format!("{}/pairs/{}", self.prefix, question.key);
+        let put = question
+            .store
+            .map(|node| json!({"requestPut": {"key": base64(&name), "value": base64(node.0)}}));
+        let mut steps = Vec::from_iter(put);
+        let place = steps.len();
+        steps.push(json!({"requestRange": {"key": base64(&name)}}));
+        let reply = self.gateway.post("kv/txn", &json!({"success": steps}))?;
+        let key = Key::parse(name, &reply["responses"][place])?;
+        let node = key
+            .value
+            .map(|it| node_id(&it, format_args!("the key {}", key.name)));
+        node.transpose()
     }
 
     /// Renews this process's lease; `None`: it has none, or it has expired.

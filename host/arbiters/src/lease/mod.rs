@@ -10,7 +10,9 @@ mod object;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use hind_ha::arbiter::identity::IdentityQuestion;
 use hind_ha::arbiter::{Answer, Question};
+use hind_ha::identity::NodeId;
 use hind_model::ha::kubernetes::KubernetesLease;
 use hind_system::blocking::CallQueue;
 use jiff::Timestamp;
@@ -64,9 +66,20 @@ impl Manager {
 
     /// After an error, the request may or may not have taken effect.
     pub async fn ask(&mut self, request: Request) -> Result<Answer, String> {
+        self.run(move |session| session.answer(&request)).await
+    }
+
+    pub async fn identify(&mut self, question: IdentityQuestion) -> Result<Option<NodeId>, String> {
+        self.run(move |session| session.identify(question)).await
+    }
+
+    async fn run<T: Send + 'static>(
+        &mut self,
+        call: impl FnOnce(&mut Session) -> Result<T, String> + Send + 'static,
+    ) -> Result<T, String> {
         let mut session = Arc::clone(&self.session).lock_owned().await;
         session.client.resolve().await;
-        let asking = move || (session.answer(&request), session.pause());
+        let asking = move || (call(&mut session), session.pause());
         let outcome = self.calls.run(asking).await;
         let (answer, pause) = outcome.map_err(|error| error.to_string())?;
         if !pause.is_zero() {
@@ -80,6 +93,29 @@ impl Session {
     /// The pause that the server has asked for, cut so that a holder still has several attempts before its lease ends.
     fn pause(&self) -> Duration {
         self.client.retry_after().min(self.duration / 6)
+    }
+
+    /// A Lease with a configured name belongs to one pair, and states its node id already. Its Role may allow no other.
+    fn identify(&mut self, question: IdentityQuestion) -> Result<Option<NodeId>, String> {
+        if self.name.is_some() && question.store.is_some() {
+            return Ok(question.store);
+        }
+        let name = (self.name.clone()).unwrap_or_else(|| format!("hind-pair-{}", question.key));
+        let object = Object::Lease(&name);
+        let changing = || format!("the Lease {name} keeps changing");
+        let mut lease = match self.client.send(Method::GET, object, None)? {
+            Reply::Object(value) => Lease::from(value),
+            Reply::NotFound => Lease::named(&name),
+            Reply::Conflict => return Err(changing()),
+        };
+        let Some(node) = question.store else {
+            return Ok(lease.node_id());
+        };
+        lease.set_node_id(node);
+        match self.client.send(Method::PUT, object, Some(lease.value()))? {
+            Reply::Object(_) => Ok(Some(node)),
+            _ => Err(changing()),
+        }
     }
 
     fn answer(&mut self, request: &Request) -> Result<Answer, String> {

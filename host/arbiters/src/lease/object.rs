@@ -6,6 +6,8 @@
 //! annotation hind/lock       the node id or lock id
 //! annotation hind/register   the epoch, the holder and the in-sync set, in Base64
 //! ```
+//! The Lease `hind-pair-<pair key>` has only `hind/lock`, and is the record of a pair without a `lease-name`.
+//!
 //! Fields that Hind does not know, such as Helm's labels, are written back unchanged.
 
 use std::time::Duration;
@@ -14,7 +16,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hind_ha::arbiter::Register;
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
-use hind_ha::identity::BrokerId;
+use hind_ha::identity::{BrokerId, NodeId};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
@@ -98,6 +100,15 @@ impl Lease {
                 }
             }
         }
+    }
+
+    /// The node id that this Lease belongs to.
+    pub fn node_id(&self) -> Option<NodeId> {
+        NodeId::named(self.annotation(LOCK)?)
+    }
+
+    pub fn set_node_id(&mut self, node: NodeId) {
+        self.0["metadata"]["annotations"][LOCK] = node.to_string().into();
     }
 
     pub fn set_register(&mut self, lock: &str, register: &Register) {

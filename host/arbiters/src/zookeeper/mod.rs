@@ -12,6 +12,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use hind_ha::arbiter::Answer;
+use hind_ha::arbiter::identity::IdentityQuestion;
+use hind_ha::identity::{BrokerId, NodeId};
 use hind_ha::policy::ZooKeeper;
 use hind_system::resolver::Resolver;
 use hind_tls::Pem;
@@ -56,13 +58,29 @@ impl Manager {
 
     /// After an error, the request may or may not have taken effect.
     pub async fn ask(&mut self, request: &Request) -> Result<Answer, String> {
+        let answer = async |znodes: Znodes<'_>| znodes.answer(&request.question).await;
+        self.run(&request.name, request.broker, answer).await
+    }
+
+    pub async fn identify(&mut self, question: IdentityQuestion) -> Result<Option<NodeId>, String> {
+        let identify = async |znodes: Znodes<'_>| znodes.identify(question).await;
+        self.run(znodes::PAIRS, BrokerId([0; 16]), identify).await
+    }
+
+    /// Runs `call` on the znodes below `name`.
+    async fn run<T>(
+        &mut self,
+        name: &str,
+        broker: BrokerId,
+        call: impl AsyncFnOnce(Znodes<'_>) -> Result<T, Failure>,
+    ) -> Result<T, String> {
         let client = match &self.client {
             Some(client) if !client.state().is_terminated() => client.clone(),
             _ => self.connect().await?,
         };
         self.client = Some(client.clone());
-        let znodes = Znodes::new(&client, &self.options, request);
-        let cause = match timeout(TIMEOUT, znodes.answer(&request.question)).await {
+        let znodes = Znodes::new(&client, &self.options, name, broker);
+        let cause = match timeout(TIMEOUT, call(znodes)).await {
             Ok(Ok(answer)) => return Ok(answer),
             Ok(Err(Failure::Refused(cause))) => return Err(cause),
             Ok(Err(Failure::Session(error))) => error.to_string(),

@@ -6,6 +6,7 @@
 //! /<namespace>/<node id>/locks/leases/_c_…-lease-N       the same for an Artemis broker, written by Curator
 //! /<namespace>/<node id>/activation-sequence             the epoch: eight bytes, big-endian, as Artemis writes it
 //! /<namespace>/<node id>/register                        the epoch, the holder and the in-sync set
+//! /<namespace>/hind-pairs/<pair key>                     the node id of a pair
 //! ```
 //! Every change is one transaction. Curator adds its child to `leases` and holds the lock only if it then finds no other; Hind
 //! adds its child only to an empty `leases`. A Curator child beside Hind's is therefore a failed attempt.
@@ -13,18 +14,21 @@
 use std::time::Duration;
 
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
+use hind_ha::arbiter::identity::IdentityQuestion;
 use hind_ha::arbiter::{Answer, Question, Register};
-use hind_ha::identity::BrokerId;
+use hind_ha::identity::{BrokerId, NodeId};
 use hind_ha::policy::ZooKeeper;
 use zookeeper_client::{Acls, Client, CreateMode, Error, MultiWriteError, Stat};
 
-use crate::lock::Request;
+use crate::lock::node_id;
 
 /// When to look again at a lock that another broker holds.
 const AGAIN: Duration = Duration::from_millis(250);
 /// How often a transaction is tried when the znodes change under it.
 const ATTEMPTS: usize = 3;
 const LEASE: &str = "lease-0000000000";
+/// The parent of the records of pairs, in place of the name of a lock.
+pub(super) const PAIRS: &str = "hind-pairs";
 
 pub(super) enum Failure {
     /// The session is intact, but the request cannot succeed until an operator acts.
@@ -53,15 +57,15 @@ struct Snapshot {
 }
 
 impl<'a> Znodes<'a> {
-    pub fn new(client: &'a Client, options: &ZooKeeper, request: &Request) -> Self {
+    pub fn new(client: &'a Client, options: &ZooKeeper, name: &str, broker: BrokerId) -> Self {
         let base = match options.namespace.as_deref() {
-            Some(namespace) => format!("/{}/{}", namespace.trim_matches('/'), request.name),
-            None => format!("/{}", request.name),
+            Some(namespace) => format!("/{}/{name}", namespace.trim_matches('/')),
+            None => format!("/{name}"),
         };
         Self {
             client,
             trusted: client.session_timeout() * options.session_percent / 100,
-            broker: request.broker,
+            broker,
             register: format!("{base}/register"),
             sequence: format!("{base}/activation-sequence"),
             leases: format!("{base}/locks/leases"),
@@ -98,6 +102,30 @@ impl<'a> Znodes<'a> {
             found = self.read_latest().await?;
         }
         Ok(found.stands())
+    }
+
+    /// Reads or stores the node id of a pair, if these are the znodes of [`PAIRS`].
+    pub async fn identify(&self, question: IdentityQuestion) -> Result<Option<NodeId>, Failure> {
+        let path = format!("{}/{}", self.base, question.key);
+        self.require_chroot().await?;
+        if let Some(node) = question.store {
+            let stored = self.store(&path, &node.0).await;
+            return stored.map(|()| Some(node)).map_err(|it| self.failure(it));
+        }
+        let synced = self.client.sync(&path).await;
+        synced.map_err(|error| self.failure(error))?;
+        let record = self.optional(self.client.get_data(&path).await)?;
+        let node = record.map(|(it, _)| node_id(&it, format_args!("the znode {path}")));
+        node.transpose().map_err(Failure::Refused)
+    }
+
+    async fn store(&self, path: &str, data: &[u8]) -> Result<(), Error> {
+        let persistent = CreateMode::Persistent.with_acls(Acls::anyone_all());
+        self.client.mkdir(&self.base, &persistent).await?;
+        match self.client.create(path, data, &persistent).await {
+            Err(Error::NodeExists) => self.client.set_data(path, data, None).await.map(drop),
+            created => created.map(drop),
+        }
     }
 
     /// Reads after the server has caught up with its leader.

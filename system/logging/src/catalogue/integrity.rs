@@ -88,4 +88,15 @@ subject! {
         meaning: "After `data give-up`, the files that were unavailable count as damaged. Their messages are logged and removed \
             when they would be delivered, unless another broker has a copy.",
         action: "Have those messages sent again.";
+    #[doc(hidden)]
+    AWAITING_EXISTING_NODE = HIND4222, Warn,
+        meaning: "A primary without data [does not serve](../guides/ha-arbiters.md#an-empty-primary), because its arbiter knows the \
+            pair or does not answer. Its backup may be active.",
+        action: "Start the backup, or check the connections to it and to the arbiter. If the pair's data is gone for good, run \
+            `artemis activation force`.";
+    #[doc(hidden)]
+    WITNESS_TOO_OLD = HIND4223, Warn,
+        meaning: "A primary without data serves under a new node id, although its witness of 0.5.0 or earlier cannot say whether \
+            the pair exists.",
+        action: "Upgrade the witness. If the backup is active too, restore the connection between the brokers.";
 }

@@ -19,6 +19,10 @@ impl World {
             PlannedFault::Host(LostFiles | WipeBackup) if !self.hosts.can_lose_files(at) => {
                 self.plan.postpone(planned, self.operations)
             }
+            PlannedFault::Host(EmptyPrimary) if !self.hosts.can_lose_files(0) => {
+                self.plan.postpone(planned, self.operations)
+            }
+            PlannedFault::Host(EmptyPrimary) => self.hosts.replace_primary(0),
             PlannedFault::Host(fault) => self.inject_into_host(fault, at),
             PlannedFault::Disk(fault) => self.hosts.arm(at, fault),
             PlannedFault::Break => self.lose_link(true),
