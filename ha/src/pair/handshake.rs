@@ -148,9 +148,10 @@ impl Pair {
     fn hello(&self, view: &View<'_>) -> Hello {
         // A primary keeps its node id when it gives up its files. Only by that id do two backups recognise it.
         let keeps_node = self.settings.primary && !view.state.is_new() && view.state.epoch > 0;
+        let own = (keeps_node || !view.is_blank()).then_some(view.state.node_id);
         Hello {
             broker: view.state.broker_id,
-            node: (keeps_node || !view.is_blank()).then_some(view.state.node_id),
+            node: own.or(self.recorded_node(view)),
             group: self.settings.group.clone(),
             primary: self.settings.primary,
             isolation: self.settings.isolation,

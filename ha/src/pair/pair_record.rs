@@ -11,6 +11,7 @@ use super::{HaEvent, Pair, Role};
 use crate::arbiter::Question;
 use crate::arbiter::identity::{Identity, IdentityQuestion, PairKey};
 use crate::event::Integrity;
+use crate::identity::NodeId;
 
 /// How soon an empty primary asks again after no answer.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -46,6 +47,15 @@ impl Pair {
     pub(super) fn reads_pair_record(&self, view: &View<'_>) -> bool {
         let is_looking = matches!(self.role, Role::Starting) && self.lookup_until.is_some();
         self.options.has_pair_record && is_looking && self.needs_node_id(view)
+    }
+
+    /// The node id by which an empty primary among several brokers finds its set. Its backups may have forgotten its address.
+    pub(super) fn recorded_node(&self, view: &View<'_>) -> Option<NodeId> {
+        let is_wanted = self.settings.peer_address.is_none() && self.reads_pair_record(view);
+        match self.pair_record.found {
+            Some(Identity::Node(node)) if is_wanted => Some(node),
+            _ => None,
+        }
     }
 
     /// Whether the empty primary has to go on waiting for its peer. Logs the reason once.

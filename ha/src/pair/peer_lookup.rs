@@ -122,6 +122,7 @@ impl Pair {
     /// cluster, the backups of other nodes dial it too.
     pub(super) fn awaits_recognition(&self, link: LinkId, hello: &Hello, view: &View<'_>) -> bool {
         let is_recognized = match self.links.get(&link) {
+            _ if hello.node == self.recorded_node(view) => true,
             Some(peer) if peer.level >= Level::REPAIR => peer.has_recognized,
             _ => self.settings.peer_address.as_ref() == Some(&hello.address),
         };

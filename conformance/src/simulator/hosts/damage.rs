@@ -182,6 +182,14 @@ impl<D: Deployment> Hosts<D> {
         }
         if !self.is_replicated(at) {
             self.machines[at].damage.intact = None;
+            return;
+        }
+        let node_id = |it: &Machine| Some(it.process.as_ref()?.node().identity()?.node_id);
+        let (own, node) = (node_id(&self.machines[at]), self.machines[at].broker.node);
+        let is_split = (self.brokers_of(node)).any(|it| it.serves() && node_id(it) != own);
+        if is_split && !self.may_fork(node) {
+            let what = "it serves beside its peer, under another node id".to_owned();
+            self.fail(at, Violation::new("pair", what));
         }
     }
 
