@@ -4,6 +4,7 @@
 import contextlib
 import itertools
 import json
+import shutil
 import time
 
 import pytest
@@ -11,7 +12,9 @@ from api_server import PROGRAMS, ApiServer, KubectlFailure
 
 from arbiters.services import Locked, await_lock, await_log, locked, manager
 from conftest import needs
-from support.broker import wait_until
+from ha.node import policy
+from support.broker import ACTIVE, Broker, Standby, free_offset, wait_until
+from support.replicated_pair import IN_SYNC, half, log_end, wait_for_log
 
 SECONDS = 90
 LEASE = "the-lock"
@@ -119,3 +122,23 @@ def test_a_missing_permission_or_server_is_logged_with_its_remedy(namespace, mon
     monkeypatch.delenv("KUBERNETES_API_URI")
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
     await_log(namespace.compete(), "run the broker in a pod")
+
+
+@pytest.mark.parametrize("named", [{"lease-name": LEASE}, {}], ids=["named", "unnamed"])
+def test_an_empty_primary_waits_for_the_pair_that_a_lease_states(namespace, hind, named):
+    if not named:
+        namespace.kubectl("create", "role", "leases", "--verb=get,create,update", "--resource=leases")
+        namespace.kubectl("create", "rolebinding", "leases", "--role=leases", f"--serviceaccount={namespace.name}:broker")
+    service = manager("org.apache.artemis.lock.kube.KubeLockManager", namespace=namespace.name, **{"lease-timeout": 3}, **named)
+    configure, first, second = policy(service), free_offset(), free_offset()
+    primary = namespace.stack.enter_context(half(Broker, hind, first, second, configure=configure))
+    backup = namespace.stack.enter_context(half(Standby, hind, second, first, "--backup", configure=configure))
+    wait_for_log(primary, 0, IN_SYNC)
+    backup.kill9()
+    primary.kill9()
+    shutil.rmtree(primary.instance / "data")
+    mark = log_end(primary)
+    primary.launch()
+    wait_for_log(primary, mark, "its arbiter knows the pair")
+    backup.launch()
+    wait_for_log(primary, mark, IN_SYNC, ACTIVE)
