@@ -74,6 +74,9 @@ pub enum Input {
     /// operation is slow, and reports zero once afterwards.
     #[doc(hidden)]
     DiskWait(Duration),
+    /// The nodes of the cluster, as another broker has named them to this passive one. Only management reads them.
+    #[doc(hidden)]
+    ClusterSeen(Arc<[Member]>),
     /// The configuration was reloaded.
     Configuration(Box<Reloadable>),
     /// The same with the cluster settings, of which the Core bridges, connectors and discovery groups are applied.

@@ -311,6 +311,7 @@ impl Node {
             }
             Input::ArchivePart(part) => self.archiver.part_read(*part),
             Input::Files(report) => self.take_file_report(report, effects),
+            Input::ClusterSeen(members) => self.engine.set_seen_members(members),
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Throttling(report) => self.engine.set_throttling(*report),
@@ -547,6 +548,7 @@ impl Node {
             | Input::Operator(_)
             | Input::GiveUpFiles
             | Input::DiskWait(_)
+            | Input::ClusterSeen(_)
             | Input::FailoverOnShutdown
             | Input::Peer(..)
             | Input::Arbiter(..)

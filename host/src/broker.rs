@@ -16,7 +16,7 @@ use hind_connections::deferred::DeferredEffects;
 use hind_connections::login::LoginChecker;
 use hind_connections::login_recheck::Rechecks;
 use hind_connections::peer::Peers;
-use hind_connections::peer::cluster;
+use hind_connections::peer::{cluster, cluster_search};
 use hind_connections::rate_limits::RateLimits;
 use hind_connections::runtime::backlog::Backlog;
 use hind_connections::runtime::turn::{DiskPort, NodeInterface, Turn};
@@ -28,6 +28,7 @@ use hind_logging::catalogue::{connection_routers, server};
 use hind_logging::line::{self, Line};
 use hind_logging::quota::Quota;
 use hind_logging::{lines, log};
+use hind_startup::assembly;
 use hind_startup::disks::{Disks, failing, prepare};
 use hind_startup::options::{BrokerOptions, Protocol};
 use hind_system::allocator;
@@ -136,6 +137,12 @@ impl Broker {
             let (watch, context) = (Arc::clone(watch), Arc::clone(&context));
             let (instance, deferred) = (options.instance.clone(), Arc::clone(&deferred));
             tokio::spawn(poll_for_changes(watch, instance, context, deferred));
+        }
+        if cluster.as_ref().is_some_and(|it| !it.direct_only) {
+            tokio::spawn(cluster_search::search(
+                Arc::clone(&context),
+                assembly::outgoing(&options),
+            ));
         }
         let (stall, stalls) = mpsc::unbounded_channel();
         if let Some(analyzer) = &options.critical_analyzer {

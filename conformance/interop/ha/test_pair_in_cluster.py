@@ -159,3 +159,22 @@ def test_another_node_follows_a_set_of_three_through_two_failovers(cluster_of, p
     wait(lambda: c.address in node.topology(), "the node knows the last broker as active")
     wait(c.serves, "the last broker serves")
     assert_forwards(node, c, "third")
+
+
+@pytest.mark.parametrize("role", [SINGLE, PRIMARY], ids=["single", "primary"])
+def test_a_backup_finds_its_primary_through_another_node_and_lists_the_cluster(cluster_of, role):
+    cluster = cluster_of("a", "node", "backup")
+    primary = cluster.create("a", PRIMARY, group("a"), knows=["node"])
+    node = cluster.create("node", role, *[group("other")] * (role is PRIMARY), knows=["a"])
+    backup = cluster.create("backup", BACKUP, group("a"), knows=["node"])
+    launch([node, backup])
+    wait(lambda: backup.health().get("role") == "passive" and backup.topology() == {node.address: None}, "the backup knows the node")
+    primary.launch()
+    wait_in_sync(primary, backup)
+    assert backup.topology()[node.address] is None
+    assert node.stop() == 0
+    wait(lambda: set(backup.topology()) == {primary.address}, "the backup learns that the node has left")
+    node.launch()
+    backup.kill9()
+    backup.launch()
+    wait(lambda: backup.health().get("replica") == "in-sync", "the backup finds its primary again")

@@ -104,6 +104,12 @@ impl Engine {
         self.bridges.set_members(&topology.members);
     }
 
+    /// Records the nodes that another broker has named, which management lists while this one is passive.
+    #[doc(hidden)]
+    pub fn set_seen_members(&mut self, members: std::sync::Arc<[hind_model::topology::Member]>) {
+        self.management.seen_members = members;
+    }
+
     /// The topology from the last [`Engine::set_topology`].
     pub fn topology(&self) -> Option<&Topology> {
         self.management.topology()

@@ -105,6 +105,8 @@ pub(crate) struct Management {
     sessions: u64,
     /// The topology that was last announced to clients.
     topology: Topology,
+    /// The nodes that another broker has named to this passive one.
+    pub(crate) seen_members: Arc<[hind_model::topology::Member]>,
     /// The other broker of the pair.
     backup: Backup,
     /// Acceptors that an operator has stopped.

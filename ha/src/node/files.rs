@@ -16,6 +16,12 @@ impl Node {
 
     /// Call it when this broker's report, a peer's report or the links may have changed.
     pub(super) fn exchange_files(&mut self, effects: &mut Effects) {
+        if let (Some(replication), Some(topology)) = (&mut self.replication, self.engine.topology())
+        {
+            replication
+                .pair_mut()
+                .share_members(&topology.members, &mut effects.peers);
+        }
         if let Some(own) = &self.files {
             let replication = self.replication.as_mut();
             let peers = replication.map(|it| {

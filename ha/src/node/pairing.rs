@@ -107,6 +107,7 @@ impl Node {
                 replication.on_durable(PeerSynced { epoch, position }, storage);
                 self.decide(now, effects, |pair, view| pair.replicated(position, view));
             }
+            PeerEvent::Said(Message::Members(members)) => self.engine.set_seen_members(members),
             PeerEvent::Said(Message::Taken(bytes)) => replication.on_taken(bytes),
             PeerEvent::Said(Message::Compact(last)) => replication.on_compact(last, storage),
             PeerEvent::Said(Message::File(file, FileMessage::Want { offset })) => {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hind_engine::journal::Level;
 use hind_engine::management::drift::SharedFiles;
 use hind_model::time::Instant;
+use hind_model::topology::Member;
 
 use super::heartbeat::Heartbeats;
 use super::spares::Admission;
@@ -43,6 +44,8 @@ pub(super) struct Peer {
     /// The last `Files` that it has sent, and the last that it was sent.
     pub files: Option<Arc<SharedFiles>>,
     pub sent_files: Option<Arc<SharedFiles>>,
+    /// The last `Members` that it was sent.
+    pub sent_members: Arc<[Member]>,
     /// Set while it reports a wait for its disk.
     pub disk_wait: Option<PeerWait>,
 }
@@ -66,6 +69,7 @@ impl Peer {
             has_joined: false,
             files: None,
             sent_files: None,
+            sent_members: Arc::default(),
             disk_wait: None,
         }
     }

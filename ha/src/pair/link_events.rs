@@ -114,6 +114,7 @@ impl Pair {
             | Message::Known(_)
             | Message::Rescue(_)
             | Message::Merged(_)
+            | Message::Members(_)
             | Message::DiskWait(_)
             | Message::Withdraw
             | Message::Beat { .. }

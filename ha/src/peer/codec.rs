@@ -180,6 +180,7 @@ pub(super) mod kind {
     pub const FILES: u8 = 40;
     pub const DISK_WAIT: u8 = 41;
     pub const WITHDRAW: u8 = 42;
+    pub const MEMBERS: u8 = 50;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -238,6 +239,10 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
             frame.u32(u32::try_from(millis(wait.timeout)).unwrap_or(u32::MAX));
         }
         Message::Withdraw => frame.u8(kind::WITHDRAW),
+        Message::Members(members) => {
+            frame.u8(kind::MEMBERS);
+            configuration::encode_members(members, &mut frame);
+        }
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
         Message::Ask(rank) => {
@@ -364,6 +369,7 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
             timeout: Duration::from_millis(from.u32()?.into()),
         }),
         kind::WITHDRAW => Message::Withdraw,
+        kind::MEMBERS => Message::Members(configuration::decode_members(&mut from)?.into()),
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The fields of [`Message::Files`](super::Message::Files).
+//! The fields of [`Message::Files`](super::Message::Files) and [`Message::Members`](super::Message::Members).
 
 use bytes::BytesMut;
 use hind_engine::journal::layout::{Reader, Sink};
 use hind_engine::management::drift::{FileError, SharedFiles};
+use hind_model::topology::Member;
 
 use crate::identity::list;
 
@@ -50,5 +51,26 @@ pub(super) fn decode(from: &mut Reader<'_>) -> Option<SharedFiles> {
 fn pairs(from: &mut Reader<'_>) -> Option<Vec<(String, String)>> {
     list(from, 8, |from| {
         Some((from.text()?.to_owned(), from.text()?.to_owned()))
+    })
+}
+
+/// Each member is three texts: its node id, and the addresses of its active broker and its backup, which may be empty.
+pub(super) fn encode_members(members: &[Member], out: &mut BytesMut) {
+    out.count(members.len());
+    for member in members {
+        out.text(&member.node_id);
+        out.text(member.active.as_deref().unwrap_or_default());
+        out.text(member.backup.as_deref().unwrap_or_default());
+    }
+}
+
+pub(super) fn decode_members(from: &mut Reader<'_>) -> Option<Vec<Member>> {
+    list(from, 12, |from| {
+        Some(Member {
+            node_id: from.shared_text()?,
+            active: Some(from.shared_text()?).filter(|it| !it.is_empty()),
+            backup: Some(from.shared_text()?).filter(|it| !it.is_empty()),
+            ..Member::default()
+        })
     })
 }

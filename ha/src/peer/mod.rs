@@ -243,6 +243,9 @@ pub enum Message {
     /// Reply to a stalled broker's [`DiskWait`](Self::DiskWait): the sender's disk works, and it can serve without the receiver.
     #[doc(hidden)]
     Withdraw,
+    /// From [`Level::SIXTH`] on: the other nodes of the active broker's cluster, each with its node id and addresses.
+    #[doc(hidden)]
+    Members(Arc<[hind_model::topology::Member]>),
 }
 
 /// A broker's wait for its disk. The default says that it has ended.

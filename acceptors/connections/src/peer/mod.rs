@@ -2,6 +2,8 @@
 //! Connections between brokers: the replication links of a pair, which use the acceptors' ports, and cluster connections.
 
 pub mod cluster;
+#[doc(hidden)]
+pub mod cluster_search;
 mod dial;
 pub mod discovery;
 mod link;

@@ -151,6 +151,8 @@ impl<D: Deployment> Hosts<D> {
         match request {
             PeerRequest::Say(_, Message::ClosesPort)
                 if self.planted == Some(Planted::TakesClosedPortForDeath) => {}
+            // Only an operator reads it.
+            PeerRequest::Say(_, Message::Members(_)) => {}
             PeerRequest::Say(link, message) => {
                 if let Some(to) = self.peer_network.other_end(from, link) {
                     self.send_to_peer(from, to, link, PeerEvent::Said(message));

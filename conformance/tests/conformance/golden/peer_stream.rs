@@ -257,6 +257,17 @@ fn a_frame_in_parts_and_its_report_have_their_golden_bytes() {
 }
 
 #[test]
+fn the_members_that_a_passive_broker_is_sent_have_their_golden_bytes() {
+    let member = hind_model::topology::Member {
+        node_id: "n".into(),
+        active: Some("a:1".into()),
+        ..Default::default()
+    };
+    let messages = vec![("members", Message::Members([member].into()))];
+    assert_eq!(check_frames(6, messages), [50].into());
+}
+
+#[test]
 fn the_record_of_a_pair_has_its_golden_bytes_at_a_witness() {
     let (golden, key, node) = (golden(6), PairKey([1; 16]), NodeId([2; 16]));
     for (name, store) in [("pair-read", None), ("pair-store", Some(node))] {

@@ -70,7 +70,14 @@ impl Management {
         let backup = topology.backup.as_ref();
         let backup = backup.filter(|_| self.backup.is_present());
         let own = shown(&topology.node_id, topology.active.as_ref(), backup);
-        let others = topology.members.iter();
+        let others = match topology.is_here || self.seen_members.is_empty() {
+            true => &topology.members,
+            false => &self.seen_members,
+        };
+        let has_own = own.is_some();
+        let others = others
+            .iter()
+            .filter(|it| !has_own || it.node_id != topology.node_id);
         let others =
             others.filter_map(|it| shown(&it.node_id, it.active.as_ref(), it.backup.as_ref()));
         Json::List(own.into_iter().chain(others).collect())
