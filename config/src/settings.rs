@@ -192,7 +192,6 @@ pub(crate) fn read(
     let name = reader.text("name", "localhost");
     let persistence_enabled = reader.bool("persistence-enabled", true);
     let core_subscription_names = reader.bool("amqp-use-core-subscription-naming", false);
-    let uuid_namespace = uuid_namespace(core, findings);
     let journal = journal::read(core, findings);
     let (wildcards, literal_match_markers) = match_syntax(core, findings);
     let connectors = Connectors::read(core, vocabulary, &codec, findings);
@@ -250,7 +249,7 @@ pub(crate) fn read(
         password_recipients: PasswordRecipients::read(core, findings),
         wildcards,
         literal_match_markers,
-        uuid_namespace,
+        uuid_namespace: uuid_namespace(core, findings),
         paths: journal::paths(core, findings),
         ids: journal::ids(core, findings),
         worker_threads: core::worker_threads(core, findings),

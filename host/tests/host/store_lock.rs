@@ -104,7 +104,7 @@ fn each_role_has_a_file_with_the_address_and_one_with_the_level() {
     ] {
         let read = |suffix| fs::read_to_string(store.path().join(format!("{role}{suffix}")));
         assert_eq!(read(".lock").expect("reads"), address);
-        assert_eq!(read("-level.lock").expect("reads"), "5\n");
+        assert_eq!(read("-level.lock").expect("reads"), "6\n");
     }
 }
 

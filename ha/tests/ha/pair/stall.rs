@@ -37,7 +37,7 @@ impl Stalls {
         }
         Self {
             is_enabled: super::stalls(seed),
-            spares_link: super::stalls(seed) && seed % 3 > 0,
+            spares_link: super::stalls(seed) && !seed.is_multiple_of(3),
             ..Self::default()
         }
     }

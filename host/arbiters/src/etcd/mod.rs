@@ -116,10 +116,7 @@ impl Manager {
     ) -> Result<T, String> {
         self.resolver.resolve_some(&self.servers, 1).await;
         let session = Arc::clone(&self.session);
-        let answer = self
-            .calls
-            .run(move || call(&mut session.lock()))
-            .await;
+        let answer = self.calls.run(move || call(&mut session.lock())).await;
         answer.map_err(|error| error.to_string())?
     }
 }
