@@ -127,7 +127,7 @@ fn connect(arbiter: &mut ArbiterOptions, configuration: &Configuration) -> Resul
         .map_err(|error| Failure::new(error.to_string()))
 }
 
-fn query_failed(error: std::io::Error) -> Failure {
+fn query_failed(error: impl std::fmt::Display) -> Failure {
     Failure::new(format!("Cannot query the arbiter: {error}"))
 }
 
