@@ -74,6 +74,9 @@ pub enum Input {
     /// operation is slow, and reports zero once afterwards.
     #[doc(hidden)]
     DiskWait(Duration),
+    /// Whether a majority of the voters can store, whenever that changes.
+    #[doc(hidden)]
+    ArbiterStores(bool),
     /// The nodes of the cluster, as another broker has named them to this passive one. Only management reads them.
     #[doc(hidden)]
     ClusterSeen(Arc<[Member]>),

@@ -279,6 +279,9 @@ impl Node {
             Input::DiskWait(waited) => {
                 self.decide(now, effects, |pair, view| pair.disk_waits(waited, view));
             }
+            Input::ArbiterStores(stores) => {
+                self.decide(now, effects, |pair, _| pair.know_arbiter_stores(stores));
+            }
             Input::FailoverOnShutdown => {
                 self.run_request(NodeRequest::FailOverOnShutdown(true), now, effects)
             }
@@ -548,6 +551,7 @@ impl Node {
             | Input::Operator(_)
             | Input::GiveUpFiles
             | Input::DiskWait(_)
+            | Input::ArbiterStores(_)
             | Input::ClusterSeen(_)
             | Input::FailoverOnShutdown
             | Input::Peer(..)

@@ -114,6 +114,7 @@ fn mutants_of_a_pair_with_an_arbiter_violate_safety() {
             ("PingerPermits Lock", 2, TwoServing),
             ("OldPeersStayEligible Lock", 14, MessageNotAtServer),
             ("WitnessNoGrace Witness", 5, TwoServing),
+            ("ServesAfterWithdrawal Lock", 5, TwoServing),
         ],
     );
 }
@@ -130,6 +131,7 @@ fn mutants_of_the_safe_policy_violate_safety() {
             ("FalseReset SafeActive", 2, TwoServing),
             ("ShrinkNoWait SafeActive", 7, MessageNotAtServer),
             ("StaleStart SafeActive", 2, TwoServing),
+            ("ServesAfterWithdrawal SafeActive", 3, TwoServing),
             ("HandoverResume SafeActive", 3, TwoServing),
             ("AskNoPromise SafeActive alone", 13, TwoServing),
             ("AskNoPromise SafeActive +AskNoRank", 9, TwoServing),

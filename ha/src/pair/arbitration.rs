@@ -63,6 +63,8 @@ pub(super) struct Arbitration {
     again_at: Instant,
     /// The last request was not answered.
     silent: bool,
+    /// The voters answer, but no majority can store a change.
+    cannot_store: bool,
     /// C10: an operator has forced this broker to claim.
     forced: bool,
     /// The epoch in which the peer is to serve after a hand-over.
@@ -615,6 +617,16 @@ impl Pair {
     /// Whether the arbiter answered the last request, so that a hand-over can succeed.
     pub(super) fn arbiter_answers(&self) -> bool {
         !self.arbitration.silent
+    }
+
+    /// The host's report on the disks of the voters.
+    pub(crate) fn know_arbiter_stores(&mut self, stores: bool) {
+        self.arbitration.cannot_store = !stores;
+    }
+
+    /// Whether a shrink or a claim can succeed.
+    pub(super) fn arbiter_can_decide(&self) -> bool {
+        self.arbiter_answers() && !self.arbitration.cannot_store
     }
 
     /// Whether a shrink is in flight, which a count-in must not overtake.

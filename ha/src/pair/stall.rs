@@ -65,7 +65,7 @@ impl Pair {
             Role::Active(active) | Role::Frozen { active, .. } => {
                 is_partner && active.progress == Progress::In && self.can_be_succeeded()
             }
-            Role::HandedOver(_) => is_partner && self.arbiter_answers(),
+            Role::HandedOver(_) => is_partner && self.arbiter_can_decide(),
             Role::Joining { .. } | Role::Replica { .. } | Role::Merging { .. } => is_partner,
             Role::Starting | Role::Idle | Role::Probing { .. } => true,
             // No other broker may serve if the claim is granted.
@@ -78,7 +78,7 @@ impl Pair {
 
     /// Whether the in-sync replica would take over from this broker.
     fn can_be_succeeded(&self) -> bool {
-        self.writing.is_none() && !self.is_replica_leaving() && self.arbiter_answers()
+        self.writing.is_none() && !self.is_replica_leaving() && self.arbiter_can_decide()
     }
 
     /// Ends this machine as a stop or a crash would. A write of `node.state` that is in flight has no further effect.
@@ -163,7 +163,7 @@ impl Pair {
         let can_confirm = has_spare || self.options.min_in_sync < 2;
         match &self.role {
             Role::Active(_) | Role::Frozen { .. } if self.needs_peer() => {
-                can_confirm && self.arbiter_answers()
+                can_confirm && self.arbiter_can_decide()
             }
             // It delays no client, but it has the replica's place.
             Role::Active(_) => has_spare,

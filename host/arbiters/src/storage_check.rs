@@ -7,7 +7,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use hind_connections::runtime::turn::Turn;
+use hind_ha::input::Input;
 use hind_ha::quorum::codec::encode_question;
+use hind_ha::quorum::majority;
 use hind_ha::quorum::voter::{Ask, Asker};
 use hind_logging::catalogue::arbiters;
 use hind_logging::line::Line;
@@ -43,7 +45,7 @@ impl StorageCheck {
     }
 
     async fn run(self: Arc<Self>, access: Access, turn: Weak<Turn>) {
-        let (mut voters, mut links) = (Vec::new(), Vec::new());
+        let (mut voters, mut links, mut could_store) = (Vec::new(), Vec::new(), true);
         loop {
             sleep(PERIOD).await;
             let Some(current) = turn.upgrade().map(|turn| self.voters(&turn)) else {
@@ -56,6 +58,13 @@ impl StorageCheck {
             }
             for (address, can_store) in ask_all(&mut links).await {
                 self.note(&address, can_store);
+            }
+            let failing = self.failing.lock().len();
+            let can_store = failing == 0 || voters.len() - failing >= majority(voters.len());
+            if std::mem::replace(&mut could_store, can_store) != can_store
+                && let Some(turn) = turn.upgrade()
+            {
+                turn.submit(Input::ArbiterStores(can_store));
             }
         }
     }

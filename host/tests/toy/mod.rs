@@ -214,6 +214,7 @@ impl ToyNode {
             | Input::FailoverOnShutdown
             | Input::GiveUpFiles
             | Input::DiskWait(_)
+            | Input::ArbiterStores(_)
             | Input::ClusterSeen(_)
             | Input::Operator(Operation::Force) => {}
             Input::Introduced(id, facts) => {

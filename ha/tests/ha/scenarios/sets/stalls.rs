@@ -240,6 +240,19 @@ fn a_stalled_active_broker_stays_while_the_arbiter_does_not_answer() {
 }
 
 #[test]
+fn a_stalled_broker_stays_while_the_arbiter_cannot_store() {
+    for side in [A, B] {
+        let mut set = Set::pair(ARBITRATED);
+        set.brokers[A].input(Input::ArbiterStores(false));
+        set.stall(&[side], 0..15_000);
+        assert!(!set.has_withdrawn(side));
+        set.brokers[A].input(Input::ArbiterStores(true));
+        set.stall(&[side], 15_000..16_000);
+        assert!(set.has_withdrawn(side));
+    }
+}
+
+#[test]
 fn an_older_peer_is_sent_no_report_and_nobody_withdraws() {
     let layout = Layout {
         level: Level::FIFTH,
