@@ -138,12 +138,7 @@ impl Broker {
             let (instance, deferred) = (options.instance.clone(), Arc::clone(&deferred));
             tokio::spawn(poll_for_changes(watch, instance, context, deferred));
         }
-        if cluster.as_ref().is_some_and(|it| !it.direct_only) {
-            tokio::spawn(cluster_search::search(
-                Arc::clone(&context),
-                assembly::outgoing(&options),
-            ));
-        }
+        search_cluster_for_peer(&options, &context);
         let (stall, stalls) = mpsc::unbounded_channel();
         if let Some(analyzer) = &options.critical_analyzer {
             let monitored = Monitored {
@@ -167,8 +162,7 @@ impl Broker {
         }
         let monitor = Arc::clone(&supervisor.monitor);
         let exporter = settings.and_then(|it| Exporter::start(it, &context));
-        spawn_timers(Arc::clone(&turn));
-        tokio::spawn(stalls::watch(Arc::clone(&disks), Arc::clone(&context)));
+        spawn_timers(&context, &disks);
         let running = async move { supervisor.run(&deferred, signals, stopping).await };
         let ending = analyzer::fail_after_stall(running, stalls, stop.clone(), Arc::clone(&turn));
         tokio::spawn(async move { end_sender.send_replace(Some(ending.await)) });
@@ -198,8 +192,27 @@ impl Broker {
     }
 }
 
+fn search_cluster_for_peer(options: &BrokerOptions, context: &Arc<SharedContext>) {
+    if options.cluster.as_ref().is_some_and(|it| !it.direct_only) {
+        let (peers, turn, context) = (
+            Arc::clone(&context.peers),
+            Arc::clone(&context.turn),
+            Arc::clone(context),
+        );
+        let node_id = move || context.node_id.get().cloned();
+        tokio::spawn(cluster_search::search(
+            peers,
+            turn,
+            assembly::outgoing(options),
+            node_id,
+        ));
+    }
+}
+
 /// Starts the tasks that run by the clock.
-fn spawn_timers(turn: Arc<Turn>) {
+fn spawn_timers(context: &Arc<SharedContext>, disks: &Arc<Disks>) {
+    let turn = Arc::clone(&context.turn);
+    tokio::spawn(stalls::watch(Arc::clone(disks), Arc::clone(context)));
     tokio::spawn(log_clock_steps());
     tokio::spawn(trim_when_worthwhile(Arc::clone(&turn)));
     tokio::spawn(async move { turn.keep_time().await });

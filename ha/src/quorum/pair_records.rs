@@ -88,3 +88,43 @@ pub fn decode_file(bytes: &[u8]) -> Result<Records, VoteFileError> {
         .map(Records::from_iter)
         .ok_or(VoteFileError::Malformed)
 }
+
+impl Identity {
+    /// The answer of a set of voters. One record is enough to make a broker wait, but only a majority proves that there is none.
+    pub fn of_voters(question: IdentityQuestion, answers: &[Self]) -> Self {
+        let majority = super::majority(answers.len());
+        let count = |answer| answers.iter().filter(|it| **it == answer).count();
+        let known = match question.store {
+            Some(node) => Some(Self::Node(node)).filter(|it| count(*it) >= majority),
+            None => (answers.iter().copied()).find(|it| matches!(it, Self::Node(_))),
+        };
+        match known {
+            Some(known) => known,
+            None if count(Self::New) >= majority => Self::New,
+            None if answers.len() - count(Self::Unknown) >= majority => Self::Unsupported,
+            None => Self::Unknown,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Identity::{New, Node, Unknown, Unsupported};
+    use super::*;
+
+    #[test]
+    fn one_voter_can_show_a_record_but_only_a_majority_can_store_one_or_show_that_there_is_none() {
+        let (key, node) = (PairKey([1; 16]), NodeId([2; 16]));
+        let combine =
+            |store, answers| Identity::of_voters(IdentityQuestion { key, store }, answers);
+        let known = Node(node);
+        let (one, two) = ([New, New, known], [known, Unknown, known]);
+        assert_eq!(combine(None, &one), known);
+        assert_eq!(combine(None, &[New, Unknown, New]), New);
+        assert_eq!(combine(None, &[New, Unknown, Unknown]), Unknown);
+        assert_eq!(combine(None, &[New, Unknown, Unsupported]), Unsupported);
+        assert_eq!(combine(Some(node), &two), known);
+        let one = [known, Unknown, Unknown];
+        assert_eq!(combine(Some(node), &one), Unknown);
+    }
+}

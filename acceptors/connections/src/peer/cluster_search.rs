@@ -13,13 +13,15 @@ use hind_model::outgoing::{Dial, OutgoingId, Report, Task, Timeouts};
 use hind_model::protocol::Outbound;
 use hind_model::security::user::Credentials;
 use hind_model::topology::Member;
+use hind_system::clock::Clock;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use super::Peers;
 use super::links::Introduction;
 use super::options::{Dials, PeerOptions};
-use crate::connection::SharedContext;
+use crate::runtime::turn::Turn;
 
 /// How long the configured addresses get to lead to the peer, and the pause between two searches.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -30,9 +32,13 @@ const SILENCE: Duration = Duration::from_millis(200);
 /// The most nodes that are taken from one topology.
 const MEMBERS_MAX: usize = 256;
 
-/// Searches whenever the broker is passive and lacks its peer, until it ends.
-pub async fn search(context: Arc<SharedContext>, core: Options) {
-    let peers = &context.peers;
+/// Searches whenever the broker is passive and lacks its peer, until it ends. An empty broker has no `node_id`.
+pub async fn search(
+    peers: Arc<Peers>,
+    turn: Arc<Turn>,
+    core: Options,
+    node_id: impl Fn() -> Option<Arc<str>>,
+) {
     let Some(options) =
         (peers.options.as_ref()).filter(|it| !matches!(it.dials, Dials::Nobody | Dials::Only))
     else {
@@ -53,17 +59,16 @@ pub async fn search(context: Arc<SharedContext>, core: Options) {
         // What has arrived counts, however the connection ends.
         let _ = timeout(
             TIMEOUT,
-            read_topology(&context, options, &core, seed, &mut members),
+            read_topology(&peers, options, &core, seed, &mut members),
         )
         .await;
         if members.is_empty() || !is_alone() {
             continue;
         }
         let members: Arc<[Member]> = members.into_values().collect();
-        let wanted = candidates(&members, context.node_id.get());
+        let wanted = candidates(&members, node_id().as_ref());
         let is_known = |it: &Arc<str>| {
-            options.dial.iter().any(|seed| **seed == **it)
-                || context.turn.pair_address.as_ref() == Some(it)
+            options.dial.iter().any(|seed| **seed == **it) || turn.pair_address.as_ref() == Some(it)
         };
         dialled.retain(|address, _| wanted.contains(address));
         for address in wanted.into_iter().filter(|it| !is_known(it)) {
@@ -73,7 +78,7 @@ pub async fn search(context: Arc<SharedContext>, core: Options) {
                 lost.drop_guard()
             });
         }
-        context.turn.submit(Input::ClusterSeen(members));
+        turn.submit(Input::ClusterSeen(members));
     }
 }
 
@@ -92,13 +97,13 @@ fn candidates(members: &[Member], node_id: Option<&Arc<str>>) -> Vec<Arc<str>> {
 
 /// Logs in as a member does, but announces nothing. The other node may be Artemis.
 async fn read_topology(
-    context: &SharedContext,
+    peers: &Peers,
     options: &PeerOptions,
     core: &Options,
     address: &str,
     members: &mut BTreeMap<Arc<str>, Member>,
 ) -> Option<()> {
-    let (dialer, parameters) = (context.peers.dialer(), Arc::clone(&core.reach));
+    let (dialer, parameters) = (peers.dialer(), Arc::clone(&core.reach));
     let credentials = Credentials {
         user: Some(options.greeting.user.clone()),
         password: Some(options.greeting.password.clone()),
@@ -120,7 +125,8 @@ async fn read_topology(
         },
         task: Task::Membership,
     };
-    let (now, mut out, mut input) = (context.clock.now(), Outbound::default(), BytesMut::new());
+    let clock = Clock::start();
+    let (now, mut out, mut input) = (clock.now(), Outbound::default(), BytesMut::new());
     let mut machine = match dialled.is_proved {
         true => outgoing::connection(&dial, core, now, &mut out),
         false => outgoing::connection_with_login(&dial, core, now, &mut out),
@@ -133,9 +139,7 @@ async fn read_topology(
         let patience = if members.is_empty() { TIMEOUT } else { SILENCE };
         let read = timeout(patience, dialled.socket.read_buf(&mut input)).await;
         read.ok()?.ok().filter(|it| *it > 0)?;
-        machine
-            .receive(context.clock.now(), &mut input, &mut out)
-            .ok()?;
+        machine.receive(clock.now(), &mut input, &mut out).ok()?;
         for command in out.commands.drain(..) {
             if let Command::Outgoing(_, report) = command
                 && let Report::Topology(member) | Report::TopologyInGroup(member, _) = *report
