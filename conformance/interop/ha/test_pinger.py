@@ -18,7 +18,8 @@ import pytest
 from ha.network import Network, address, ip
 from ha.node import ACTIVE, BACK, CUT_OFF, STARTING, STOPPED, SYNCHRONIZED, Node, isolation_policy
 from ha.programs import Programs
-from ha.run import SHORT
+from ha.run import SHORT, Run
+from ha.scenarios import disk_hangs
 from support.broker import changes, core_settings, wait_until
 
 pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("ip")]
@@ -258,3 +259,14 @@ def test_icmp_only(lab):
     finally:
         node.end()
         ip("-n", lab.network.namespace(GATEWAY), "rule", "delete", *rule)
+
+
+@pytest.mark.hind_only
+@pytest.mark.parametrize("name", "ab")
+def test_a_broker_whose_disk_hangs_withdraws(lab, name):
+    nodes = [lab.node(it, lab.hind, ["--replicated", *lab.passive_flags], OFTEN) for it in "ab"]
+    with Run(nodes, lab.network, lab.home, SHORT, lab.protocols) as run:
+        outcome = run.play(lambda run: disk_hangs(run, name))
+        assert run.a.says(IN_FORCE)
+    print(f"the longest pause was {max(outcome.gaps.values()):.1f} s")
+    outcome.check()
