@@ -2,7 +2,7 @@
 //! Watches the disk operations: logs one that stalls, reports waits to a replicated node, and carries out its withdrawal.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use hind_connections::connection::SharedContext;
 use hind_ha::input::Input;
@@ -20,10 +20,8 @@ pub(crate) async fn watch(disks: Arc<Disks>, context: Arc<SharedContext>) {
     let period = (disks.stall_timeout / 10).clamp(Duration::from_millis(10), longest);
     let (mut was_waiting, mut stall) = (false, None);
     loop {
-        let began = Instant::now();
         tokio::time::sleep(period).await;
-        // A process that was suspended has not waited for its disk meanwhile.
-        let wait = disks.activity.sample(began.elapsed().min(2 * period));
+        let wait = disks.activity.sample(period);
         if is_replicated && (wait.is_some() || was_waiting) {
             let waited = wait.map_or(Duration::ZERO, |it| it.age);
             context.turn.submit(Input::DiskWait(waited));

@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -45,7 +45,10 @@ pub struct Wait {
 
 /// The trackers of one broker.
 #[derive(Debug, Default)]
-pub struct Activity(Mutex<Vec<Watched>>);
+pub struct Activity {
+    watched: Mutex<Vec<Watched>>,
+    sampled_at: Mutex<Option<Instant>>,
+}
 
 #[derive(Debug)]
 struct Watched {
@@ -59,7 +62,7 @@ impl Activity {
     /// A tracker for one more sequence of operations.
     pub fn tracker(&self) -> Tracker {
         let tracker = Tracker::default();
-        self.0.lock().push(Watched {
+        self.watched.lock().push(Watched {
             tracker: tracker.clone(),
             seen: 0,
             age: Duration::ZERO,
@@ -67,9 +70,16 @@ impl Activity {
         tracker
     }
 
-    /// Adds `elapsed` to the age of each operation that the last sample saw too, and returns the oldest.
-    pub fn sample(&self, elapsed: Duration) -> Option<Wait> {
-        for watched in &mut *self.0.lock() {
+    /// Brings the ages up to date, and returns the oldest operation. The caller does so every `period`; a much longer time
+    /// does not count, because a process that was suspended has not waited for its disk.
+    pub fn sample(&self, period: Duration) -> Option<Wait> {
+        let before = self.sampled_at.lock().replace(Instant::now());
+        self.add_age(before.map_or(Duration::ZERO, |it| it.elapsed().min(2 * period)))
+    }
+
+    /// Adds `elapsed` to the age of each operation that the last sample saw too.
+    fn add_age(&self, elapsed: Duration) -> Option<Wait> {
+        for watched in &mut *self.watched.lock() {
             let state = watched.tracker.0.load(Ordering::Relaxed);
             watched.age = match std::mem::replace(&mut watched.seen, state) == state {
                 true => watched.age + elapsed,
@@ -81,7 +91,7 @@ impl Activity {
 
     /// The oldest operation that the last two samples have seen.
     pub fn oldest(&self) -> Option<Wait> {
-        let all = self.0.lock();
+        let all = self.watched.lock();
         let waits = all.iter().filter_map(|it| {
             let place = Place::of(it.seen).filter(|_| !it.age.is_zero())?;
             Some(Wait { place, age: it.age })
@@ -141,7 +151,7 @@ mod tests {
         let activity = Activity::default();
         let (journal, bulk) = (activity.tracker(), activity.tracker());
         let sample = || {
-            let wait = activity.sample(Duration::from_secs(1));
+            let wait = activity.add_age(Duration::from_secs(1));
             wait.map(|it| (it.place, it.age.as_secs()))
         };
         assert_eq!([sample(), sample()], [None, None]);
@@ -162,7 +172,7 @@ mod tests {
     fn two_operations_at_one_place_are_not_one_wait() {
         let activity = Activity::default();
         let tracker = activity.tracker();
-        let sample = || tracker.run(Place::Journal, || activity.sample(Duration::from_secs(1)));
+        let sample = || tracker.run(Place::Journal, || activity.add_age(Duration::from_secs(1)));
         assert_eq!([sample(), sample(), sample()], [None; 3]);
     }
 }
