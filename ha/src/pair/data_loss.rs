@@ -35,11 +35,15 @@ fn was_in_sync(broker: BrokerId, history: &[HistoryEntry]) -> bool {
     members.any(|it| broker.has_data_of(*it))
 }
 
+/// The last in-sync set of more than one broker.
+fn latest_pair(state: &NodeState) -> Option<&[BrokerId]> {
+    let mut sets = state.history.iter().rev().map(|it| &it.in_sync[..]);
+    sets.find(|in_sync| in_sync.len() > 1)
+}
+
 /// R6: whether both brokers may be `OUT` because a third one serves, and not because data was lost.
 fn may_have_successor(other: &Hello, is_arbitrated: bool, view: &View<'_>) -> bool {
-    let mut pairs = view.state.history.iter().rev().map(|it| &it.in_sync);
-    let latest = pairs.find(|in_sync| in_sync.len() > 1);
-    let is_spare = latest.is_some_and(|it| !it.contains(&view.state.broker_id));
+    let is_spare = latest_pair(view.state).is_some_and(|it| !it.contains(&view.state.broker_id));
     // It has given up its files for an active broker that this one does not know. An arbiter would name one of this epoch.
     let has_cleared = other.history.is_empty()
         && other.epoch >= view.state.epoch.saturating_add(is_arbitrated.into());
@@ -86,6 +90,18 @@ impl Pair {
         }
     }
 
+    /// D10: the pair that this broker's archive came from, if the only configured peer has never had data either. The two then
+    /// stand for that pair.
+    fn archived_pair<'a>(&self, other: &Hello, view: &'a View<'_>) -> Option<&'a [BrokerId]> {
+        let me = view.state.broker_id;
+        let is_empty_peer = self.settings.peer_address.as_ref() == Some(&other.address)
+            && other.history.is_empty()
+            && other.epoch == 0;
+        latest_pair(view.state).filter(|pair| {
+            is_empty_peer && !pair.contains(&me) && pair.iter().any(|it| me.has_data_of(*it))
+        })
+    }
+
     /// Whether the idle peer holds less than this broker, so that waiting for it would be in vain.
     fn has_better_copy(&self, view: &View<'_>) -> Option<&Hello> {
         let link = self
@@ -98,7 +114,8 @@ impl Pair {
             && (own, self.settings.primary, view.state.broker_id)
                 > (theirs, hello.primary, hello.broker);
         let may_serve = !view.state.is_new()
-            && !may_have_successor(hello, self.is_arbitrated(), view)
+            && (self.archived_pair(hello, view).is_some()
+                || !may_have_successor(hello, self.is_arbitrated(), view))
             && self.damage.is_none()
             && hello.role == PeerRole::Idle
             && self.peer_rules(view).may_ask(hello);
@@ -131,7 +148,10 @@ impl Pair {
                 last_peer(me, &view.state.history),
             ];
             // A third broker in the register may still hold everything.
-            let has_third = in_sync.iter().any(|it| !known.contains(&Some(*it)));
+            let archived = self.archived_pair(hello, view).unwrap_or_default();
+            let has_third = in_sync
+                .iter()
+                .any(|it| !known.contains(&Some(*it)) && !archived.contains(it));
             !has_third && (hello.end == Position(0) || !in_sync.contains(&hello.broker))
         })
     }

@@ -112,7 +112,7 @@ fn backup_announced() -> Line {
 fn waiting_for_peer(epoch: u64) -> Line {
     pair::WAITING_FOR_PEER.line(format!(
         "Not activating, waiting for the other broker of this pair: it may hold newer messages (the last epoch known here \
-         is {epoch}). Start it; if it is gone for good, run `artemis activation force`."
+         is {epoch}). Start it; if it is gone for good or has lost its data, run `artemis activation force`."
     ))
 }
 
