@@ -50,8 +50,9 @@ def test_upgrade_moves_an_instance_to_the_home_that_runs_it(home: Path, tmp_path
     assert str(new) in shown and str(home) not in shown
 
 
-def test_the_home_has_the_schemas(home: Path) -> None:
+def test_the_home_has_the_schemas_and_the_files_for_monitoring(home: Path) -> None:
     assert {it.name for it in (home / "schema").iterdir()} == {"activemq.xsd", "artemis-configuration.xsd", "artemis-server.xsd"}
+    assert {it.name for it in (home / "monitoring").iterdir()} == {"alerts.yml", "grafana-dashboard.json"}
 
 
 def test_the_licence_list_has_linked_crates_only(home: Path) -> None:

@@ -68,9 +68,9 @@ def test_the_first_message_arrives(typed):
 
 
 def test_the_backup_of_the_pair_delivers_what_the_primary_took(typed):
-    require_free([*ports_at(100), *ports_at(200)])
+    require_free([*ports_at(100), *ports_at(200), 7000])
     output = typed(examples("README.md", "## A replicated pair", "sh"))
-    assert "Consumed: 10 messages" in output, output
+    assert "Consumed: 10 messages" in output and "add a <witness>" not in output, output
 
 
 def test_the_first_cluster_forwards_messages_except_those_of_a_stopped_node(typed):

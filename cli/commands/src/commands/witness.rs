@@ -21,9 +21,9 @@ pub struct Arguments {
     #[arg(long, value_name = "folder")]
     data: PathBuf,
     /// The cluster-user that brokers must present. Without it any client is accepted.
-    #[arg(long, value_name = "user", requires = "cluster_password")]
+    #[arg(long, value_name = "user")]
     cluster_user: Option<String>,
-    /// The cluster-password that brokers must present.
+    /// The cluster-password that brokers must present. Default: the variable `HIND_CLUSTER_PASSWORD`, which other users cannot read.
     #[arg(long, value_name = "password", requires = "cluster_user")]
     cluster_password: Option<String>,
     /// Use TLS with the key in this key store (PKCS #12, JKS or PEM).
@@ -47,13 +47,29 @@ pub fn witness(arguments: &Arguments) -> Outcome {
         tls: tls(arguments)?,
         listen: arguments.listen.clone(),
         data: arguments.data.clone(),
-        member: arguments
-            .cluster_user
-            .clone()
-            .zip(arguments.cluster_password.clone())
-            .map(|(user, password)| Greeting { user, password }),
+        member: member(arguments)?,
     };
     witness::run(options).map_err(|error| Failure::new(error.to_string()))
+}
+
+/// The credentials that brokers must present.
+fn member(arguments: &Arguments) -> Result<Option<Greeting>, Failure> {
+    let Some(user) = arguments.cluster_user.clone() else {
+        return Ok(None);
+    };
+    let variable = std::env::var("HIND_CLUSTER_PASSWORD")
+        .ok()
+        .filter(|it| !it.is_empty());
+    let password = arguments
+        .cluster_password
+        .clone()
+        .or(variable)
+        .ok_or_else(|| {
+            Failure::new(
+                "--cluster-user needs --cluster-password, or the variable HIND_CLUSTER_PASSWORD",
+            )
+        })?;
+    Ok(Some(Greeting { user, password }))
 }
 
 /// How it speaks TLS, if there is a key.

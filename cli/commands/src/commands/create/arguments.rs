@@ -224,6 +224,14 @@ pub struct ClusterArguments {
     /// Enable broker replication.
     #[arg(long)]
     pub replicated: bool,
+    /// The witnesses of a replicated pair, separated by comma, e.g. tcp://server:7000
+    #[arg(
+        long,
+        value_name = "url",
+        value_delimiter = ',',
+        requires = "replicated"
+    )]
+    pub witness: Vec<String>,
     /// Enable broker shared store.
     #[arg(long)]
     pub shared_store: bool,

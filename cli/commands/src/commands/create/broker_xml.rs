@@ -197,17 +197,18 @@ fn connectors(plan: &Plan<'_>) -> String {
     let Some(cluster) = &plan.cluster else {
         return String::new();
     };
-    let nodes: Vec<String> = cluster
-        .nodes
-        .iter()
-        .enumerate()
-        .map(|(index, node)| {
+    let kinds = [
+        ("node", &cluster.nodes),
+        ("witness", &plan.arguments.cluster.witness),
+    ];
+    let nodes = Vec::from_iter(kinds.into_iter().flat_map(|(kind, urls)| {
+        urls.iter().enumerate().map(move |(index, url)| {
             format!(
-                "         <connector name=\"node{index}\">{}</connector>",
-                xml(node)
+                "         <connector name=\"{kind}{index}\">{}</connector>",
+                xml(url.trim())
             )
         })
-        .collect();
+    }));
     let values = [
         ("address", address(plan, plan.ports.artemis)),
         ("nodes", nodes.join("\n")),
@@ -251,6 +252,9 @@ fn ha_policy(plan: &Plan<'_>) -> String {
     };
     let (element, role) = match plan.ha_policy() {
         HaPolicy::PrimaryOnly => return String::new(),
+        HaPolicy::Replication(_) if !plan.arguments.cluster.witness.is_empty() => {
+            ("replication", witnessed_role(plan))
+        }
         HaPolicy::Replication(pair) => {
             let role = match pair.role {
                 ReplicationRole::Primary { .. } => {
@@ -271,6 +275,20 @@ fn ha_policy(plan: &Plan<'_>) -> String {
     section(
         include_str!("../../templates/ha_policy.xml"),
         &[("policy", element), ("role", &role)],
+    )
+}
+
+fn witnessed_role(plan: &Plan<'_>) -> String {
+    let role = if plan.ha_policy().is_backup() {
+        "backup"
+    } else {
+        "primary"
+    };
+    let numbers = 0..plan.arguments.cluster.witness.len();
+    let witnesses = numbers.map(|it| format!("               <witness>witness{it}</witness>\n"));
+    format!(
+        "            <{role}>\n{}            </{role}>",
+        witnesses.collect::<Vec<_>>().concat()
     )
 }
 
@@ -412,6 +430,13 @@ mod tests {
             (
                 "--replicated --backup --host h",
                 &["<replication>\n            <backup/>"],
+            ),
+            (
+                "--replicated --backup --host h --witness tcp://w:1,tcp://x:2,tcp://y:3",
+                &[
+                    "<connector name=\"witness2\">tcp://y:3</connector>",
+                    "<backup>\n               <witness>witness0</witness>\n",
+                ],
             ),
             (
                 "--shared-store --slave --failover-on-shutdown --host h",
