@@ -160,6 +160,7 @@ pub struct Settings {
     pub(crate) departures: Vec<(String, DeparturePolicy)>,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
+    pub(crate) trial_of: Option<String>,
     effective: Vec<Effective>,
 }
 
@@ -186,8 +187,7 @@ pub(crate) fn read(
 ) -> Settings {
     let variables = source.variables;
     let codec = Codec::read(core, variables, findings);
-    let plugins = plugins::read(core, findings);
-    metrics::check(core, findings);
+    let plugins = plugins_of(core, findings);
     let mut reader = Reader::new(Some(core), "", findings);
     let name = reader.text("name", "localhost");
     let persistence_enabled = reader.bool("persistence-enabled", true);
@@ -275,8 +275,16 @@ pub(crate) fn read(
         histories: Histories::read(core, findings),
         message_rbac: is_for_messages.then(|| rbac.clone()),
         rbac,
+        trial_of: None,
         effective: Vec::new(),
     }
+}
+
+/// The broker's plugins. That of the metrics is only checked.
+fn plugins_of(core: &Element, findings: &mut Findings) -> BrokerPlugins {
+    let plugins = plugins::read(core, findings);
+    metrics::check(core, findings);
+    plugins
 }
 
 /// The acceptors, with what they do while the broker is passive.

@@ -99,6 +99,7 @@ impl Broker {
         let began = Instant::now();
         configure_allocator(&options);
         log_start(&options);
+        hind_startup::trial::check(&options, settings)?;
         if options.signals {
             raise_descriptor_limit();
         }

@@ -8,6 +8,7 @@ use crate::realms::{self, Realms};
 use crate::variables;
 use crate::web::WebConfiguration;
 use hind_acceptors::auth::login_modules::Open;
+use hind_acceptors::disk::trial_marker::{self, TrialMarker};
 use hind_acceptors::logging::catalogue;
 use hind_acceptors::logging::line::Line;
 use hind_acceptors::startup::assembly::{self, BadParameter};
@@ -169,6 +170,7 @@ impl Configuration {
             }
         };
         loaded.settings.audit = log.audit();
+        isolate_trial(instance, &mut loaded.settings)?;
         if let (Some(realms), Security::Domains { .. }) = (&mut realms, &bootstrap.security) {
             realms.kerberos =
                 crate::kerberos::load(instance, &properties, &loaded.settings, notes)?;
@@ -221,6 +223,21 @@ impl Configuration {
             .map(drop)
             .map_err(|errors| errors.iter().map(Remark::of_parameter).collect())
     }
+}
+
+/// Isolates the settings if the instance has the data of `hind restore --trial`.
+fn isolate_trial(instance: &Instance, settings: &mut Settings) -> Result<(), Vec<Remark>> {
+    let journal = instance.directory.join(Settings::TRIAL_JOURNAL);
+    let marker = TrialMarker::read(&journal).map_err(|error| {
+        vec![Remark::unreadable(
+            &journal.join(trial_marker::NAME),
+            &error,
+        )]
+    })?;
+    if let Some(marker) = marker {
+        settings.isolate(&marker.original);
+    }
+    Ok(())
 }
 
 /// One broker.xml, alone or as an instance's.

@@ -32,6 +32,8 @@ pub mod options;
 #[doc(hidden)]
 pub mod other_ends;
 #[doc(hidden)]
+pub mod owner;
+#[doc(hidden)]
 pub mod peer_search;
 #[doc(hidden)]
 pub mod production;

@@ -102,7 +102,8 @@ impl Signals {
 
 /// Whether the parent process may have asked to ignore the signal, as `nohup` does for SIGHUP. A handler would undo that.
 /// True on systems without `/proc`.
-fn may_be_ignored(kind: SignalKind) -> bool {
+#[doc(hidden)]
+pub fn may_be_ignored(kind: SignalKind) -> bool {
     let mask = status("SigIgn").and_then(|mask| u64::from_str_radix(&mask, 16).ok());
     mask.is_none_or(|mask| mask & (1 << (kind.as_raw_value() - 1)) != 0)
 }

@@ -3,7 +3,10 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use tokio::signal::unix::SignalKind;
+
 use crate::failure::{Failure, Outcome};
+use crate::temporary;
 
 static COUNT: AtomicUsize = AtomicUsize::new(0);
 
@@ -11,7 +14,7 @@ static COUNT: AtomicUsize = AtomicUsize::new(0);
 pub fn catch() -> Outcome {
     ctrlc::set_handler(|| {
         if COUNT.fetch_add(1, Ordering::Relaxed) > 0 {
-            std::process::exit(130);
+            temporary::exit(SignalKind::interrupt());
         }
     })
     // In a shell it is there from the last time.
@@ -22,6 +25,13 @@ pub fn catch() -> Outcome {
         ))),
     })?;
     COUNT.store(0, Ordering::Relaxed);
+    Ok(())
+}
+
+/// Lets the next Ctrl-C end the program, after it has deleted its temporary files.
+pub fn catch_as_exit() -> Outcome {
+    catch()?;
+    COUNT.store(1, Ordering::Relaxed);
     Ok(())
 }
 

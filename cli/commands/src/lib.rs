@@ -17,6 +17,7 @@ mod position;
 mod reference_page;
 mod table;
 mod template;
+mod temporary;
 mod terminal;
 
 use arguments::{Command, Request};

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! [`Metered`]: shows on standard error how much of an archive has been read.
 
-use std::io::{self, Read};
+use std::fs::File;
+use std::io::{self, BufReader, IsTerminal, Read};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use hind_acceptors::archive::Reader;
@@ -19,6 +21,15 @@ pub struct Metered<R> {
     bar: ProgressBar,
     /// `None` if no lines are printed.
     last_line: Option<Instant>,
+}
+
+/// A file, or standard input for `-`.
+pub fn input(path: &Path) -> io::Result<Box<dyn Read>> {
+    match path == "-" {
+        true if io::stdin().is_terminal() => Err(io::Error::other("standard input is a terminal")),
+        true => Ok(Box::new(io::stdin().lock())),
+        false => Ok(Box::new(BufReader::new(File::open(path)?))),
+    }
 }
 
 /// Opens an archive.

@@ -43,4 +43,5 @@ pub mod resource_limits;
 #[doc(hidden)]
 pub mod safeguards;
 pub mod security_settings;
+mod trial;
 pub(crate) mod udp_groups;

@@ -67,6 +67,9 @@ impl Settings {
         if with_acceptors {
             settings.acceptors.clone_from(&anew.acceptors);
         }
+        if let Some(original) = self.trial_of() {
+            settings.isolate(original);
+        }
         let stays = self.effective().iter().filter(|it| !applies(it));
         let comes = anew.effective().iter().filter(|it| applies(it));
         let effective = stays.chain(comes).cloned().collect();

@@ -19,4 +19,6 @@ mod passive_ports;
 pub mod sites;
 mod time_zone;
 #[doc(hidden)]
+pub mod trial;
+#[doc(hidden)]
 pub mod withdrawals;

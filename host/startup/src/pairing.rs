@@ -246,6 +246,9 @@ pub fn own_address(settings: &Settings) -> Option<Arc<str>> {
 /// # Errors
 /// A file or a parameter of TLS cannot be used.
 pub fn dialer(settings: &Settings, folder: &Path) -> Result<Dialer, BadParameter> {
+    if settings.trial_of().is_some() {
+        return Ok(Dialer::isolated());
+    }
     let mut named = BTreeMap::new();
     for link in &settings.connectors {
         let client = link.tls.as_ref().map(|tls| Client::open(tls, folder));

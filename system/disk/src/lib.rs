@@ -5,7 +5,7 @@
 //! large messages go to [`bulk`]. The same table of tests ([`contract`]) is run against this disk and the simulated one.
 //!
 //! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`, `journal.manifest`,
-//! `space.reserve`, `hind-inodes`, `hind-volumes`, and what was set aside: `hind-aside/oldreplica.<n>`.
+//! `space.reserve`, `hind-inodes`, `hind-volumes`, `trial.state`, and what was set aside: `hind-aside/oldreplica.<n>`.
 #![forbid(unsafe_code)]
 
 #[doc(hidden)]
@@ -47,6 +47,8 @@ mod shared;
 pub mod space;
 pub mod store_lock;
 mod tail;
+#[doc(hidden)]
+pub mod trial_marker;
 pub mod usage;
 pub mod volatile;
 mod volume_history;

@@ -47,6 +47,8 @@ struct Connectors {
     /// The addresses whose failed handshake has been logged.
     refused: Mutex<BTreeSet<String>>,
     resolver: Resolver,
+    /// It opens no connection.
+    is_isolated: bool,
     cluster: OnceLock<ClusterLogin>,
     listings: OnceLock<Listings>,
     /// The parameters of the broker's own connector.
@@ -81,6 +83,15 @@ impl Dialer {
             named,
             own,
             resolver,
+            ..Connectors::default()
+        }))
+    }
+
+    /// The dialer of a trial, which refuses every connection, also for a link that management creates.
+    #[doc(hidden)]
+    pub fn isolated() -> Self {
+        Self(Arc::new(Connectors {
+            is_isolated: true,
             ..Connectors::default()
         }))
     }
@@ -199,7 +210,7 @@ impl Dialer {
     /// The name does not resolve, no address accepts, or the handshake fails. A failed handshake is logged once for each address.
     pub async fn connect(&self, address: &str) -> io::Result<Socket> {
         let client = self.0.named.get(address).unwrap_or(&self.0.own);
-        let socket = self.0.resolver.connect(address).await?;
+        let socket = self.dial(address).await?;
         self.secure(socket, address, client.as_ref()).await
     }
 
@@ -224,7 +235,7 @@ impl Dialer {
             true => Some(self.client(address, parameters).await?),
             false => None,
         };
-        let socket = self.0.resolver.connect(address).await?;
+        let socket = self.dial(address).await?;
         self.secure(socket, address, client.as_ref()).await
     }
 
@@ -240,9 +251,18 @@ impl Dialer {
             false => None,
         };
         let has_key = |it: &Client| it.config().client_auth_cert_resolver.has_certs();
-        let socket = self.0.resolver.connect(address).await?;
+        let socket = self.dial(address).await?;
         let socket = self.secure(socket, address, client.as_ref()).await?;
         Ok((socket, client.as_ref().is_some_and(has_key)))
+    }
+
+    async fn dial(&self, address: &str) -> io::Result<TcpStream> {
+        if self.0.is_isolated {
+            return Err(io::Error::other(
+                "this broker is a trial, and connects to no other broker",
+            ));
+        }
+        self.0.resolver.connect(address).await
     }
 
     async fn open(&self, parameters: &Parameters) -> io::Result<Client> {

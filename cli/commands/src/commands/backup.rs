@@ -16,6 +16,7 @@ use indicatif::HumanBytes;
 use crate::client::{Error, Management, Mode, connect};
 use crate::failure::{Failure, Outcome};
 use crate::instance::{self, Instance};
+use crate::temporary::Temporary;
 use crate::{interruption, metered, terminal};
 
 /// A file is synced after so many bytes. One long sync at its end would delay a journal on the same device.
@@ -149,7 +150,7 @@ struct Output {
     file: File,
     is_regular: bool,
     /// The temporary and the final name.
-    names: Option<(PathBuf, PathBuf)>,
+    names: Option<(Temporary, PathBuf)>,
     unsynced: usize,
 }
 
@@ -174,11 +175,11 @@ impl Output {
                         "{:08x}.partial",
                         getrandom::u32().unwrap_or_default()
                     ));
-                    File::options()
-                        .write(true)
-                        .create_new(true)
-                        .mode(0o600)
-                        .open(&names.insert((partial, path)).0)
+                    let mut options = File::options();
+                    options.write(true).create_new(true).mode(0o600);
+                    let (partial, file) = Temporary::create(partial, |it| options.open(it))?;
+                    names = Some((partial, path));
+                    Ok(file)
                 }),
         };
         let file = file.map_err(|error| Failure::io("write", path, &error))?;
@@ -197,7 +198,7 @@ impl Output {
 
     fn finish(self) -> io::Result<()> {
         self.names.as_ref().map_or(Ok(()), |(partial, path)| {
-            fs::rename(partial, path)?;
+            fs::rename(partial.path(), path)?;
             path.parent().map_or(Ok(()), data_directory::sync)
         })
     }
@@ -226,13 +227,4 @@ impl Write for Output {
 
 fn unwritten(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("cannot write the archive: {error}"))
-}
-
-impl Drop for Output {
-    fn drop(&mut self) {
-        if let Some((partial, _)) = &self.names {
-            // It is gone after a success, and its name shows it to be incomplete otherwise.
-            let _ = fs::remove_file(partial);
-        }
-    }
 }

@@ -32,9 +32,9 @@ const MQTT_STATE: &str = "$sys.mqtt.";
 pub enum Command {
     /// Import all messages from an XML file into a running broker. The file has no histories.
     Imp(Box<ImportArguments>),
-    /// Export the addresses, queues and messages of a stopped broker as XML, for `data imp` of Hind or Artemis.
+    /// Export the addresses, queues and messages of a stopped broker or an archive as XML, for `data imp` of Hind or Artemis.
     Exp(Box<export::ExportArguments>),
-    /// List what the data of a stopped broker holds.
+    /// List what the data of a stopped broker or an archive holds.
     Print(Box<print::PrintArguments>),
     /// Compact the journal of a stopped broker.
     Compact(Box<location::Directories>),

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `restore`: verifies an archive of `backup`, and unpacks its data or its configuration.
 
-use std::fs::File;
-use std::io::{self, BufReader, IsTerminal, Read};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::PathBuf;
 
 use hind_acceptors::archive::{self, Contents, Restored};
+use hind_config::Settings;
+use hind_instance::owner::Owner;
 use indicatif::HumanBytes;
 use serde_json::{Value, json};
 
 use super::data::location;
+use super::run::missing_data;
 use super::stop;
 use crate::failure::{Failure, Outcome};
 use crate::{json, metered, print_line};
@@ -29,6 +31,9 @@ pub struct Arguments {
     /// Replace existing data. It is kept in before-restore.N in each data directory.
     #[arg(long)]
     force: bool,
+    /// Restore into a new instance for a rehearsal. Its broker will connect to no other one, whatever its configuration says.
+    #[arg(long, conflicts_with_all = ["verify", "etc_to"])]
+    trial: bool,
     /// Print the result as one JSON object, and nothing else.
     #[arg(long)]
     json: bool,
@@ -48,7 +53,7 @@ pub fn restore(arguments: &Arguments) -> Outcome {
             arguments.archive.display()
         ))
     };
-    let reader = input(&arguments.archive)
+    let reader = metered::input(&arguments.archive)
         .and_then(|it| metered::open(it, arguments.json))
         .map_err(failed)?;
     let (contents, notes) = if arguments.verify {
@@ -67,10 +72,11 @@ pub fn restore(arguments: &Arguments) -> Outcome {
             )],
         )
     } else {
-        let (settings, instance) = location::configured(&arguments.broker)?;
+        let (settings, instance) = target(arguments, &reader.description.broker)?;
+        let _owner = Owner::assume(&instance.join(&settings.paths.journal)).map_err(failed)?;
         let restored =
             archive::restore(reader, &settings, &instance, arguments.force).map_err(failed)?;
-        let notes = notes(&restored);
+        let notes = notes(&restored, arguments.trial);
         (restored.contents, notes)
     };
     match arguments.json {
@@ -85,15 +91,28 @@ pub fn restore(arguments: &Arguments) -> Outcome {
     }
 }
 
-fn input(path: &Path) -> io::Result<Box<dyn Read>> {
-    match path == "-" {
-        true if io::stdin().is_terminal() => Err(io::Error::other("standard input is a terminal")),
-        true => Ok(Box::new(io::stdin().lock())),
-        false => Ok(Box::new(BufReader::new(File::open(path)?))),
-    }
+/// The settings by which an archive of the broker `original` is restored, and the directory of their instance.
+fn target(arguments: &Arguments, original: &str) -> Result<(Settings, PathBuf), Failure> {
+    let (mut settings, instance) = location::configured(&arguments.broker)?;
+    let refusal = match (arguments.trial, settings.trial_of()) {
+        (false, Some(_)) => "is a trial. Add --trial, or restore into another instance",
+        (true, None) if missing_data::has_had_data(&instance, &settings) => {
+            "has had data of its own. Create a new instance for the trial"
+        }
+        (is_trial, _) => {
+            if is_trial {
+                settings.isolate(original);
+            }
+            return Ok((settings, instance));
+        }
+    };
+    Err(Failure::new(format!(
+        "The instance {} {refusal}",
+        instance.display()
+    )))
 }
 
-fn notes(restored: &Restored) -> Vec<String> {
+fn notes(restored: &Restored, is_trial: bool) -> Vec<String> {
     let kept = restored.kept_in.iter();
     let mut notes = Vec::from_iter(kept.map(|it| {
         format!(
@@ -102,10 +121,15 @@ fn notes(restored: &Restored) -> Vec<String> {
         )
     }));
     notes.push("The data is restored.".to_owned());
+    if is_trial {
+        notes.push(
+            "This instance is now a trial: its broker connects to no other broker.".to_owned(),
+        );
+    }
     if restored.is_paired {
         let node = restored.contents.description.identity.node_id;
         notes.push(format!(
-            "This broker will wait for its peer, whose data takes precedence. If that is lost too, start this broker and run \
+            "In a pair, this broker will wait for its peer, whose data takes precedence. If that is lost too, start this broker and run \
              `activation force --node-id {node}`."
         ));
     }

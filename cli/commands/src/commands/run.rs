@@ -5,7 +5,7 @@ mod drift;
 pub(super) mod import;
 mod log;
 mod management;
-mod missing_data;
+pub(super) mod missing_data;
 mod reload;
 mod web;
 
@@ -138,8 +138,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
         binding::prefer_ipv4();
     }
     let _restarts = Restarts::begin();
-    let reporter = Reporter::start(&|name| variables::variable(&instance, name))
-        .map_err(|error| Failure::new(error.to_string()))?;
+    let reporter = start_reporter(&instance, &configuration)?;
     let mut options = broker_options(&instance, &configuration)?;
     options.kill_allowed = arguments.allow_kill;
     let acceptors = std::mem::take(&mut options.acceptors);
@@ -174,6 +173,13 @@ pub fn run(arguments: &Arguments) -> Outcome {
         &reporter,
         marker.as_ref(),
     )
+}
+
+/// A trial gets no variables, because the label of a pod would draw its original's clients.
+fn start_reporter(instance: &Instance, configuration: &Configuration) -> Result<Reporter, Failure> {
+    let is_trial = configuration.loaded.settings.trial_of().is_some();
+    Reporter::start(&|name| variables::variable(instance, name).filter(|_| !is_trial))
+        .map_err(|error| Failure::new(error.to_string()))
 }
 
 /// The errors that refuse the start, followed by the warnings.

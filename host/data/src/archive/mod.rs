@@ -12,7 +12,7 @@ mod tests;
 pub use contents::{Contents, verify};
 pub use etc::Etc;
 pub use format::{Description, Reader};
-pub use restore::{Restored, restore};
+pub use restore::{Restored, extract, restore};
 pub use source::{MORE_PARTS, Source};
 
 use std::io::{self, Read, Write};

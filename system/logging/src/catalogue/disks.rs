@@ -58,4 +58,9 @@ subject! {
     ABANDONED = HIND4125, Error,
         meaning: "A stopping broker does not wait for a stalled disk. Acknowledged messages were stored before.",
         action: "Check the disk. The system may keep the process and its locks until the disk answers.";
+    #[doc(hidden)]
+    TRIAL = HIND4130, Warn,
+        meaning: "The broker runs the data of `restore --trial`, so it is [isolated](../guides/backup.md#a-rehearsal) whatever its \
+            configuration says.",
+        action: "Delete the instance after the rehearsal. For real use, restore the archive into another instance without `--trial`.";
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `data exp`: writes a stopped broker's addresses, queues and messages as the XML that Artemis's `data imp` reads.
+//! `data exp`: writes the addresses, queues and messages of a stopped broker or an archive as the XML that Artemis's `data imp` reads.
 //!
 //! That importer sends each message once, to the address of its first queue, and names the queues in a header. The
 //! export is arranged so that Artemis neither drops nor refuses such a send.
@@ -10,7 +10,7 @@ mod queues;
 mod recent_ids;
 mod xml;
 
-use super::location::Reading;
+use super::location::{Opened, Reading};
 use super::runtime_settings::not_exported;
 use crate::client::now_millis;
 use crate::failure::{Failure, Outcome};
@@ -51,12 +51,22 @@ pub struct ExportArguments {
 }
 
 pub fn export(arguments: &ExportArguments) -> Outcome {
-    let (data, settings) = arguments.reading.open()?;
+    let Opened {
+        data,
+        settings,
+        unpacked,
+    } = arguments.reading.open()?;
     if data.has_unfinished_commit() {
-        return Err(Failure::new(
-            "Cannot export: the broker stopped while it was committing a large transaction. Start it to complete that, \
-             stop it, and export again",
-        ));
+        return Err(Failure::new(match unpacked {
+            Some(_) => {
+                "Cannot export: the archive was made during the commit of a large transaction. Restore it with --trial, \
+                 start and stop that broker, and export its data"
+            }
+            None => {
+                "Cannot export: the broker stopped while it was committing a large transaction. Start it to complete that, \
+                 stop it, and export again"
+            }
+        }));
     }
     let queues = Queues::select(&data, &arguments.queues);
     for name in queues.unknown() {
@@ -73,7 +83,7 @@ pub fn export(arguments: &ExportArguments) -> Outcome {
             now: now_millis(),
             log_interval: u64::try_from(arguments.log_interval).unwrap_or(0),
             scratch: Scratch::default(),
-            duplicate_ids: RecentIds::default(),
+            duplicate_ids: unpacked.is_none().then(RecentIds::default),
             written: 0,
             exported: 0,
         };
@@ -116,7 +126,8 @@ struct Export<'a> {
     now: i64,
     log_interval: u64,
     scratch: Scratch,
-    duplicate_ids: RecentIds,
+    /// `None` for an archive, whose messages return to a broker that remembers their ids.
+    duplicate_ids: Option<RecentIds>,
     /// The `message` elements so far.
     written: u64,
     /// The messages so far, counted once for each queue.
@@ -314,7 +325,11 @@ impl Export<'_> {
             // A duplicate would roll back the importer's transaction.
             (DUPLICATE_ID, _) => {
                 let address = queues.first().map_or("", |it| it.address);
-                let is_new = self.duplicate_ids.insert(address, value);
+                let Some(recent) = &mut self.duplicate_ids else {
+                    self.xml.losses.add(Loss::ArchivedDuplicateId, 1);
+                    return false;
+                };
+                let is_new = recent.insert(address, value);
                 self.xml
                     .losses
                     .add(Loss::RepeatedDuplicateId, (!is_new).into());

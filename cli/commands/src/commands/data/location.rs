@@ -3,12 +3,16 @@
 
 use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
-use crate::terminal;
+use crate::temporary::Temporary;
+use crate::{interruption, metered, terminal};
+use hind_acceptors::archive;
+use hind_acceptors::disk::foreign::named;
 use hind_acceptors::stored::{Locking, StoredData};
 use hind_config::Settings;
 use hind_instance::configuration::{Configuration, Overrides};
-use std::fs::File;
+use std::fs::{DirBuilder, File};
 use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
@@ -77,6 +81,9 @@ pub struct Reading {
     /// Write to this file instead of standard output.
     #[arg(long, value_name = "file")]
     output: Option<PathBuf>,
+    /// Read this archive of `backup`, or - for standard input. This needs no instance, but the archive's size in TMPDIR.
+    #[arg(long, value_name = "file", conflicts_with_all = ["ignore_lock", "journal", "paging", "large_messages"])]
+    archive: Option<PathBuf>,
     /// Read the data although a broker is running on it. The result may be incomplete.
     #[arg(long = "f")]
     ignore_lock: bool,
@@ -99,13 +106,24 @@ const JDBC_OPTIONS: [&str; 8] = [
     "jdbc-password",
 ];
 
+/// The data that [`Reading`] names.
+pub struct Opened {
+    pub data: StoredData,
+    pub settings: Settings,
+    /// The files of an archive.
+    pub unpacked: Option<Temporary>,
+}
+
 impl Reading {
-    pub fn open(&self) -> Result<(StoredData, Settings), Failure> {
+    pub fn open(&self) -> Result<Opened, Failure> {
         if self.jdbc == Some(true) || !self.jdbc_connection_url.is_empty() {
             return Err(Failure::new(
                 "Hind has no JDBC store: use the command of an Artemis distribution for data in a database. \
                  `hind data imp` loads the file that its `data exp` writes",
             ));
+        }
+        if let Some(archive) = &self.archive {
+            return self.open_archive(archive);
         }
         let (settings, instance) = self.directories.settings()?;
         let locking = if self.ignore_lock {
@@ -118,7 +136,36 @@ impl Reading {
         };
         let data = StoredData::open(&settings, &instance, locking);
         let data = data.map_err(|error| Failure::new(format!("Cannot read the data: {error}")))?;
-        Ok((data, settings))
+        Ok(Opened {
+            data,
+            settings,
+            unpacked: None,
+        })
+    }
+
+    fn open_archive(&self, path: &Path) -> Result<Opened, Failure> {
+        let settings = match self.directories.broker.instance.directory() {
+            Ok(_) => self.directories.settings()?.0,
+            Err(_) => default_settings(),
+        };
+        interruption::catch_as_exit()?;
+        let open = || {
+            let reader = metered::open(metered::input(path)?, false)?;
+            let name = format!("hind-archive.{:016x}", getrandom::u64().unwrap_or_default());
+            let (unpacked, ()) = Temporary::create(std::env::temp_dir().join(name), |it| {
+                DirBuilder::new()
+                    .mode(0o700)
+                    .create(it)
+                    .map_err(named("create", it))
+            })?;
+            let settings = archive::extract(reader, &settings, unpacked.path())?;
+            Ok(Opened {
+                data: StoredData::open(&settings, unpacked.path(), Locking::None)?,
+                settings,
+                unpacked: Some(unpacked),
+            })
+        };
+        open().map_err(|error| Failure::io("read", path, &error))
     }
 
     /// Has `write` produce the output, and passes its result to `then` unless the reader has closed the pipe.
@@ -150,6 +197,13 @@ impl Reading {
             }
         }
     }
+}
+
+fn default_settings() -> Settings {
+    const XML: &str =
+        r#"<configuration xmlns="urn:activemq"><core xmlns="urn:activemq:core"/></configuration>"#;
+    let loaded = hind_config::load("broker.xml", &mut |_| Ok(XML.to_owned()), &|_| None);
+    loaded.expect("an empty <core> is valid").settings
 }
 
 fn buffered<T>(

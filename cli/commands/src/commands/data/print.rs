@@ -43,10 +43,11 @@ pub fn print(arguments: &PrintArguments) -> Outcome {
             "--reclaimed is not supported: Hind prints what is live, and does not read released journal files",
         ));
     }
-    let (data, _) = arguments.reading.open()?;
+    let opened = arguments.reading.open()?;
+    let data = &opened.data;
     let write = |out: &mut dyn Write| {
         let mut listing = Listing {
-            data: &data,
+            data,
             out,
             is_safe: arguments.safe,
             lost: 0,

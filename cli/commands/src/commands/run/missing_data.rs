@@ -20,7 +20,7 @@ pub(super) struct DataMarker {
 }
 
 impl DataMarker {
-    /// Warns if the data is missing. `None` for a broker without a journal, and for a replicated one, which copies its peer.
+    /// Warns if the data is missing. `None` for a trial, for a broker without a journal, and for a replicated one, which copies its peer.
     ///
     /// # Errors
     /// The data is missing and required.
@@ -29,14 +29,17 @@ impl DataMarker {
         settings: &Settings,
         is_required: bool,
     ) -> Result<Option<Self>, Failure> {
-        if !settings.persistence_enabled || hind_acceptors::pairing::peers(settings).is_some() {
+        if !settings.persistence_enabled
+            || settings.trial_of().is_some()
+            || hind_acceptors::pairing::peers(settings).is_some()
+        {
             return Ok(None);
         }
         let is_required = is_required
             || variables::variable(instance, "HIND_REQUIRE_DATA")
                 .is_some_and(|it| !["", "0", "false", "no"].contains(&&*it.trim().to_lowercase()));
         let (file, journal) = (
-            instance.directory.join("lock").join("has-data"),
+            file(&instance.directory),
             instance.directory.join(&settings.paths.journal),
         );
         if file.exists() && lacks_journal(&journal) {
@@ -81,6 +84,17 @@ impl DataMarker {
             ));
         }
     }
+}
+
+/// Whether the broker of an instance has run on the data that these settings name.
+pub(in crate::commands) fn has_had_data(instance: &Path, settings: &Settings) -> bool {
+    let is_replicated = hind_acceptors::pairing::peers(settings).is_some();
+    file(instance).exists()
+        || is_replicated && !lacks_journal(&instance.join(&settings.paths.journal))
+}
+
+fn file(instance: &Path) -> PathBuf {
+    instance.join("lock").join("has-data")
 }
 
 /// Whether a directory has no journal of Hind or Artemis. The start reports any other error itself.

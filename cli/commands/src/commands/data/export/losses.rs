@@ -21,6 +21,7 @@ pub enum Loss {
     CharAsText,
     EscapedName,
     RepeatedDuplicateId,
+    ArchivedDuplicateId,
     LongHead,
     QueueAttributes,
     Pause,
@@ -59,6 +60,9 @@ impl Loss {
             }
             Self::RepeatedDuplicateId => {
                 "messages repeat the duplicate id of an earlier one, and are exported without it"
+            }
+            Self::ArchivedDuplicateId => {
+                "messages are exported without their duplicate id, for which their broker would refuse them"
             }
             Self::LongHead => {
                 "messages have 100 KiB of properties or more; raise minLargeMessageSize in the URL of the import"
