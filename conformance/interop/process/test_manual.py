@@ -88,8 +88,17 @@ def test_the_data_tools_keep_the_messages(service):
 def test_a_restore_brings_back_the_messages_of_the_backup(service):
     service.run(filled(blocks("docs/guides/backup.md", "# Backup and restore")[0], {" --user admin": ""}))
     service.run(SEND)
-    service.run(examples("docs/guides/backup.md", "## Restoring"))
+    service.run(blocks("docs/guides/backup.md", "## Restoring")[0])
     service.await_log("INSTANCE", ACTIVE, 2)
+    assert count(service, "orders") == 5
+
+
+def test_an_archive_is_rehearsed_and_returns_a_purged_queue(service):
+    require_free(ports_at(900))
+    page = "docs/guides/backup.md"
+    service.run("hind backup broker.hind; hind queue purge --name orders")
+    assert re.search(r"\|orders +\|orders +\| *0 *\| *5 *\|", service.run(examples(page, "## A rehearsal")))
+    service.run(filled(examples(page, "## Getting one queue back"), {" --user admin": ""}))
     assert count(service, "orders") == 5
 
 

@@ -3,6 +3,7 @@
 
 import os
 import shutil
+import signal
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -11,9 +12,10 @@ from contextlib import ExitStack, closing
 import pytest
 
 from sites.dual import await_agreement, mirror_to, other_site
-from storage.archives import CONFIGURE, Load, blocked_backup, compare, held, put, restore, run, wipe
+from storage.archives import CONFIGURE, Load, blocked_backup, body, compare, held, put, restore, run, wipe, words
 from support.broker import ACTIVE, PASSWORD, USER, Broker, address_setting, changes, core_settings, free_offsets, wait_until
 from support.disk import file_system
+from support.manual import Terminal, examples, filled
 from support.paths import REPOSITORY
 from support.raw_stomp import encode
 from support.replicated_pair import IN_SYNC, PASSIVE, ReplicatedPair, log_end, wait_for_log
@@ -335,6 +337,83 @@ def test_a_lost_pair_serves_the_archive_after_a_forced_activation(pair, archive)
     pair.primary.kill9()
     wait_for_log(pair.backup, mark, ACTIVE)
     assert held(pair.backup, "large") == [0, 1, 2]
+
+
+@pytest.mark.parametrize("place", ["primary", "backup"])
+def test_a_restored_broker_serves_when_its_peer_starts_empty(pair, archive, place):
+    put(pair.primary, "large", range(3))
+    run(pair.primary, "backup", archive)
+    put(pair.primary, "large", range(3, 6))
+    restored, peer = (pair.primary, pair.backup) if place == "primary" else (pair.backup, pair.primary)
+    wipe(peer)
+    start_restored(restored, archive)
+    peer.launch()
+    wait_for_log(restored, restored.log_start, ACTIVE)
+    await_primary(pair)
+    assert held(pair.primary, "large") == [0, 1, 2]
+
+
+def test_the_archive_of_a_pair_waits_for_the_peer_although_an_unpaired_instance_has_restored_it(hind, stack, archive, tmp_path):
+    pair = ReplicatedPair(stack, hind, CONFIGURE)
+    put(pair.primary, "large", range(3))
+    run(pair.primary, "backup", archive)
+    put(pair.primary, "large", range(3, 6))
+    wipe(pair.primary)
+    pair.backup.kill9()
+    paths = {"/tmp/instance": str(tmp_path / "instance"), "--data /data": f"--data {pair.primary.instance / 'data'}",
+             "/backups/hind-node-0/TIME.hind": str(archive)}
+    with closing(Terminal(hind, tmp_path)) as terminal:
+        terminal.run(filled(examples("docs/guides/backup.md", "## Kubernetes"), paths))
+    wait_for_log(pair.primary, pair.primary.launch(), "HIND5001")
+    pair.backup.launch()
+    await_primary(pair)
+    assert held(pair.primary, "large") == [0, 1, 2, 3, 4, 5]
+
+
+def test_the_archive_of_a_pair_runs_in_a_single_broker(pair, broker, archive):
+    put(pair.primary, "large", range(3))
+    run(pair.primary, "backup", archive)
+    wipe(broker)
+    restore(broker, archive)
+    broker.start()
+    assert held(broker, "large") == [0, 1, 2]
+
+
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGHUP])
+def test_a_signal_ends_a_waiting_backup_and_leaves_no_file(broker, tmp_path, how):
+    put(broker, "large", range(500))
+    with subprocess.Popen(words(broker, "backup", tmp_path / "nightly.hind"), preexec_fn=lambda: signal.signal(how, signal.SIG_DFL)) as backup:
+        wait_until(lambda: list(tmp_path.glob("*.partial")), SECONDS, "the partial archive", pause=0.001)
+        broker.process.send_signal(signal.SIGSTOP)
+        try:
+            backup.send_signal(how)
+            assert backup.wait(SECONDS) == 128 + how
+        finally:
+            broker.process.send_signal(signal.SIGCONT)
+    assert not list(tmp_path.glob("nightly*"))
+
+
+def test_an_export_of_an_archive_returns_one_queue_to_the_running_broker(hind, broker, archive, tmp_path):
+    for queue in ["paged", "large", "debit"]:
+        put(broker, queue, range(20))
+    with Stomp(broker.port("stomp")) as client:
+        client.put("paged", body("paged", 20), {"_AMQ_DUPL_ID": "once"})
+        for name in ["audit", "billing"]:
+            client.create_subscription(name, "events")
+        client.command("SEND", {"destination": "events", "destination-type": "MULTICAST", "persistent": "true"}, "event")
+        run(broker, "backup", archive)
+        for queue in ["paged", "audit", "debit"]:
+            purge(broker, queue)
+        client.manage("broker", "destroyQueue", "large")
+        (scratch := tmp_path / "scratch").mkdir()
+        export = [hind, "data", "exp", "--archive", "-", *[f"--queue={it}" for it in ["paged", "large", "audit"]], "--output", tmp_path / "back.xml"]
+        for content, status in [(archive.read_bytes()[:-9], 1), (archive.read_bytes(), 0)]:
+            assert subprocess.run(export, input=content, env={"TMPDIR": str(scratch)}, timeout=SECONDS, check=False).returncode == status
+            assert not list(scratch.iterdir())
+        run(broker, "data", "imp", "--input", tmp_path / "back.xml")
+        assert [client.count(it) for it in ["audit", "billing", "debit"]] == [1, 1, 0]
+    assert (held(broker, "paged"), held(broker, "large")) == (list(range(21)), list(range(20)))
+    assert "billing" in run(broker, "data", "print", "--safe", "--archive", archive)
 
 
 def test_a_restored_shared_store_fails_over(start_broker, archive):
