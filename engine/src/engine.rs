@@ -375,6 +375,8 @@ impl Engine {
             Command::Rights(rights) => self.change_rights(from, *rights, turn),
             Command::GivenName(name) => self.note_given_name(from, name),
             Command::CommonName(name) => self.note_common_name(from, name),
+            // The node takes these itself.
+            Command::Run(_) => {}
             Command::Peer(session, role) => {
                 self.clients.set_role(&self.store, from, session, role);
                 self.sites.declared(

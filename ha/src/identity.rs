@@ -11,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use hind_engine::journal::history::{History, last_common};
 use hind_engine::journal::layout::{Reader, Sink};
 use hind_engine::journal::{Branch, Level, Manifest, Position};
+use hind_model::run::Run;
 
 pub use hind_model::ha::NodeId;
 
@@ -258,6 +259,27 @@ impl NodeState {
             state.electorate.clone_from(&self.electorate);
         }
         state
+    }
+
+    /// What this broker states on its links to other nodes. Its partners are the brokers that a chain of in-sync sets connects it
+    /// with, so a [restored](Self::restored) broker has none until it has replicated.
+    pub(crate) fn stated_run(&self) -> Run {
+        let mut brokers = vec![self.broker_id];
+        for entry in self.history.iter().rev() {
+            let (known, new): (Vec<BrokerId>, _) =
+                entry.in_sync.iter().partition(|it| brokers.contains(it));
+            if known.is_empty() || brokers.len() > Run::PARTNERS_MAX {
+                break;
+            }
+            brokers.extend(new);
+        }
+        let partners = brokers[1..].iter().take(Run::PARTNERS_MAX);
+        Run {
+            node_id: self.node_id.to_string().into(),
+            number: self.run,
+            broker: self.broker_id.holder(),
+            partners: partners.map(|it| it.holder()).collect(),
+        }
     }
 
     /// Enters a new epoch as sole. Its first record will be at `first`, after ids up to `highest_id`; the state must be

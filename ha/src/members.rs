@@ -4,6 +4,7 @@
 mod links;
 mod membership;
 mod plan;
+mod runs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -235,8 +235,8 @@ impl Node {
     #[inline]
     fn advance_links(&mut self, now: Now, effects: &mut Effects) {
         let is_serving = matches!(self.activation, Stage::Serving);
-        self.membership
-            .advance_links(is_serving, &self.engine, now.monotonic, effects);
+        let (membership, own) = self.membership();
+        membership.advance_links(own, is_serving, now.monotonic, effects);
     }
 
     /// See [`Storage::supply_checksums`].
@@ -267,7 +267,9 @@ impl Node {
                 .is_some_and(Replication::has_merge_items)
     }
 
-    fn step(&mut self, now: Now, input: Input, effects: &mut Effects) {
+    fn step(&mut self, now: Now, mut input: Input, effects: &mut Effects) {
+        let (membership, own) = self.membership();
+        membership.follow_runs(own, &mut input, now.monotonic, effects);
         match input {
             Input::Start => self.start(now, effects),
             Input::Disk(completion) => self.disk(now, completion, effects),

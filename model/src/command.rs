@@ -73,6 +73,9 @@ pub enum Command {
     /// The common name in the client's verified certificate. It precedes the sessions.
     #[doc(hidden)]
     CommonName(Arc<str>),
+    /// A report about the broker at the other end. The node takes it, and not the engine.
+    #[doc(hidden)]
+    Run(Box<crate::run::RunReport>),
 }
 
 /// A command for a session, which has one user and owns consumers and transactions.

@@ -73,6 +73,9 @@ pub enum Event {
     Dismissed(&'static str),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
+    /// An order about the broker at the other end, which has stated its run.
+    #[doc(hidden)]
+    Run(Box<crate::run::RunOrder>),
 }
 
 /// The deliveries of one consumer whose transaction has ended.

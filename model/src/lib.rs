@@ -26,6 +26,8 @@ pub mod ordered;
 pub mod outgoing;
 pub mod protocol;
 pub mod random;
+#[doc(hidden)]
+pub mod run;
 pub mod scale_down;
 pub mod security;
 pub mod selector;

@@ -110,6 +110,13 @@ impl Engine {
         self.management.seen_members = members;
     }
 
+    /// The socket address of a connection's other end; empty if unknown.
+    #[doc(hidden)]
+    pub fn remote_address(&self, id: hind_model::id::ConnectionId) -> String {
+        let client = self.clients.get(id);
+        client.map(|it| it.facts.remote()).unwrap_or_default()
+    }
+
     /// The topology from the last [`Engine::set_topology`].
     pub fn topology(&self) -> Option<&Topology> {
         self.management.topology()

@@ -29,4 +29,17 @@ pub enum ClusterEvent {
         /// The address that the other broker announces.
         address: Arc<str>,
     },
+    /// A second broker with the id of a linked node was refused.
+    #[doc(hidden)]
+    CopyRefused {
+        /// That id.
+        node_id: Arc<str>,
+        /// The socket address of the refused broker.
+        copy: Arc<str>,
+        /// The socket address of the linked broker.
+        original: Arc<str>,
+    },
+    /// The broker at this socket address has refused this one as a copy.
+    #[doc(hidden)]
+    TakenForCopy(Arc<str>),
 }

@@ -17,6 +17,7 @@ use hind_model::topology::{Member, Topology};
 use super::plan::Plan;
 use crate::effect::{Effects, HostCommand};
 use crate::event::ClusterEvent;
+use crate::identity::NodeState;
 
 /// The most addresses that links are kept to.
 const LINKS_MAX: usize = 1_000;
@@ -286,8 +287,14 @@ impl Links {
         })
     }
 
-    /// Dials and hangs up as the topology requires. `topology` is `None` while the broker is not active.
-    pub fn advance(&mut self, topology: Option<&Topology>, now: Instant, effects: &mut Effects) {
+    /// Dials and hangs up as the topology requires. `active` is `None` while the broker is not active.
+    pub fn advance(
+        &mut self,
+        active: Option<(&Topology, &NodeState)>,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        let topology = active.map(|it| it.0);
         let is_due = self.due.is_some_and(|due| due <= now);
         if !self.is_stale && !is_due && self.is_active == topology.is_some() {
             return;
@@ -310,10 +317,11 @@ impl Links {
                 is_refusal_logged: false,
             });
         }
-        if let Some(topology) = topology {
+        self.due = None;
+        if let Some((topology, identity)) = active {
             self.close_aliases(topology, now, effects);
+            self.dial_due(identity, now, effects);
         }
-        self.dial_due(now, effects);
     }
 
     /// The addresses to keep a link to, each with the first plan that names it.
@@ -393,8 +401,7 @@ impl Links {
         }
     }
 
-    fn dial_due(&mut self, now: Instant, effects: &mut Effects) {
-        self.due = None;
+    fn dial_due(&mut self, identity: &NodeState, now: Instant, effects: &mut Effects) {
         for (address, link) in &mut self.links {
             let State::Pausing(until) = link.state else {
                 continue;
@@ -406,7 +413,7 @@ impl Links {
             self.attempts += 1;
             link.state = State::Dialling(self.attempts);
             let plan = &self.plans[link.plan];
-            let dial = Dial {
+            let mut dial = Dial {
                 id: OutgoingId::Node(self.attempts),
                 address: Arc::clone(address),
                 parameters: plan.parameters_for(address),
@@ -414,6 +421,7 @@ impl Links {
                 timeouts: plan.timeouts,
                 task: Task::Membership,
             };
+            dial.set_run(Some(&identity.stated_run()));
             let request = Request::Dial(Box::new(dial));
             effects.doors.push(HostCommand::Outgoing(request));
         }

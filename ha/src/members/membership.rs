@@ -8,18 +8,23 @@ use hind_engine::engine::Engine;
 use hind_model::command::Command;
 use hind_model::ha::cluster::{ClusterConnection, ClusterUser, Peers};
 use hind_model::ha::policy::{Arbiter, HaPolicy};
+use hind_model::id::ConnectionId;
+use hind_model::ordered::OrderedMap;
 use hind_model::outgoing::{OutgoingId, Report};
+use hind_model::run::RunReport;
 use hind_model::security::user::Credentials;
 use hind_model::time::Instant;
 use hind_model::topology::{Member, Topology};
 
 use super::links::{Links, Remote};
 use super::plan::Plan;
+use super::runs::{Claim, Runs};
 use super::{MEMBER_BYTES_MAX, Members, has_left, text_bytes};
 use crate::discovery::{Search, searches};
 use crate::effect::{Effects, HostCommand};
 use crate::event::ClusterEvent;
-use crate::identity::{NodeId, NodeState};
+use crate::identity::NodeState;
+use crate::input::Input;
 use crate::settings::ClusteredSettings;
 
 /// The members that a node knows, and its links to them.
@@ -27,6 +32,9 @@ use crate::settings::ClusteredSettings;
 pub(crate) struct Membership {
     members: Members,
     links: Links,
+    runs: Runs,
+    /// By node id, the last second-hand update that would have moved a linked node to an unknown address.
+    deferred: OrderedMap<Arc<str>, Member>,
     /// How each cluster connection finds other brokers.
     peers: Vec<Peers>,
     /// What the host was last asked to watch.
@@ -36,22 +44,24 @@ pub(crate) struct Membership {
 /// What membership needs to know of its own node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Own<'a> {
-    node_id: Option<NodeId>,
+    identity: Option<&'a NodeState>,
+    engine: &'a Engine,
     /// The topology that was published last.
     topology: Option<&'a Topology>,
 }
 
 impl<'a> Own<'a> {
-    pub fn new(identity: Option<&NodeState>, engine: &'a Engine) -> Self {
+    pub fn new(identity: Option<&'a NodeState>, engine: &'a Engine) -> Self {
         Self {
-            node_id: identity.map(|it| it.node_id),
+            identity,
+            engine,
             topology: engine.topology(),
         }
     }
 
     fn is(self, member: &Member) -> bool {
-        self.node_id
-            .is_some_and(|id| id.to_string() == *member.node_id)
+        self.identity
+            .is_some_and(|it| it.node_id.to_string() == *member.node_id)
     }
 
     /// The active broker in an update about this node, if that is neither this broker nor its backup.
@@ -110,9 +120,59 @@ impl Membership {
         self.peers = all.iter().map(|it| it.peers.clone()).collect();
     }
 
-    /// When a link is dialled next.
+    /// When a link is dialled or admitted next.
     pub fn deadline(&self) -> Option<Instant> {
-        self.links.deadline()
+        let both = [self.links.deadline(), self.runs.deadline()];
+        both.into_iter().flatten().min()
+    }
+
+    /// Takes the reports about runs out of an input, and notes the end of a connection.
+    #[inline]
+    pub fn follow_runs(
+        &mut self,
+        own: Own<'_>,
+        input: &mut Input,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        let is_run = |it: &Command| matches!(it, Command::Run(_));
+        match input {
+            Input::Client(link, commands) if commands.iter().any(is_run) => {
+                for command in commands.extract_if(.., |it| is_run(it)) {
+                    if let Command::Run(report) = command {
+                        self.on_run_report(own, *link, *report, now, effects);
+                    }
+                }
+            }
+            Input::Disconnected(link) => {
+                if let Some(node_id) = self.runs.closed(*link)
+                    && let Some(member) = self.deferred.remove(&node_id)
+                    && !self.runs.has_copy(&node_id)
+                {
+                    self.on_member(own, member, now, effects);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    #[cold]
+    fn on_run_report(
+        &mut self,
+        own: Own<'_>,
+        link: ConnectionId,
+        report: RunReport,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        let remote = own.engine.remote_address(link).into();
+        match report {
+            RunReport::States(run, user) => {
+                self.runs.stated(link, Claim { run, user, remote }, now)
+            }
+            RunReport::Answers => self.runs.answered(link, now, effects),
+            RunReport::Refused => self.runs.refused(remote, now, effects),
+        }
     }
 
     /// A discovery group has found or lost an address.
@@ -156,6 +216,21 @@ impl Membership {
 
     /// Another broker has passed on a topology update about a node.
     pub fn on_member(&mut self, own: Own<'_>, member: Member, now: Instant, effects: &mut Effects) {
+        // It may be about a copy that the sender has admitted, because the sender is cut off from the original.
+        let is_elsewhere = |known: &Member| {
+            ![&None, &known.active, &known.backup].contains(&&member.active) && !has_left(known)
+        };
+        if self.members.get(&member.node_id).is_some_and(is_elsewhere)
+            && self.runs.guards(&member.node_id, now)
+            && text_bytes(&member) <= MEMBER_BYTES_MAX
+        {
+            self.deferred.insert(Arc::clone(&member.node_id), member);
+        } else {
+            self.apply(own, member, now, effects);
+        }
+    }
+
+    fn apply(&mut self, own: Own<'_>, member: Member, now: Instant, effects: &mut Effects) {
         if let Some(address) = own.other_address(&member) {
             self.links.verify(address);
         }
@@ -174,7 +249,7 @@ impl Membership {
         }
     }
 
-    /// A node has announced itself. That brings it back, even if it was wrongly taken to have left.
+    /// A node has announced itself. That brings it back, even if it was wrongly taken to have left, or a copy had taken its place.
     pub fn on_announcement(
         &mut self,
         own: Own<'_>,
@@ -183,10 +258,19 @@ impl Membership {
         effects: &mut Effects,
     ) {
         let known = self.members.get(&member.node_id);
-        if let Some(left) = known.filter(|it| has_left(it) && member.active.is_some()) {
-            member.event = member.event.max(left.event.saturating_add(1));
+        let is_outdated = |known: &&Member| has_left(known) || self.supersedes(&member, known);
+        if let Some(known) = known.filter(|it| member.active.is_some() && is_outdated(it)) {
+            member.event = member.event.max(known.event.saturating_add(1));
         }
-        self.on_member(own, member, now, effects);
+        self.apply(own, member, now, effects);
+    }
+
+    /// Whether an announcement holds whatever its number, which a copy may have exceeded: it is from the only linked broker of its
+    /// node. The known backup is excepted, because it may have been deposed.
+    fn supersedes(&self, member: &Member, known: &Member) -> bool {
+        (&member.active, &member.backup) != (&known.active, &known.backup)
+            && self.runs.is_sole(&member.node_id)
+            && (member.active != known.backup || self.runs.has_copy(&member.node_id))
     }
 
     /// Applies an update about a node with a scale-down group. The group counts only if `apply` accepts the update.
@@ -328,17 +412,20 @@ impl Membership {
         }
     }
 
-    /// Dials and hangs up links, at the end of a turn.
+    /// Admits, dials and hangs up links, at the end of a turn.
     pub fn advance_links(
         &mut self,
+        own: Own<'_>,
         is_serving: bool,
-        engine: &Engine,
         now: Instant,
         effects: &mut Effects,
     ) {
+        if let Some(identity) = own.identity.filter(|_| self.runs.has_waiting()) {
+            self.runs.review(identity, now, effects);
+        }
         if self.links.is_configured() {
-            let topology = engine.topology().filter(|it| is_serving && it.is_here);
-            self.links.advance(topology, now, effects);
+            let topology = own.topology.filter(|it| is_serving && it.is_here);
+            self.links.advance(topology.zip(own.identity), now, effects);
         }
     }
 

@@ -2,6 +2,7 @@
 //! Carries out the management requests that concern the node or the host, and not the engine.
 
 use hind_engine::management::facts::NodeRequest;
+use hind_model::outgoing::Request;
 use hind_model::time::Now;
 
 use super::Node;
@@ -44,7 +45,12 @@ impl Node {
             NodeRequest::Host(ticket, request) => {
                 commands.push(HostCommand::Manage(ticket, request))
             }
-            NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
+            NodeRequest::Outgoing(mut request) => {
+                if let (Request::Dial(dial), Some(identity)) = (&mut request, &self.identity) {
+                    dial.set_run(Some(&identity.stated_run()));
+                }
+                commands.push(HostCommand::Outgoing(request));
+            }
             NodeRequest::Archive(request) => {
                 self.archiver.request(request);
                 self.advance_archive(now, effects);

@@ -35,7 +35,7 @@ const SESSIONS: usize = 10_000;
 pub(crate) struct Channels {
     pub options: Arc<Options>,
     node_id: Arc<str>,
-    identity: Identity,
+    pub identity: Identity,
     pub remote_open: RemoteOpen,
     /// Set if links may agree on Core tunnelling.
     pub tunnel: crate::tunnel::Tunnel,
@@ -125,6 +125,11 @@ impl Channels {
         }
         self.all[usize::from(channel)] = Some(Channel::Open(Box::new(session)));
         self.remote.insert(remote, channel);
+    }
+
+    /// Makes the broker at the other end send a frame. Its only session is the first.
+    pub fn ask_for_echo(&mut self, now: Now, out: &mut Outbound) {
+        self.with_session(0, now, out, |session, cx| session.ask_for_echo(cx));
     }
 
     /// Whether this broker has made the connection.

@@ -9,11 +9,13 @@ use bytes::{Buf, BytesMut};
 use hind_model::event::{Answer, Event, Refusal};
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close as Closing, Outbound, PeerViolation};
+use hind_model::run::RunReport;
 use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
+use crate::admission;
 use crate::channels::Channels;
 use crate::codec::{
     Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, write_frame,
@@ -64,6 +66,8 @@ pub struct Connection {
     pub(crate) proof: Proof,
     /// Whether the broker has sent its open frame.
     pub(crate) has_opened: bool,
+    /// The node waits for a sign of life from the broker at the other end.
+    pub(crate) is_asked: bool,
     /// The length of the input after the last call. A longer input means that the client is not idle.
     unread: usize,
 }
@@ -81,7 +85,7 @@ pub(crate) enum State {
     AwaitingSecondHeader(Option<Identity>),
     /// The open frame.
     AwaitingOpen(Option<Identity>),
-    /// The verdict of a connection router, if any, and the engine's confirmation that the container id is available.
+    /// The admission of a broker's run, the verdict of a connection router, if any, and the engine's confirmation that the container id is available.
     AwaitingContainer(Box<Channels>),
     /// Frames and events.
     Open(Box<Channels>),
@@ -110,6 +114,7 @@ impl Connection {
             login_expiry: None,
             proof: Proof::Ordinary,
             has_opened: false,
+            is_asked: false,
             unread: 0,
         }
     }
@@ -377,6 +382,7 @@ impl Connection {
                 self.answered(now, Request::of(ticket), Err(refusal), out);
             }
             Event::Topology(topology) => self.topology = Some(topology),
+            Event::Run(order) => self.run_order(now, *order, out),
             Event::OtherBrokers(addresses) => self.other_brokers = Some(addresses),
             Event::Stopping => match &self.state {
                 State::Closed | State::CloseSent { .. } => {}
@@ -465,6 +471,10 @@ impl protocol::Connection for Connection {
             && input.len() > self.unread
         {
             idle.received(now);
+        }
+        if self.is_asked && input.len() > self.unread {
+            self.is_asked = false;
+            admission::report(RunReport::Answers, out);
         }
         let result = self.read(now, input, out);
         if result.is_err() {

@@ -9,10 +9,12 @@ use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::id::SessionId;
 use hind_model::protocol::{Close as Closing, Login, Outbound, PeerViolation};
+use hind_model::run::RunReport;
 use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
+use crate::admission;
 use crate::channels::Channels;
 use crate::codec::{self, ErrorCondition, ProtocolHeader, ProtocolId, SaslPerformative, Symbol};
 use crate::connection::{Connection, State};
@@ -211,7 +213,7 @@ impl Connection {
         now: Now,
         out: &mut Outbound,
     ) -> Result<(), Fault> {
-        let remote_open = RemoteOpen::read(open)?;
+        let mut remote_open = RemoteOpen::read(open)?;
         let State::AwaitingOpen(identity) = mem::replace(&mut self.state, State::Closed) else {
             return Ok(());
         };
@@ -229,7 +231,10 @@ impl Connection {
             }
             return Ok(());
         };
-        if let Some(identity) = self.routing.admit(identity.clone()) {
+        if let Some(run) = remote_open.run.take() {
+            let user = (!identity.is_member).then(|| identity.user.clone());
+            admission::report(RunReport::States(*run, user), out);
+        } else if let Some(identity) = self.routing.admit(identity.clone()) {
             open_session(identity, &remote_open, out);
         }
         let options = Arc::clone(&self.options);

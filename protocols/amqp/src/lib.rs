@@ -15,6 +15,7 @@
 //! chapter of its manual.
 #![forbid(unsafe_code)]
 
+mod admission;
 mod body;
 mod channels;
 pub mod codec;

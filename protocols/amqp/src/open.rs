@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use hind_model::run::{self, Run};
 
 use crate::codec::{self, Encoder, Items, Map, Symbols, Value, write_frame};
 use crate::failover;
@@ -49,6 +50,8 @@ pub(crate) struct RemoteOpen {
     pub has_shared_subscriptions: bool,
     /// It desires or offers [`TRANSFERS`].
     pub names_transfers: bool,
+    /// The run that a Hind broker has stated.
+    pub run: Option<Box<Run>>,
 }
 
 impl RemoteOpen {
@@ -72,7 +75,12 @@ impl RemoteOpen {
             Some(Value::Map(info)) => info.get(CONNECTION_NAME),
             _ => None,
         };
+        let run = match open.properties.and_then(|it| it.get(run::KEY)) {
+            Some(Value::String(statement)) => Run::parse(statement).map(Box::new),
+            _ => None,
+        };
         Ok(Self {
+            run,
             broker_connection: name.map(|it| crate::convert::text(&it).into()),
             is_qpid_jms: matches!(product, Some(Value::String("QpidJMS"))),
             has_shared_subscriptions: open.offered_capabilities.0.contains(&SHARED_SUBSCRIPTIONS),

@@ -10,10 +10,12 @@ use hind_model::command::Command;
 use hind_model::event::Event;
 use hind_model::outgoing::{Dial, OutgoingId, Report, Task};
 use hind_model::protocol::{self, Close, Outbound, PeerViolation};
+use hind_model::run::{self, RunReport};
 use hind_model::site::SiteTask;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::host_and_port;
 
+use crate::admission;
 use crate::channels::Channels;
 use crate::codec::{
     self, Begin, Frame, FrameKind, Performative, ProtocolHeader, ProtocolId, Symbols, Value,
@@ -49,6 +51,7 @@ pub fn connection(
         id: dial.id,
         task: (**task).clone(),
         host: host.to_owned(),
+        run: dial.run().map(str::to_owned),
         login: Login::new(sasl, dial.credentials.clone()),
         awaits: Awaits::SaslHeader,
         until: now.monotonic.after(dial.timeouts.call_timeout),
@@ -72,6 +75,8 @@ struct Handshake {
     id: OutgoingId,
     task: SiteTask,
     host: String,
+    /// The statement of this broker's run.
+    run: Option<String>,
     login: Login,
     awaits: Awaits,
     until: Instant,
@@ -193,6 +198,12 @@ impl Handshake {
                 (connection.idle, connection.has_opened) = (Some(idle), true);
                 Ok(true)
             }
+            (Performative::Close(codec::Close { error: Some(error) }), _)
+                if error.condition.0 == admission::REFUSED =>
+            {
+                admission::report(RunReport::Refused, out);
+                Err(run::REFUSED.to_owned())
+            }
             (Performative::Close(close), _) => {
                 Err(describe("the connection", close.error.as_ref()))
             }
@@ -210,6 +221,9 @@ impl Handshake {
         properties.symbol("product", Value::String(&options.product.0));
         properties.symbol("version", Value::String(&options.product.1));
         properties.symbol(CONNECTION_INFO, Value::Map(info.map()));
+        if let Some(run) = &self.run {
+            properties.symbol(run::KEY, Value::String(run));
+        }
         let idle = options.idle_time_out.map(|idle| idle.as_millis() / 2);
         let open = codec::Open {
             container_id: &self.task.node_id,

@@ -300,6 +300,15 @@ impl Session {
         cx.send(self.channel, &flow);
     }
 
+    /// Sends a flow frame that the other end must answer [AMQP 2.7.4].
+    pub fn ask_for_echo(&self, cx: &mut Context<'_>) {
+        let flow = Flow {
+            echo: true,
+            ..Flow::default()
+        };
+        self.send_flow(&flow, cx);
+    }
+
     /// Confirms a drain or stop, and applies the client's flow that arrived meanwhile.
     fn confirm_stop(&mut self, handle: u32, cx: &mut Context<'_>) {
         let channel = self.channel;

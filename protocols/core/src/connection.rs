@@ -16,6 +16,7 @@ use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::{ScaleDownGroups, Topology};
 
+use crate::admission::Admission;
 use crate::blocked::Blocked;
 use crate::closing::Closing;
 use crate::codec::packet::connection::{DisconnectConsumer, Ping, code};
@@ -62,6 +63,8 @@ pub struct Connection {
     pub(crate) is_member: bool,
     /// It has done so on the cluster channel, which a Core bridge with the same credentials does not use.
     pub(crate) has_cluster_login: bool,
+    /// Set if the peer is a Hind broker that has stated its run.
+    pub(crate) admission: Option<Box<Admission>>,
     /// Throttles guesses of the cluster password.
     pub(crate) password_guard: Option<Box<dyn PasswordGuard>>,
     /// A user of the connection has a rate limit, so producers get no more credit than they ask for.
@@ -119,6 +122,7 @@ impl Connection {
             subscription: Subscription::None,
             is_member: false,
             has_cluster_login: false,
+            admission: None,
             password_guard: None,
             is_rate_limited: false,
             dialect: None,
@@ -395,6 +399,7 @@ impl Connection {
             | Event::Dismissed(_)
             | Event::OtherBrokers(_) => {}
             Event::ScaleDownGroups(groups) => self.scale_down_groups = Some(groups),
+            Event::Run(order) => self.run_order(*order, out),
             Event::ScaledDown(target) => self.scaled_down_to = Some(target),
             Event::Topology(topology) => self.update_topology(topology, out),
             Event::Stopping => {
@@ -452,7 +457,7 @@ impl Connection {
         !self.is_closed && (self.ttl.is_detached() || !protocol::Connection::paused(self))
     }
 
-    fn close(&mut self, why: String, out: &mut Outbound) {
+    pub(crate) fn close(&mut self, why: String, out: &mut Outbound) {
         self.is_closed = true;
         out.close = Some(Close::Refused(why));
     }

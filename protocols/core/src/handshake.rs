@@ -4,6 +4,7 @@
 
 use hind_model::command::Command;
 use hind_model::protocol::Outbound;
+use hind_model::run;
 use hind_model::security::rights::PeerRole;
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
@@ -44,6 +45,9 @@ impl Connection {
                     let agreement = greeting::metadata(greeting::TRANSFERS, String::new());
                     send_packet(&agreement, channel::CONTROL, self.version, out);
                 }
+            }
+            Packet::AddMetadata(metadata) if metadata.key == run::KEY => {
+                self.run_metadata(metadata, out);
             }
             Packet::SubscribeTopology(subscribe) => {
                 if let Some(version) = subscribe.client_version.0 {
@@ -156,6 +160,9 @@ impl Connection {
                     return self.disconnect_and_unblock(out);
                 }
                 let reply = Packet::ClusterConnectReply(ClusterConnectReply { authorized });
+                if authorized {
+                    return self.confirm_login((reply, channel::CLUSTER), None, out);
+                }
                 send_packet(&reply, channel::CLUSTER, self.version, out);
             }
             Packet::NodeAnnounce(announced) if self.is_member => {
@@ -235,6 +242,7 @@ impl Connection {
         // Before the response, so that the client knows the backup as soon as it has a session.
         self.reveal_topology(self.read_at, out);
         let known_as = self.offer_reattachment(&create.name, out);
+        let user = (!identity.is_member && !self.is_member).then(|| identity.user.clone());
         let mut session = Session::open(channel, &create, identity, &mut self.cx(out).0);
         session.known_as = known_as;
         session.login_expiry = self.expiries.for_new_session();
@@ -247,7 +255,7 @@ impl Connection {
             version: Version::NEWEST.number(),
         };
         let created = Packet::CreateSessionResponse(created);
-        send_packet(&created, channel::SESSION, self.version, out);
+        self.confirm_login((created, channel::SESSION), user, out);
     }
 
     pub(crate) fn refuse_session(&mut self, code: i32, text: String, out: &mut Outbound) {

@@ -17,6 +17,7 @@
 //! the tests replay frame by frame.
 #![forbid(unsafe_code)]
 
+mod admission;
 mod blocked;
 mod body;
 mod channel;

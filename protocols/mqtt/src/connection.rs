@@ -325,6 +325,7 @@ impl Connection {
             | Event::Concluded(_)
             | Event::ScaledDown(_)
             | Event::ScaleDownGroups(_)
+            | Event::Run(_)
             | Event::OtherBrokers(_)
             | Event::Outgoing(_) => {}
         }

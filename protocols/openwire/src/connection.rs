@@ -425,6 +425,7 @@ impl Connection {
                 Event::Outgoing(_)
                 | Event::ScaledDown(_)
                 | Event::ScaleDownGroups(_)
+                | Event::Run(_)
                 | Event::OtherBrokers(_),
                 _,
             ) => {}

@@ -353,6 +353,7 @@ impl Connection {
             | Event::Concluded(_)
             | Event::ScaledDown(_)
             | Event::ScaleDownGroups(_)
+            | Event::Run(_)
             | Event::OtherBrokers(_)
             | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.topology = Some(topology),

@@ -35,6 +35,15 @@ pub(super) fn line(event: &ClusterEvent) -> Line {
              the two. If one data directory is a copy of the other, consume or transfer that broker's messages, \
              then stop it and start it with an empty data directory."
         )),
+        ClusterEvent::CopyRefused { node_id, copy, original } => peers::COPY_REFUSED.line(format!(
+            "Refused the broker at {copy}: it has the node id {node_id} of the broker at {original}, which is linked and answers. \
+             The refused broker exchanges no messages with this one, and retries. Stop the one that runs on a restored or cloned \
+             data directory."
+        )),
+        ClusterEvent::TakenForCopy(address) => peers::TAKEN_FOR_COPY.line(format!(
+            "The broker at {address} refused this one, because it is linked to another running broker with this node id. Messages \
+             for it wait here while this broker retries. Stop the one that runs on a restored or cloned data directory."
+        )),
         ClusterEvent::Left(node_id) => {
             Line::server_info(format!("Node {node_id} has left the cluster"))
         }

@@ -76,6 +76,7 @@ fn is_answered(command: &Command) -> bool {
         | Command::Rights(_)
         | Command::GivenName(_)
         | Command::CommonName(_)
+        | Command::Run(_)
         | Command::Peer(..)
         | Command::MeetInGroup(..)
         | Command::Outgoing(..)

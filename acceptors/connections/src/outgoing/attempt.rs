@@ -57,7 +57,10 @@ pub(super) async fn run(
 
 /// Connects, and tells whether an AMQP connection has a certificate to log in with.
 async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<(Dialled, bool)> {
-    let (dialer, address, parameters) = (context.peers.dialer(), &dial.address, &dial.parameters);
+    // The dialer finds a connector's TLS client by its parameters.
+    let mut bare = dial.clone();
+    bare.set_run(None);
+    let (dialer, address, parameters) = (context.peers.dialer(), &dial.address, &bare.parameters);
     let connecting = async {
         let is_cluster = match &dial.task {
             Task::Site(site) if site.connection.wire == Wire::Amqp => {

@@ -320,7 +320,8 @@ fn a_cluster_bridge_tries_both_brokers_of_its_member_and_follows_a_failover_at_o
     broker.input(Input::Member(member(1, "x:1", "y:1")));
     assert_eq!(broker.refuse_bridge(0, 2), ["x:1", "y:1"]);
     let dial = broker.bridge_dial(500);
-    assert_eq!(*dial.parameters, connector("a").parameters);
+    let (run, own) = dial.parameters.split_last().expect("it states its run");
+    assert_eq!((&*run.0, own), ("hind-run", &*connector("a").parameters));
     assert_eq!(&*task(&dial).queue, "$.artemis.internal.sf.c.n");
     broker.establish_bridge(7, &dial, "n");
     assert_eq!(

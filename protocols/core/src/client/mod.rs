@@ -12,6 +12,7 @@ use std::time::Duration;
 use bytes::{BufMut, BytesMut};
 use hind_model::outgoing::Timeouts;
 use hind_model::protocol::Segments;
+use hind_model::run;
 use hind_model::security::user::Credentials;
 use hind_model::site::REACH;
 use hind_model::time::Instant;
@@ -21,7 +22,7 @@ use crate::codec::packet::cluster::ClusterConnect;
 use crate::codec::packet::topology::{ClusterTopology, SubscribeTopology};
 use crate::codec::{Dialect, Form, Frame, Malformed, Packet, Version, channel};
 use crate::context::write_packet;
-use crate::greeting;
+use crate::{admission, greeting};
 
 pub use credit::{ConsumerWindow, ProducerCredit};
 pub use incoming::{Departure, Failure, Incoming};
@@ -201,6 +202,11 @@ impl Client {
         self.write(packet, channel::CLUSTER, out);
     }
 
+    /// Sends this broker's statement of its run, or other data under that key.
+    pub(crate) fn send_run(&mut self, data: &str, out: &mut Segments) {
+        self.write_after_connect(admission::packet(data), channel::CONTROL, out);
+    }
+
     /// Sends a packet on the federation channel.
     pub(crate) fn send_to_federation(&self, packet: &Packet, out: &mut Segments) {
         self.write(packet, channel::FEDERATION, out);
@@ -299,6 +305,9 @@ impl Client {
             Packet::AddMetadata(metadata) if metadata.key == greeting::TRANSFERS => {
                 self.names_transfers = true;
                 None
+            }
+            Packet::AddMetadata(metadata) if metadata.key == run::KEY => {
+                Some(Incoming::Cluster(Packet::AddMetadata(metadata)))
             }
             Packet::AddMetadata(metadata) if self.awaits_topology => {
                 self.hind_node_id = greeting::is_greeting(&metadata).then_some(metadata.data);

@@ -10,10 +10,13 @@ use hind_model::ha::NodeId;
 use hind_model::outgoing::{OutgoingId, Report};
 use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
 use hind_model::random::Random;
+use hind_model::run::{self, Run, RunOrder, RunReport};
 use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
 
+use crate::admission::{self, ANSWER, ASK, REFUSED};
 use crate::client::{Client, Incoming};
+use crate::codec::Packet;
 use crate::codec::packet::connection::{Exception, code};
 
 /// The result of a step of a [`Job`]: an error ends the connection.
@@ -81,6 +84,8 @@ pub(super) struct Link<J> {
     id: OutgoingId,
     client: Client,
     job: J,
+    /// The other broker's bytes stay unread until the node has admitted its run.
+    awaits_admission: bool,
     has_ended: bool,
 }
 
@@ -105,6 +110,7 @@ impl<J: Job> Link<J> {
             id,
             client,
             job,
+            awaits_admission: false,
             has_ended: false,
         }
     }
@@ -131,6 +137,24 @@ impl<J: Job> Link<J> {
             out.close = Some(close);
         }
     }
+}
+
+/// Handles metadata under [`run::KEY`]. Returns whether the node must now admit the other broker.
+fn run_metadata(data: &str, cx: &mut Context<'_>) -> Result<bool, Close> {
+    match (data, Run::parse(data)) {
+        (_, Some(run)) => {
+            admission::report(RunReport::States(run, None), cx.out);
+            return Ok(true);
+        }
+        (ASK, _) => cx.client.send_run(ANSWER, &mut cx.out.bytes),
+        (ANSWER, _) => admission::report(RunReport::Answers, cx.out),
+        (REFUSED, _) => {
+            admission::report(RunReport::Refused, cx.out);
+            return Err(failed(run::REFUSED));
+        }
+        _ => {}
+    }
+    Ok(false)
 }
 
 /// Ends a connection for this reason.
@@ -173,18 +197,24 @@ impl<J: Job> Connection for Link<J> {
         input: &mut BytesMut,
         out: &mut Outbound,
     ) -> Result<(), PeerViolation> {
+        let mut waits = self.awaits_admission;
         self.step(now, out, |job, cx| {
             while !job.must_wait()
+                && !waits
                 && let Some(incoming) = cx.client.next(now.monotonic, input).map_err(failed)?
             {
                 match incoming {
                     Incoming::Connected(Ok(())) => cx.client.subscribe(&mut cx.out.bytes),
                     Incoming::Connected(Err(refusal)) => return Err(session_refused(&refusal, cx)),
+                    Incoming::Cluster(Packet::AddMetadata(it)) if it.key == run::KEY => {
+                        waits = run_metadata(&it.data, cx)?;
+                    }
                     incoming => job.incoming(incoming, cx)?,
                 }
             }
             Ok(())
         });
+        self.awaits_admission = waits;
         if self.has_ended {
             input.clear();
         }
@@ -192,8 +222,17 @@ impl<J: Job> Connection for Link<J> {
     }
 
     fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
+        self.awaits_admission &= !matches!(event, Event::Run(_));
         self.step(now, out, |job, cx| match event {
             Event::Stopping => Err(Close::Orderly),
+            Event::Run(order) => match *order {
+                RunOrder::Admit(_) => Ok(()),
+                RunOrder::Ask => {
+                    cx.client.send_run(ASK, &mut cx.out.bytes);
+                    Ok(())
+                }
+                RunOrder::Refuse | RunOrder::Drop => Err(failed(run::NOT_KEPT)),
+            },
             event => job.event(event, cx),
         });
     }
@@ -212,7 +251,7 @@ impl<J: Job> Connection for Link<J> {
     }
 
     fn paused(&self) -> bool {
-        !self.has_ended && self.job.must_wait()
+        !self.has_ended && (self.awaits_admission || self.job.must_wait())
     }
 
     fn disconnected(&mut self, now: Now, out: &mut Outbound) -> bool {

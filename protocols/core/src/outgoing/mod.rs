@@ -88,7 +88,7 @@ fn open(
         Task::Site(_) => crate::Options::default().frame_bytes_max,
         _ => options.frame_bytes_max,
     };
-    let client = Client::connect_as(
+    let mut client = Client::connect_as(
         role,
         login,
         dial.timeouts,
@@ -96,6 +96,9 @@ fn open(
         now.monotonic,
         &mut out.bytes,
     );
+    if let Some(run) = dial.run() {
+        client.send_run(run, &mut out.bytes);
+    }
     match &dial.task {
         Task::Forward(forward) => Box::new(Link::open(dial.id, client, now, out, |_| {
             Forwarder::new(dial, Forward::clone(forward), options, now)

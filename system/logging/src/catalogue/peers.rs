@@ -62,4 +62,12 @@ subject! {
         meaning: "A broker that may be in a split brain has reached the limit of the publications that it keeps for the merge. \
             A subscription that only its peer has will miss further messages.",
         action: "Start the peer, or replace it with a new backup.";
+    COPY_REFUSED = HIND5120, Error,
+        meaning: "A second broker has the node id of one that is linked to this broker and answers. This broker keeps the first and \
+            refuses the second. The line repeats every 10 minutes.",
+        action: "Stop the [copy](../guides/backup.md#a-copy-beside-its-original). To replace the original with it, stop the original.";
+    TAKEN_FOR_COPY = HIND5121, Error,
+        meaning: "Another broker has refused a link of this one, because it is linked to a running broker with the same node id. \
+            This broker retries. The line repeats every 10 minutes.",
+        action: "Stop the [copy](../guides/backup.md#a-copy-beside-its-original), which may be the other broker with this node id.";
 }
