@@ -13,8 +13,10 @@ use hind_ha::input::{Input, Operation};
 use hind_ha::members::{ClusterEvent, Members, Search};
 use hind_ha::pair::HaEvent;
 use hind_model::command::Command;
+use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{OutgoingId, Report, Request};
+use hind_model::run::{Run, RunOrder, RunReport};
 use hind_model::topology::Member;
 
 use crate::harness::broker::Broker;
@@ -353,4 +355,136 @@ fn a_scale_down_group_lasts_until_a_newer_update_names_none() {
     assert_eq!(meet(1, Some("old")).as_deref(), Some("east"));
     assert_eq!(meet(2, None).as_deref(), Some("east"));
     assert_eq!(meet(3, None), None);
+}
+
+/// A run of node A on the data directory `broker`.
+fn run(number: u32, broker: u64, partners: &[u64]) -> Run {
+    Run {
+        node_id: "A".into(),
+        number,
+        broker,
+        partners: partners.to_vec(),
+    }
+}
+
+impl Cluster {
+    fn tell(&mut self, link: u64, report: RunReport) -> String {
+        let command = Command::Run(Box::new(report));
+        self.broker
+            .input(Input::Client(ConnectionId(link), vec![command]));
+        self.orders()
+    }
+
+    /// A member of the cluster connects, and states its run.
+    fn states(&mut self, link: u64, run: Run) -> String {
+        self.broker.input(Input::Connected(ConnectionId(link)));
+        self.tell(link, RunReport::States(run, None))
+    }
+
+    /// The orders about runs since the last call, each after its link.
+    fn orders(&mut self) -> String {
+        let orders = self
+            .broker
+            .events
+            .drain(..)
+            .filter_map(|(link, event)| match event {
+                Event::Run(order) if matches!(*order, RunOrder::Admit(_)) => {
+                    Some(format!("{}:Admit", link.0))
+                }
+                Event::Run(order) => Some(format!("{}:{order:?}", link.0)),
+                _ => None,
+            });
+        Vec::from_iter(orders).join(" ")
+    }
+
+    fn orders_after(&mut self, millis: u64) -> String {
+        self.broker.pass(millis);
+        self.orders()
+    }
+
+    fn closes(&mut self, link: u64) -> String {
+        self.broker.input(Input::Disconnected(ConnectionId(link)));
+        self.orders()
+    }
+
+    /// A broker that is linked to the primary of node A on link 1, and has refused a clone of it.
+    fn with_refused_clone() -> Self {
+        let mut cluster = Self::start(&[]);
+        assert_eq!(cluster.states(1, run(1, 10, &[20])), "1:Admit");
+        assert_eq!(cluster.states(2, run(2, 10, &[20])), "1:Ask");
+        assert_eq!(cluster.tell(1, RunReport::Answers), "2:Refuse");
+        cluster
+    }
+
+    fn address_of_first(&self) -> &str {
+        let topology = self.broker.node.engine().topology().expect("it serves");
+        topology.members[0].active.as_deref().expect("it is active")
+    }
+}
+
+#[test]
+fn a_second_run_is_refused_as_often_as_the_first_answers_and_is_logged_once() {
+    let mut cluster = Cluster::with_refused_clone();
+    assert_eq!(cluster.states(3, run(2, 10, &[20])), "1:Ask");
+    assert_eq!(cluster.tell(1, RunReport::Answers), "3:Refuse");
+    assert_eq!(cluster.states(4, run(1, 10, &[20])), "4:Admit");
+    assert!(matches!(
+        cluster.events()[..],
+        [ClusterEvent::CopyRefused { .. }]
+    ));
+}
+
+#[test]
+fn a_second_run_is_admitted_when_the_first_closes_or_stays_silent() {
+    let mut cluster = Cluster::start(&[]);
+    cluster.states(1, run(1, 10, &[]));
+    cluster.states(2, run(2, 10, &[]));
+    assert_eq!(cluster.closes(1), "2:Admit");
+    assert_eq!(cluster.states(3, run(3, 10, &[])), "2:Ask");
+    assert_eq!(cluster.orders_after(2_999), "");
+    assert_eq!(cluster.orders_after(1), "2:Drop 3:Admit");
+    assert_eq!(cluster.events(), []);
+}
+
+#[test]
+fn both_brokers_of_a_pair_are_admitted_at_once_but_no_clone_as_a_partner() {
+    let mut cluster = Cluster::with_refused_clone();
+    assert_eq!(cluster.states(3, run(3, 20, &[10])), "3:Admit");
+    cluster.closes(1);
+    assert_eq!(cluster.states(4, run(2, 10, &[20])), "3:Ask");
+}
+
+#[test]
+fn a_refused_copy_outwaits_a_restart_and_then_yields_only_to_the_partner_of_its_original() {
+    let mut cluster = Cluster::with_refused_clone();
+    cluster.closes(1);
+    assert_eq!(cluster.states(3, run(2, 10, &[20])), "");
+    assert_eq!(cluster.orders_after(14_999), "");
+    assert_eq!(cluster.orders_after(1), "3:Admit");
+    assert_eq!(cluster.states(4, run(4, 10, &[20])), "3:Ask");
+    assert_eq!(cluster.tell(3, RunReport::Answers), "4:Refuse");
+    assert_eq!(cluster.states(5, run(5, 20, &[10])), "3:Drop 5:Admit");
+}
+
+#[test]
+fn a_user_who_states_a_node_id_keeps_out_neither_a_member_nor_another_user() {
+    let mut cluster = Cluster::start(&[]);
+    for (link, user) in [(1, Some("one")), (2, Some("other")), (3, None)] {
+        let report = RunReport::States(run(link, 10, &[]), user.map(Arc::from));
+        assert_eq!(cluster.tell(link.into(), report), format!("{link}:Admit"));
+    }
+}
+
+#[test]
+fn another_members_word_moves_a_linked_node_only_when_its_links_have_ended() {
+    let mut cluster = Cluster::start(&[]);
+    cluster.states(1, run(1, 10, &[]));
+    cluster.broker.ask(1, Command::Meet(node("A", 1, &["a"])));
+    cluster.broker.input(Input::Member(node("A", 9, &["copy"])));
+    assert_eq!(cluster.address_of_first(), "a:1");
+    cluster.closes(1);
+    assert_eq!(cluster.address_of_first(), "copy:1");
+    cluster.states(2, run(1, 10, &[]));
+    cluster.broker.ask(2, Command::Meet(node("A", 1, &["a"])));
+    assert_eq!(cluster.address_of_first(), "a:1", "its own word holds");
 }
