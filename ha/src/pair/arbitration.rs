@@ -481,6 +481,7 @@ impl Pair {
         } else {
             free.max(self.granted_until)
         };
+        at = at.max(self.hold.until);
         // H7: a granted claim would exclude the peer, although this broker cannot serve.
         if self.reported_wait().is_some() {
             at = at.max(now.after(RETRY_INTERVAL));
@@ -495,7 +496,7 @@ impl Pair {
 
     /// Whether this broker entered the last epoch of its history. A claim that took effect after it was given up does not
     /// count.
-    fn served_last(&self, view: &View<'_>) -> bool {
+    pub(super) fn served_last(&self, view: &View<'_>) -> bool {
         let last = view.state.history.last();
         last.is_some_and(|entry| view.state.broker_id.has_entered(entry.branch))
     }

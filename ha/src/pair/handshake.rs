@@ -28,6 +28,9 @@ impl Pair {
         }
         let is_same = |it: &LinkId| *it != link && self.broker_at(*it) == Some(hello.broker);
         if let Some(before) = self.links.keys().copied().find(is_same) {
+            if !self.may_replace(before, (link, &hello), view) {
+                return;
+            }
             // The peer has reconnected before the loss of the old link was noticed.
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
             self.on_link_lost(before, Loss::Broken, view);

@@ -248,9 +248,10 @@ impl Pair {
             self.no_peer_until = None;
             return;
         }
-        let until = *self
+        let until = self
             .no_peer_until
-            .get_or_insert(view.now.after(heartbeat::TIMEOUT));
+            .unwrap_or(view.now.after(heartbeat::TIMEOUT));
+        let until = *self.no_peer_until.insert(until.max(self.hold.until));
         if until <= view.now {
             self.no_peer_until = None;
             view.orders.push(Order::Tell(HaEvent::MeetsNobody));

@@ -59,6 +59,7 @@ impl Pair {
 
     pub(super) fn agree_on_level(&mut self, link: LinkId, theirs: Level, view: &mut View<'_>) {
         self.link_mut(link).level = theirs.clamp(Level::FIRST, Level::HIGHEST);
+        self.state_run(link, view);
         self.offer_check(link, view);
         self.announce_port(link, view);
     }

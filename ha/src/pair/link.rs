@@ -8,6 +8,7 @@ use hind_engine::management::drift::SharedFiles;
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
+use super::clones::Rival;
 use super::heartbeat::Heartbeats;
 use super::spares::Admission;
 use super::stall::PeerWait;
@@ -20,9 +21,12 @@ pub(super) struct Peer {
     pub hello: Option<Hello>,
     /// The highest format level that both ends support.
     pub level: Level,
+    /// The number of its run, and another run that has come with its broker id.
+    pub run: Option<u32>,
+    pub rival: Option<Rival>,
     /// It has sent `ChecksNetwork`.
     pub offers_check: bool,
-    /// A `Hello` that waits for `Recognized`, and whether that has come.
+    /// A `Hello` that waits for `Run` or `Recognized`, and whether the latter has come.
     pub unrecognized: Option<Hello>,
     pub has_recognized: bool,
     /// It is a primary without a node id, and this broker accepted it while it had no data itself.
@@ -56,6 +60,8 @@ impl Peer {
             heartbeats: Heartbeats::new(now),
             hello: None,
             level: Level::FIRST,
+            run: None,
+            rival: None,
             offers_check: false,
             unrecognized: None,
             has_recognized: false,

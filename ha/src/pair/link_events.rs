@@ -31,6 +31,9 @@ impl Pair {
             PeerEvent::Said(Message::Echo { nonce, lease }) => self.on_echo(link, nonce, lease),
             PeerEvent::Said(Message::Level(level)) => self.agree_on_level(link, level, view),
             PeerEvent::Said(Message::DiskWait(wait)) => self.on_disk_wait(link, wait, view),
+            PeerEvent::Said(Message::Duplicate { is_proved }) => {
+                self.on_duplicate(link, is_proved, view)
+            }
             PeerEvent::Said(Message::Withdraw) => self.on_withdraw(link, view),
             PeerEvent::Said(message) if self.writing.is_some() => {
                 self.held.push_back((link, message));
@@ -80,6 +83,7 @@ impl Pair {
     pub(super) fn on_message(&mut self, link: LinkId, message: Message, view: &mut View<'_>) {
         match message {
             Message::Hello(hello) => self.on_hello(link, hello, view),
+            Message::Run(run) => self.on_run(link, run, view),
             Message::Recognized => self.on_recognized(link, view),
             Message::Spare => self.on_spare(link, view),
             Message::Vacancy => self.on_vacancy(link),
@@ -117,6 +121,7 @@ impl Pair {
             | Message::Members(_)
             | Message::DiskWait(_)
             | Message::Withdraw
+            | Message::Duplicate { .. }
             | Message::Beat { .. }
             | Message::Echo { .. } => {}
         }

@@ -21,6 +21,7 @@
 
 mod active;
 mod arbitration;
+mod clones;
 mod data_loss;
 mod files;
 mod handshake;
@@ -161,6 +162,7 @@ pub struct Pair {
     owes_counted: bool,
     /// Until when a starting broker waits for its peer before it decides alone.
     lookup_until: Option<Instant>,
+    hold: clones::Hold,
     damage: Option<Damage>,
     peer_synced: PeerSynced,
     /// How long the oldest unfinished disk operation has taken, as the host has last reported it.
@@ -203,6 +205,7 @@ impl Pair {
             check: None,
             owes_counted: false,
             lookup_until: None,
+            hold: clones::Hold::default(),
             damage: None,
             peer_synced: PeerSynced::default(),
             disk_wait: Duration::ZERO,

@@ -20,6 +20,8 @@ pub struct PairOptions {
     pub withdrawals: u32,
     /// The arbiter is a witness or a lock manager, and so keeps a record of the pair's node id.
     pub has_pair_record: bool,
+    /// It states its run to its peers, and asks them before it resumes serving. So a cloned disk cannot take its place.
+    pub refuses_clones: bool,
 }
 
 impl Default for PairOptions {
@@ -31,6 +33,7 @@ impl Default for PairOptions {
             stall_timeout: Some(Duration::from_secs(10)),
             withdrawals: 0,
             has_pair_record: false,
+            refuses_clones: false,
         }
     }
 }

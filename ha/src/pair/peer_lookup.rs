@@ -27,7 +27,11 @@ const RECORD_PERIOD: Duration = Duration::from_millis(50);
 impl Pair {
     /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without asking it.
     pub(super) fn start_peer_lookup(&mut self, view: &mut View<'_>) {
-        let address = self.settings.peer_address.clone();
+        // D14: the arbiter would take a clone of the active broker for that broker.
+        let may_be_clone =
+            self.options.refuses_clones && self.is_arbitrated() && self.served_last(view);
+        let stored = view.state.peer.clone().filter(|_| may_be_clone);
+        let address = self.settings.peer_address.clone().or(stored.clone());
         let wait = match (self.needs_node_id(view), &address) {
             (true, Some(_)) => KNOWN_PEER_TIMEOUT,
             (true, None) => SHORT_TIMEOUT,
@@ -36,6 +40,7 @@ impl Pair {
             {
                 SHORT_TIMEOUT
             }
+            (false, _) if stored.is_some() => SHORT_TIMEOUT,
             (false, _) => return self.begin(view),
         };
         self.lookup_until = Some(view.now.after(wait));
@@ -71,7 +76,17 @@ impl Pair {
         let node = hello.and_then(|hello| hello.node);
         // Among several brokers, an empty backup may be a spare and not the former peer.
         let is_answered = node.is_some() || hello.is_some() && self.settings.peer_address.is_some();
-        if self.writing.is_some() || !is_answered && view.now < until {
+        // D14: a replica or a spare may be about to say that it follows another broker with this one's id.
+        let may_follow = hello.is_some_and(|it| match it.role {
+            PeerRole::Active => false,
+            role => role == PeerRole::Replica || self.settings.peer_address.is_none(),
+        });
+        let may_object = may_follow && self.options.refuses_clones && !self.needs_node_id(view);
+        if self.writing.is_some() || (!is_answered || may_object) && view.now < until {
+            return;
+        }
+        if view.now < self.hold.until {
+            self.lookup_until = Some(self.hold.until);
             return;
         }
         // A replica of this set follows an active broker, which has the node id and will dial too.

@@ -181,6 +181,8 @@ pub(super) mod kind {
     pub const DISK_WAIT: u8 = 41;
     pub const WITHDRAW: u8 = 42;
     pub const MEMBERS: u8 = 50;
+    pub const RUN: u8 = 60;
+    pub const DUPLICATE: u8 = 61;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -242,6 +244,11 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
         Message::Members(members) => {
             frame.u8(kind::MEMBERS);
             configuration::encode_members(members, &mut frame);
+        }
+        Message::Run(run) => number(kind::RUN, u64::from(*run), &mut frame),
+        Message::Duplicate { is_proved } => {
+            frame.u8(kind::DUPLICATE);
+            frame.u8(u8::from(*is_proved));
         }
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
@@ -370,6 +377,10 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
         }),
         kind::WITHDRAW => Message::Withdraw,
         kind::MEMBERS => Message::Members(configuration::decode_members(&mut from)?.into()),
+        kind::RUN => Message::Run(from.u64()?.try_into().ok()?),
+        kind::DUPLICATE => Message::Duplicate {
+            is_proved: from.bits(1)? == 1,
+        },
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {

@@ -246,6 +246,15 @@ pub enum Message {
     /// From [`Level::SIXTH`] on: the other nodes of the active broker's cluster, each with its node id and addresses.
     #[doc(hidden)]
     Members(Arc<[hind_model::topology::Member]>),
+    /// From [`Level::SIXTH`] on, in answer to [`Level`](Self::Level): a random number of the sender's run.
+    #[doc(hidden)]
+    Run(u32),
+    /// The sender is linked to another run with the receiver's broker id, and closes.
+    #[doc(hidden)]
+    Duplicate {
+        /// That run has answered since the receiver first came.
+        is_proved: bool,
+    },
 }
 
 /// A broker's wait for its disk. The default says that it has ended.

@@ -196,6 +196,7 @@ fn pair_options(settings: &Settings) -> PairOptions {
         min_in_sync: replication.min_in_sync,
         stall_timeout: settings.disk_stall_timeout,
         has_pair_record: !matches!(replication.arbiter, Arbiter::Members(_)),
+        refuses_clones: true,
         withdrawals: pairing::pair_settings(settings)
             .map_or(0, |it| withdrawals::count(&it.address)),
     }

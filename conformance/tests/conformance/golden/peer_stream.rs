@@ -268,6 +268,26 @@ fn the_members_that_a_passive_broker_is_sent_have_their_golden_bytes() {
 }
 
 #[test]
+fn the_statements_of_a_run_have_their_golden_bytes() {
+    let duplicate = Message::Duplicate { is_proved: true };
+    let messages = vec![("run", Message::Run(7)), ("duplicate", duplicate)];
+    assert_eq!(check_frames(6, messages), [60, 61].into());
+    let run = hind_model::run::Run {
+        node_id: "n".into(),
+        number: 0xab,
+        broker: 0x10,
+        partners: vec![0x20, 0x30],
+    };
+    let text = str::from_utf8(&golden(6)["run-statement"])
+        .expect("text")
+        .to_owned();
+    assert_eq!(run.to_string(), text);
+    for text in [text.clone(), text + ";a later field"] {
+        assert_eq!(hind_model::run::Run::parse(&text).as_ref(), Some(&run));
+    }
+}
+
+#[test]
 fn the_record_of_a_pair_has_its_golden_bytes_at_a_witness() {
     let (golden, key, node) = (golden(6), PairKey([1; 16]), NodeId([2; 16]));
     for (name, store) in [("pair-read", None), ("pair-store", Some(node))] {
