@@ -145,6 +145,7 @@ features! {
     Outages: Event, [], "passing read errors of pages and large bodies, and absent volumes";
     Stalls: Event, [Pair], "disks that hang, and brokers that withdraw for that";
     EmptyPrimary: Depth, [Witness], "a primary that returns empty, and reaches its witness but not its backup";
+    Copies: Event, [], "a cloned disk that is started beside its original";
 }
 
 /// Features that have an effect mostly beside others. A run with any of the first, or each run if there are none, gets one of the
@@ -189,7 +190,10 @@ const CONFLICTS: &[(Feature, &[Feature])] = {
             ],
         ),
         (Witness, &[SplitBrain, Force]),
-        (SharedStore, &[Witness, SplitBrain, Force, WipeBackup]),
+        (
+            SharedStore,
+            &[Witness, SplitBrain, Force, WipeBackup, Copies],
+        ),
     ]
 };
 

@@ -102,11 +102,14 @@ pub enum Planted {
     TakesUnavailableForDamaged,
     /// A witness knows no pair. The same as an empty primary that takes a node id without asking.
     ForgetsPairs,
+    /// No broker states its run. The same as a cluster that takes the latest broker with a node id for that node.
+    AdmitsCopies,
 }
 
 impl Planted {
     /// Each bug, with the features of the runs that find it.
-    const TABLE: [(Self, &str); 40] = [
+    const TABLE: [(Self, &str); 41] = [
+        (Self::AdmitsCopies, "Cluster,Copies"),
         (Self::ForgetsPairs, "StompInDepth,Witness,EmptyPrimary"),
         (Self::TakesUnavailableForDamaged, "Large,Outages"),
         (

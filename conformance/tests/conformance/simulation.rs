@@ -553,6 +553,7 @@ fn reveals(planted: Planted, violation: &Violation) -> bool {
             violation.check == "mirror"
         }
         Planted::ReordersWithoutRedistribution => violation.check == "order",
+        Planted::AdmitsCopies => ["no_loss", "duplicates"].contains(&violation.check),
         Planted::IgnoresRingSize => violation.check == "ring",
         Planted::IgnoresLastValueKey => violation.check == "last_value",
         Planted::SplitsGroups => violation.check == "groups",

@@ -16,17 +16,20 @@ use super::acceptors::Acceptors;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Broker {
     pub node: usize,
-    /// 0 for the primary, 1 for its backup and 2 or 3 for a further one.
+    /// 0 for the primary, 1 for its backup and 2 or 3 for a further one; or [`Broker::COPY`].
     pub rank: usize,
 }
 
 impl fmt::Display for Broker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", ['p', 'b', 's', 't'][self.rank], self.node)
+        write!(f, "{}{}", ['p', 'b', 's', 't', 'c'][self.rank], self.node)
     }
 }
 
 impl Broker {
+    /// The rank of the broker that runs on a cloned disk. Its node is the one after the last.
+    pub const COPY: usize = 4;
+
     pub fn host(self) -> String {
         self.to_string()
     }
@@ -87,6 +90,11 @@ pub(in crate::simulator) trait Deployment: Sized {
             stall_timeout: Some(STALL_TIMEOUT),
             ..PairOptions::default()
         }
+    }
+
+    /// Whether brokers state their runs to each other. Otherwise their links are those of release 0.5.0.
+    fn states_runs(&self) -> bool {
+        false
     }
 
     /// Whether each pair is offered changing sets of voters, as in a cluster whose nodes join and leave.

@@ -15,6 +15,7 @@ use crate::simulator::clock::MILLISECOND;
 
 use crate::simulator::disk::Crash;
 use crate::simulator::network::{Direction, Link};
+use crate::simulator::planted::Planted;
 
 /// One end of a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -87,6 +88,9 @@ impl<D: Deployment> Hosts<D> {
         let to = machines.position(|it| it.broker.address() == *dial.address);
         let to = to.unwrap_or_else(|| panic!("no broker has the address {}", dial.address));
         planted::change_dial(self.planted, self.machines[from.machine].broker, &mut dial);
+        if !self.layout.states_runs() || self.planted == Some(Planted::AdmitsCopies) {
+            dial.set_run(None);
+        }
         let link = self.next_number();
         let task = match &dial.task {
             Task::Forward(forward) => &*forward.queue,

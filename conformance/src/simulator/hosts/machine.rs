@@ -99,6 +99,11 @@ impl Machine {
         }
     }
 
+    /// Whether it was made by [`Hosts::start_copy`].
+    pub fn is_copy(&self) -> bool {
+        self.broker.rank == Broker::COPY
+    }
+
     /// Whether its process runs and is not suspended.
     pub fn is_running(&self) -> bool {
         self.process.is_some() && self.suspended.is_none()
@@ -193,6 +198,7 @@ impl<D: Deployment> Hosts<D> {
             work_budget: budget,
             pair: PairOptions {
                 has_pair_record: pair.is_some_and(|it| it.isolation.is_none()),
+                refuses_clones: self.layout.states_runs(),
                 ..self.layout.pair_options(machine.broker)
             },
             acceptors: self.layout.acceptors(),
@@ -211,6 +217,22 @@ impl<D: Deployment> Hosts<D> {
         self.observe(at, Observed::Started);
         self.note(at, format_args!("starts with a work budget of {budget}"));
         self.input(self.incarnation(at), Input::Start);
+    }
+
+    /// Starts a broker on a snapshot of a machine's disk, and returns its machine.
+    pub fn start_copy(&mut self, original: usize) -> usize {
+        let broker = Broker {
+            node: self.layout.sizes().len(),
+            rank: Broker::COPY,
+        };
+        let mut disk = self.machines[original].disk.clone();
+        disk.crash(Crash::PowerLoss);
+        self.machines.pop_if(|it| it.is_copy());
+        self.machines.push(Machine::new(broker, disk));
+        let at = self.machines.len() - 1;
+        self.count_fault(at, "cluster.copy");
+        self.start(at);
+        at
     }
 
     /// Stops a broker in order. It is started again.

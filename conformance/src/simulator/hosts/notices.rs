@@ -4,6 +4,7 @@
 use hind_engine::notice::Notice;
 use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_engine::notice::site::{MirrorNotice, SiteEvent};
+use hind_ha::members::ClusterEvent;
 use hind_ha::pair::{HaEvent, StallEvent};
 
 use super::{Deployment, Hosts, Observed, is_forwarding};
@@ -74,6 +75,7 @@ impl<D: Deployment> Hosts<D> {
                 was_active: true, ..
             }) => "pair.active_withdraws",
             HaEvent::Stall(StallEvent::Withdraws { .. }) => "pair.backup_withdraws",
+            HaEvent::Cluster(ClusterEvent::CopyRefused { .. }) => "cluster.copy_refused",
             _ => "pair.other",
         });
         match &event {

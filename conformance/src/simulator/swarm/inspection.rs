@@ -33,7 +33,10 @@ const STAGING: &str = "$.hind.internal.staging.";
 fn may_await_lost_source(hosts: &Hosts) -> bool {
     use Feature::{ChainedMirror, DualMirror, LoseSource, WipeTarget};
     let scenario = &hosts.layout.scenario;
-    hosts.machines.iter().any(|it| it.is_switched_off)
+    hosts
+        .machines
+        .iter()
+        .any(|it| it.is_switched_off && !it.is_copy())
         || scenario.has(LoseSource) && !scenario.has(DualMirror)
         || scenario.has(WipeTarget) && scenario.has(ChainedMirror)
 }

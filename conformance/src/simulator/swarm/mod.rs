@@ -13,6 +13,7 @@
 mod broker_xml;
 mod connection;
 mod consumer;
+mod copies;
 mod devices;
 mod diagnosis;
 mod disaster;

@@ -37,6 +37,9 @@ impl Monitor {
             let node_of = |machine: usize| hosts.machines[machine].broker.node;
             let node = node_of(machine);
             match logged {
+                // Nothing that a copy does excuses anything.
+                _ if hosts.machines[machine].is_copy() => {}
+                Logged::LinkEnded(other) if hosts.machines[other].is_copy() => {}
                 Logged::Serves => {
                     if self
                         .serving

@@ -9,7 +9,7 @@ use super::oracle::{self, Event, Failure, Kind, OPEN, Outcome, Place};
 use super::traffic::{QUOTA, busy_consumer, roaming, send_until};
 use super::wire::{Login, Purpose, Unit};
 use super::world::{World, stuck};
-use super::{diagnosis, disaster, drain, planted, purposes};
+use super::{copies, diagnosis, disaster, drain, planted, purposes};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::feature::Feature::{self, *};
@@ -54,6 +54,10 @@ fn phases(world: &mut World) -> Result<(), Violation> {
             operator.back_up(world);
         }
         subscribe(world)?;
+        if features.has(Copies) {
+            copies::run_beside_original(world)?;
+            settle(world, &mut operator, RECONNECT_MS)?;
+        }
         disturbed_traffic(
             world,
             &mut operator,

@@ -113,6 +113,8 @@ pub struct Scenario {
     pub revision: u64,
     /// The main site's `address-filter`.
     pub mirror_filter: &'static str,
+    /// The node whose disk was cloned last.
+    pub copied: usize,
 }
 
 impl Scenario {
@@ -126,6 +128,7 @@ impl Scenario {
 
             revision: 0,
             mirror_filter: "",
+            copied: 0,
         };
         (scenario.nodes, scenario.addresses) = (scenario.draw_nodes(), scenario.draw_addresses());
         scenario

@@ -49,6 +49,13 @@ impl Deployment for Instances {
     }
 
     fn configuration(&mut self, broker: Broker) -> Configuration {
+        if broker.rank == Broker::COPY {
+            let (node, rank) = (self.scenario.copied, 0);
+            let mut configuration = self.configuration(Broker { node, rank });
+            let settings = &mut configuration.node.base;
+            (settings.address, settings.pair) = (Some(broker.address().into()), None);
+            return configuration;
+        }
         let (scenario, node) = (&self.scenario, self.scenario.nodes[broker.node]);
         let text = File {
             scenario,
@@ -94,6 +101,10 @@ impl Deployment for Instances {
 
     fn has_small_budgets(&self) -> bool {
         self.scenario.has(SmallBudget)
+    }
+
+    fn states_runs(&self) -> bool {
+        self.scenario.has(Copies)
     }
 
     fn watches_queues(&self) -> bool {
