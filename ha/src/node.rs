@@ -268,8 +268,7 @@ impl Node {
     }
 
     fn step(&mut self, now: Now, mut input: Input, effects: &mut Effects) {
-        let (membership, own) = self.membership();
-        membership.follow_runs(own, &mut input, now.monotonic, effects);
+        self.follow_runs(now, &mut input, effects);
         match input {
             Input::Start => self.start(now, effects),
             Input::Disk(completion) => self.disk(now, completion, effects),
@@ -355,18 +354,38 @@ impl Node {
             | Input::Configuration(_)
             | Input::Managed(..)
             | Input::ConnectionRouter(_)
-            | Input::Time => {
-                if matches!(input, Input::Time) {
-                    self.tick_pair(now, effects);
-                }
-                let input = match &mut self.replication {
-                    Some(replication) => replication.defer_if_frozen(input),
-                    None => Some(input),
-                };
-                if let Some(input) = input {
-                    self.client_input(now, input, effects);
-                }
+            | Input::Time => self.pass_to_engine(now, input, effects),
+        }
+    }
+
+    /// Shows the membership what an input says about the brokers that are linked with this one.
+    #[inline]
+    fn follow_runs(&mut self, now: Now, input: &mut Input, effects: &mut Effects) {
+        let (membership, own) = self.membership();
+        match input {
+            Input::Client(link, commands) => {
+                membership.take_run_reports(own, *link, commands, now.monotonic, effects)
             }
+            Input::Disconnected(link) => {
+                membership.on_disconnect(own, *link, now.monotonic, effects)
+            }
+            _ => {}
+        }
+    }
+
+    /// Gives an input to the engine, unless the broker is frozen. The node's own timers run first.
+    #[inline]
+    fn pass_to_engine(&mut self, now: Now, input: Input, effects: &mut Effects) {
+        if matches!(input, Input::Time) {
+            self.tick_pair(now, effects);
+            self.tick_store(now, effects);
+        }
+        let input = match &mut self.replication {
+            Some(replication) => replication.defer_if_frozen(input),
+            None => Some(input),
+        };
+        if let Some(input) = input {
+            self.client_input(now, input, effects);
         }
     }
 
@@ -454,6 +473,7 @@ impl Node {
             self.has_merge_items().then_some(now.monotonic),
             self.queries.has_waiting().then_some(now.monotonic),
             replication.and_then(Replication::deadline),
+            self.store.as_ref().and_then(Store::deadline),
             self.membership.deadline(),
             self.checkpoint.deadline(),
             self.scrub.deadline(),

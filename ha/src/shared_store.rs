@@ -7,7 +7,7 @@
 //!      └──┘ locked, but reserved for the primary
 //! ```
 //!
-//! There is one journal, so no broker can be behind. No clock is involved: the operating system releases the lock
+//! There is one journal, so no broker can be behind. No clock decides who may serve: the operating system releases the lock
 //! when its holder is gone. The lock file holds only the last holder's intent and address.
 //!
 //! A waiting primary takes over first, then the holder of the backup lock, then the further backups. The active broker
@@ -34,6 +34,9 @@ pub use hind_model::ha::StoreSettings;
 pub use crate::compat::shared_store::*;
 #[doc(hidden)]
 pub use crate::{event::SharedStoreEvent, store_lock::WaitingBroker};
+
+/// B9: how long a backup serves at least before it fails back.
+const SERVICE_MIN: Duration = Duration::from_secs(2);
 
 /// What a node does after an event at the lock.
 #[derive(Debug)]
@@ -63,6 +66,10 @@ pub(crate) struct Store {
     forced: bool,
     /// This backup stops so that the primary may serve.
     is_failing_back: bool,
+    /// When this broker began to serve.
+    serves_since: Instant,
+    /// The primary waits, and this backup fails back at this time.
+    fails_back_at: Option<Instant>,
     /// The waiting broker knows that the lock is about to be free.
     is_leaving: bool,
     /// This broker serves clients after a takeover.
@@ -89,6 +96,8 @@ impl Store {
             held: None,
             forced: false,
             is_failing_back: false,
+            serves_since: Instant::default(),
+            fails_back_at: None,
             is_leaving: false,
             takes_clients,
             listens: false,
@@ -263,7 +272,7 @@ impl Store {
             StoreEvent::Waiting(waiting) => {
                 self.is_primary_hung &= waiting.iter().any(|it| it.is_primary);
                 self.waiting = waiting;
-                return self.apply_waiting(stage, engine, storage, effects);
+                return self.apply_waiting(now, stage, engine, storage, effects);
             }
             StoreEvent::Other(PeerStatus { address, waits }) => {
                 let peer = waits.then_some(WaitingBroker {
@@ -279,7 +288,9 @@ impl Store {
                 return Some(AfterLockEvent::Stop);
             }
             // The list may have come during the recovery.
-            StoreEvent::Signed(_) => return self.apply_waiting(stage, engine, storage, effects),
+            StoreEvent::Signed(_) => {
+                return self.apply_waiting(now, stage, engine, storage, effects);
+            }
             StoreEvent::Lost(why) => return Some(AfterLockEvent::Fail(why)),
         }
         None
@@ -374,6 +385,7 @@ impl Store {
     /// Applies the list of waiting brokers: to the format level, the topology and the failback.
     fn apply_waiting(
         &mut self,
+        now: Instant,
         stage: &Stage,
         engine: &mut Engine,
         storage: &mut Storage,
@@ -387,7 +399,26 @@ impl Store {
         let successor = self.successors().next();
         engine.set_backup_state(successor.map_or(Backup::Absent, |_| Backup::Waiting));
         let has_returned = successor.is_some_and(|it| it.is_primary);
-        if !is_serving || !has_returned || !self.settings.standby.allow_failback {
+        let fails_back = is_serving && has_returned && self.settings.standby.allow_failback;
+        self.fails_back_at = fails_back.then(|| self.serves_since.after(SERVICE_MIN));
+        self.on_time(now, stage, effects)
+    }
+
+    /// When [`Store::on_time`] is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.fails_back_at
+    }
+
+    /// Begins the failback, if that is due.
+    #[must_use]
+    pub fn on_time(
+        &mut self,
+        now: Instant,
+        stage: &Stage,
+        effects: &mut Effects,
+    ) -> Option<AfterLockEvent> {
+        self.fails_back_at.take_if(|at| *at <= now)?;
+        if !matches!(stage, Stage::Serving) {
             return None;
         }
         self.is_failing_back = true;
@@ -396,11 +427,18 @@ impl Store {
     }
 
     /// Writes this broker's signature and publishes the topology, as it begins to serve.
-    pub fn sign(&mut self, identity: &NodeState, level: Level, effects: &mut Effects) {
+    pub fn sign(
+        &mut self,
+        now: Instant,
+        identity: &NodeState,
+        level: Level,
+        effects: &mut Effects,
+    ) {
         assert_eq!(
             self.held, None,
             "§5: only the holder of the store's lock serves"
         );
+        self.serves_since = now;
         self.signature = Signature {
             legacy: FailoverIntent::Open,
             node_id: identity.node_id.to_string().into(),

@@ -4,7 +4,7 @@
 import queue
 import subprocess
 import time
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlencode
 
@@ -200,13 +200,28 @@ def test_each_connection_and_console_session_ends_when_its_token_expires(broker,
         assert mqtt.gone() == (True, 0xA0) and not old_mqtt.gone()[0]
         assert b"SecurityException" in (last := openwire.until_closed()[-1]) and b"The token has expired" in last
         # OpenWire's client reports that frame and the closed socket in either order.
-        for client, text in zip(clients, ["AMQ219006", "JMS", "amqp:unauthorized-access"], strict=True):
+        for client, text in zip(clients, ["AMQ219006", "JMS", "amqp:connection:forced"], strict=True):
             at, error = errors[client].get(timeout=20)
             assert text in error and at > earliest - 0.1, client
         wait_until(lambda: console_status(broker, cookie) == 302, 1, "the end of the console session")
         # Without closeOnExpiry the connection stays open, and loses its rights at the next recheck.
         wait_until(lambda: lasting.publish("tokens/lasting") == 0x87, what="the refusal of a publish", pause=0.1)
     wait_until(lambda: broker.log_text().count("the token of user bob has expired") == 7, what="one line for each connection")
+
+
+def test_qpid_jms_reconnects_with_a_new_token_after_an_expiry(artemis, broker, token):
+    logins = []
+
+    def next_token(*_):
+        logins.append(token("cy", 600 if logins else LIFETIME))
+        return logins[-1]
+
+    factory = java_class(artemis.parents[1] / "lib", FACTORIES["PLAIN"][0])(f"failover:({FACTORIES['PLAIN'][1].format(broker.port('core'))})")
+    factory.setExtension("PASSWORD_OVERRIDE", jpype.JProxy("java.util.function.BiFunction", {"apply": next_token}))
+    with closing(factory.createConnection("any", None)) as connection:
+        connection.start()
+        wait_until(lambda: len(logins) > 1, 30, "the second login")
+        assert echo(connection, "tokens.renewed") == "tokens.renewed"
 
 
 @contextmanager

@@ -24,7 +24,6 @@ use crate::discovery::{Search, searches};
 use crate::effect::{Effects, HostCommand};
 use crate::event::ClusterEvent;
 use crate::identity::NodeState;
-use crate::input::Input;
 use crate::settings::ClusteredSettings;
 
 /// The members that a node knows, and its links to them.
@@ -126,33 +125,40 @@ impl Membership {
         both.into_iter().flatten().min()
     }
 
-    /// Takes the reports about runs out of an input, and notes the end of a connection.
+    /// Takes the reports about runs out of a connection's commands.
     #[inline]
-    pub fn follow_runs(
+    pub fn take_run_reports(
         &mut self,
         own: Own<'_>,
-        input: &mut Input,
+        link: ConnectionId,
+        commands: &mut Vec<Command>,
         now: Instant,
         effects: &mut Effects,
     ) {
         let is_run = |it: &Command| matches!(it, Command::Run(_));
-        match input {
-            Input::Client(link, commands) if commands.iter().any(is_run) => {
-                for command in commands.extract_if(.., |it| is_run(it)) {
-                    if let Command::Run(report) = command {
-                        self.on_run_report(own, *link, *report, now, effects);
-                    }
-                }
+        if !commands.iter().any(is_run) {
+            return;
+        }
+        for command in commands.extract_if(.., |it| is_run(it)) {
+            if let Command::Run(report) = command {
+                self.on_run_report(own, link, *report, now, effects);
             }
-            Input::Disconnected(link) => {
-                if let Some(node_id) = self.runs.closed(*link)
-                    && let Some(member) = self.deferred.remove(&node_id)
-                    && !self.runs.has_copy(&node_id)
-                {
-                    self.on_member(own, member, now, effects);
-                }
-            }
-            _ => {}
+        }
+    }
+
+    /// A connection has ended, which may have been the link of another broker.
+    pub fn on_disconnect(
+        &mut self,
+        own: Own<'_>,
+        link: ConnectionId,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        if let Some(node_id) = self.runs.closed(link)
+            && let Some(member) = self.deferred.remove(&node_id)
+            && !self.runs.has_copy(&node_id)
+        {
+            self.on_member(own, member, now, effects);
         }
     }
 

@@ -50,14 +50,26 @@ impl Node {
     pub(super) fn on_store_event(&mut self, now: Now, event: StoreEvent, effects: &mut Effects) {
         let store = self.store.as_mut();
         let store = store.expect("only a node with a shared store gets the events of its lock");
-        match store.on_event(
+        let next = store.on_event(
             now.monotonic,
             event,
             &self.activation,
             &mut self.engine,
             &mut self.storage,
             effects,
-        ) {
+        );
+        self.after_lock_event(now, next, effects);
+    }
+
+    /// Runs the timer of the shared store.
+    pub(super) fn tick_store(&mut self, now: Now, effects: &mut Effects) {
+        let store = self.store.as_mut();
+        let next = store.and_then(|it| it.on_time(now.monotonic, &self.activation, effects));
+        self.after_lock_event(now, next, effects);
+    }
+
+    fn after_lock_event(&mut self, now: Now, next: Option<AfterLockEvent>, effects: &mut Effects) {
+        match next {
             Some(AfterLockEvent::Recover) => self.read_state(effects),
             Some(AfterLockEvent::Stop) => self.stop_alone(now, effects),
             Some(AfterLockEvent::Fail(why)) => self.fail_storage(now, why, effects),
@@ -162,7 +174,7 @@ impl Node {
             self.unavailable.begin_serving(self.engine.state(), effects);
         }
         if let Some(store) = &mut self.store {
-            store.sign(identity, self.storage.level(), effects);
+            store.sign(now.monotonic, identity, self.storage.level(), effects);
         }
         self.announce_standalone(branch.epoch, effects);
         let (storage, engine) = (&mut self.storage, &mut self.engine);

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The admission of a broker connection whose open frame states a [run](hind_model::run).
 
-use hind_model::command::Command;
 use hind_model::protocol::Outbound;
-use hind_model::run::{self, RunOrder, RunReport};
+use hind_model::run::{self, RunOrder};
 use hind_model::time::Now;
 
 use crate::connection::{Connection, State};
@@ -12,10 +11,6 @@ use crate::handshake::open_session;
 
 /// The condition with which a copy's connection is closed.
 pub(crate) const REFUSED: &str = "hind:duplicate-node-id";
-
-pub(crate) fn report(report: RunReport, out: &mut Outbound) {
-    out.commands.push(Command::Run(Box::new(report)));
-}
 
 impl Connection {
     pub(crate) fn run_order(&mut self, now: Now, order: RunOrder, out: &mut Outbound) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
+use hind_model::command::Command;
 use hind_model::event::{Answer, Event, Refusal};
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close as Closing, Outbound, PeerViolation};
@@ -15,7 +16,6 @@ use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
-use crate::admission;
 use crate::channels::Channels;
 use crate::codec::{
     Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, write_frame,
@@ -85,7 +85,8 @@ pub(crate) enum State {
     AwaitingSecondHeader(Option<Identity>),
     /// The open frame.
     AwaitingOpen(Option<Identity>),
-    /// The admission of a broker's run, the verdict of a connection router, if any, and the engine's confirmation that the container id is available.
+    /// The admission of a broker's run, the verdict of a connection router, if any, and the engine's
+    /// confirmation that the container id is available.
     AwaitingContainer(Box<Channels>),
     /// Frames and events.
     Open(Box<Channels>),
@@ -95,6 +96,11 @@ pub(crate) enum State {
     CloseSent { until: Instant, why: String },
     /// Nothing; the connection is closed.
     Closed,
+}
+
+/// Tells the node about the broker at the other end.
+pub(crate) fn report_run(report: RunReport, out: &mut Outbound) {
+    out.commands.push(Command::Run(Box::new(report)));
 }
 
 impl Connection {
@@ -474,7 +480,7 @@ impl protocol::Connection for Connection {
         }
         if self.is_asked && input.len() > self.unread {
             self.is_asked = false;
-            admission::report(RunReport::Answers, out);
+            report_run(RunReport::Answers, out);
         }
         let result = self.read(now, input, out);
         if result.is_err() {

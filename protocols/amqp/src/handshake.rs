@@ -14,10 +14,9 @@ use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
-use crate::admission;
 use crate::channels::Channels;
 use crate::codec::{self, ErrorCondition, ProtocolHeader, ProtocolId, SaslPerformative, Symbol};
-use crate::connection::{Connection, State};
+use crate::connection::{Connection, State, report_run};
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::idle_timeout::IdleTimeout;
@@ -178,28 +177,23 @@ impl Connection {
     /// Closes the connection because its token or ticket has expired. The client's close frame is not awaited, so that its
     /// consumers end at once.
     pub(crate) fn end_login(&mut self, expiry: &LoginExpiry, now: Now, out: &mut Outbound) {
-        let (condition, text, close) = match self.proof {
-            // The client can get a new ticket by itself, but Qpid JMS does not reconnect after `unauthorized-access`.
+        let (text, close) = match self.proof {
             Proof::Kerberos => (
-                condition::FORCED,
                 "The Kerberos ticket has expired. Connect again with a new one.",
                 Closing::Refused(format!(
                     "the Kerberos ticket of user {} has expired, so the connection is closed; the client must connect with a new ticket",
                     expiry.user
                 )),
             ),
-            _ => (
-                condition::UNAUTHORIZED_ACCESS,
-                LoginExpiry::TEXT,
-                expiry.close(),
-            ),
+            _ => (LoginExpiry::TEXT, expiry.close()),
         };
         match self.state {
             State::Closed | State::CloseSent { .. } => return,
             // No frame may precede the protocol header [AMQP 2.2].
             State::AwaitingSecondHeader(_) => {}
             _ => {
-                let fault = Fault::refused(Scope::Connection, condition, text);
+                // The client can get a new token or ticket by itself, but Qpid JMS does not reconnect after `unauthorized-access`.
+                let fault = Fault::refused(Scope::Connection, condition::FORCED, text);
                 self.fail(now, &fault, out);
             }
         }
@@ -233,7 +227,7 @@ impl Connection {
         };
         if let Some(run) = remote_open.run.take() {
             let user = (!identity.is_member).then(|| identity.user.clone());
-            admission::report(RunReport::States(*run, user), out);
+            report_run(RunReport::States(*run, user), out);
         } else if let Some(identity) = self.routing.admit(identity.clone()) {
             open_session(identity, &remote_open, out);
         }

@@ -21,7 +21,7 @@ use crate::codec::{
     self, Begin, Frame, FrameKind, Performative, ProtocolHeader, ProtocolId, Symbols, Value,
     write_frame,
 };
-use crate::connection::{Connection, State};
+use crate::connection::{Connection, State, report_run};
 use crate::idle_timeout::IdleTimeout;
 use crate::open::{CONNECTION_INFO, CONNECTION_NAME, RemoteOpen, SHARED_SUBSCRIPTIONS, TRANSFERS};
 use crate::options::Options;
@@ -201,7 +201,7 @@ impl Handshake {
             (Performative::Close(codec::Close { error: Some(error) }), _)
                 if error.condition.0 == admission::REFUSED =>
             {
-                admission::report(RunReport::Refused, out);
+                report_run(RunReport::Refused, out);
                 Err(run::REFUSED.to_owned())
             }
             (Performative::Close(close), _) => {

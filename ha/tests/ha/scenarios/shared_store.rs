@@ -26,6 +26,8 @@ const PRIMARY: usize = 0;
 const BACKUP: usize = 1;
 const SECOND: usize = 2;
 const THIRD: usize = 3;
+/// How long a backup serves at least before it fails back.
+const SERVICE_MS: u64 = 2_000;
 /// The address of each broker.
 const NAMES: [&str; 4] = ["primary", "backup", "second", "third"];
 
@@ -197,6 +199,11 @@ impl<const N: usize> Set<N> {
         self.brokers[side].crash_and_come_up();
     }
 
+    fn pass(&mut self, side: usize, millis: u64) {
+        self.brokers[side].pass(millis);
+        self.carry_out(side);
+    }
+
     fn stop(&mut self, side: usize) {
         self.brokers[side].input(Input::Operator(Operation::Stop));
         self.carry_out(side);
@@ -343,6 +350,7 @@ fn the_backup_gives_way_to_a_primary_that_is_back_and_stands_by_again() {
     pair.look(PRIMARY);
     assert_eq!(pair.serves(), [false, true]);
     pair.look(BACKUP);
+    pair.pass(BACKUP, SERVICE_MS);
     assert_eq!(pair.holder, Some(BACKUP), "a client has not left");
     pair.brokers[BACKUP].input(Input::Disconnected(ConnectionId(1)));
     pair.carry_out(BACKUP);
@@ -369,6 +377,7 @@ fn a_primary_that_wants_the_lock_and_does_not_take_it_is_waited_for_only_a_momen
     assert_eq!(pair.announced(BACKUP), (Some("backup"), None));
     pair.kill(PRIMARY);
     pair.look(BACKUP);
+    pair.pass(BACKUP, SERVICE_MS);
     pair.start(PRIMARY);
     pair.settle();
     assert_eq!(pair.serves(), [true, false], "a restart ends the hang");
@@ -536,6 +545,7 @@ fn after_a_failback_the_former_active_backup_waits_last_or_exits_without_restart
         set.settle();
         set.kill(PRIMARY);
         set.settle();
+        set.pass(BACKUP, SERVICE_MS);
         set.start(PRIMARY);
         set.settle();
         assert_eq!(set.serves(), [true, false, false]);
@@ -562,7 +572,7 @@ fn without_failback_a_waiting_primary_is_announced_and_takes_over_before_the_bac
 }
 
 #[test]
-fn a_primary_that_returns_during_the_recovery_gets_its_failback() {
+fn a_primary_that_returns_during_the_recovery_gets_its_failback_after_two_seconds_of_service() {
     let mut pair = Pair::serving(false);
     pair.kill(PRIMARY);
     pair.brokers[BACKUP].hold_state = true;
@@ -573,8 +583,25 @@ fn a_primary_that_returns_during_the_recovery_gets_its_failback() {
     pair.look(BACKUP);
     pair.brokers[BACKUP].input(Input::Disk(Completion::StateWritten));
     pair.carry_out(BACKUP);
+    pair.pass(BACKUP, SERVICE_MS - 1);
+    pair.look(PRIMARY);
+    assert_eq!(pair.serves(), [false, true]);
+    pair.pass(BACKUP, 1);
     pair.look(PRIMARY);
     assert_eq!(pair.serves(), [true, false]);
+}
+
+#[test]
+fn a_backup_goes_on_serving_if_the_primary_leaves_again_before_the_failback() {
+    let mut pair = Pair::serving(false);
+    pair.kill(PRIMARY);
+    pair.look(BACKUP);
+    pair.start(PRIMARY);
+    pair.look(BACKUP);
+    pair.kill(PRIMARY);
+    pair.look(BACKUP);
+    pair.pass(BACKUP, SERVICE_MS);
+    assert_eq!(pair.serves(), [false, true]);
 }
 
 #[test]
@@ -606,6 +633,7 @@ fn a_host_that_reports_only_the_peer_still_gets_its_topology_and_failback() {
     let mut pair = Pair::serving(false);
     pair.kill(PRIMARY);
     pair.look(BACKUP);
+    pair.pass(BACKUP, SERVICE_MS);
     pair.brokers[BACKUP].input(Input::Store(StoreEvent::Other(PeerStatus {
         address: Some("primary".into()),
         waits: true,
@@ -630,6 +658,7 @@ fn only_the_successor_listens_during_a_stop_and_a_failback() {
     set.kill(PRIMARY);
     set.settle();
     set.brokers[BACKUP].connect(1, "client");
+    set.pass(BACKUP, SERVICE_MS);
     set.start(PRIMARY);
     set.settle();
     assert_eq!(

@@ -390,7 +390,7 @@ fn an_expired_token_closes_the_connection_at_every_stage() {
         driver.passes(Duration::from_secs(9));
         assert_eq!(driver.close, None);
         driver.passes(Duration::from_secs(1));
-        let close = "close channel=0 error=amqp:unauthorized-access";
+        let close = "close channel=0 error=amqp:connection:forced";
         match stage {
             0 => driver.expects([]),
             1 => driver.expects(["open", close]),
