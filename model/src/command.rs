@@ -117,6 +117,9 @@ pub enum SessionCommand {
     AddProducer(Box<Producer>),
     /// Removes the producer with this [`Producer::id`].
     RemoveProducer(u64),
+    /// Has no effect. Like every reply, its `Done` comes when the connection's earlier commands are durable.
+    #[doc(hidden)]
+    Barrier(Ticket),
 }
 
 /// A producer that a client has declared.
@@ -529,6 +532,8 @@ pub enum TransactionCommand {
     /// Makes all of its work durable and visible or, if refused, none of it.
     Commit(Option<Ticket>),
     /// Discards its work. Deliveries settled in it count as failed attempts and return to their queue.
+    ///
+    /// With the id of a session's association with an XA branch, it also ends the association. The branch stays as rollback-only.
     Rollback(Option<Ticket>),
 }
 

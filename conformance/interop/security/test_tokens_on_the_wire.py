@@ -217,7 +217,7 @@ def test_qpid_jms_reconnects_with_a_new_token_after_an_expiry(artemis, broker, t
         return logins[-1]
 
     factory = java_class(artemis.parents[1] / "lib", FACTORIES["PLAIN"][0])(f"failover:({FACTORIES['PLAIN'][1].format(broker.port('core'))})")
-    factory.setExtension("PASSWORD_OVERRIDE", jpype.JProxy("java.util.function.BiFunction", {"apply": next_token}))
+    factory.setExtension("password", jpype.JProxy("java.util.function.BiFunction", {"apply": next_token}))
     with closing(factory.createConnection("any", None)) as connection:
         connection.start()
         wait_until(lambda: len(logins) > 1, 30, "the second login")

@@ -186,6 +186,10 @@ impl Engine {
                 self.clients
                     .answer(&mut self.store, from, ticket, Ok(()), turn);
             }
+            SessionCommand::Barrier(ticket) => {
+                self.clients
+                    .answer(&mut self.store, from, Some(ticket), Ok(()), turn);
+            }
             SessionCommand::Metadata(metadata) => {
                 let result = self.set_metadata(from, id, &metadata);
                 if result.is_ok() {

@@ -24,6 +24,7 @@ use crate::keys::SessionKey;
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::state::State;
+use crate::state::operation::Operation;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -259,6 +260,25 @@ impl Transactions {
             branch.transaction.failed = Some(Refusal::Xa(XaError::RolledBack));
         }
         Ok(())
+    }
+
+    /// Ends an association, and takes the operations of its branch. The branch stays as rollback-only, because a transaction manager
+    /// may take an unknown branch for one with an unknown outcome.
+    pub(super) fn give_up_work(
+        &mut self,
+        store: &mut Store,
+        clients: &mut Clients,
+        from: ConnectionId,
+        id: TransactionId,
+    ) -> Option<Vec<Operation>> {
+        let association = dissociate(clients, from, id)?;
+        let Ok(transaction) = self.branches.transaction_of(&association) else {
+            return Some(Vec::new());
+        };
+        transaction.failed = Some(Refusal::Xa(XaError::RolledBack));
+        transaction.bytes = 0;
+        release_bodies(store, &transaction.operations);
+        Some(std::mem::take(&mut transaction.operations))
     }
 
     /// Removes a branch. Its associated sessions get the error `why` when they next use or end it.

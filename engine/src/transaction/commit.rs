@@ -215,7 +215,8 @@ impl Transactions {
             .answer(router.store, from, ticket, result, turn);
     }
 
-    /// Rolls back a local transaction: on request, when its session closes, or on timeout.
+    /// Rolls back a local transaction: on request, when its session closes, or on timeout. On request it also rolls back the work of
+    /// an XA branch.
     pub(crate) fn rollback_transaction(
         &mut self,
         router: &mut Router<'_>,
@@ -226,14 +227,16 @@ impl Transactions {
     ) {
         let result = self
             .take_transaction(router.store, router.clients, from, id)
-            .map(|transaction| {
+            .map(|transaction| transaction.operations)
+            .or_else(|| self.give_up_work(router.store, router.clients, from, id))
+            .map(|operations| {
                 if router.store.settings().audit.message {
-                    for operation in &transaction.operations {
+                    for operation in &operations {
                         let step = TransactionStep::RolledBack(id);
                         audit_operation(router.store, router.clients, from, operation, step, turn);
                     }
                 }
-                undo_operations(router, Some(from), transaction.operations, turn);
+                undo_operations(router, Some(from), operations, turn);
             })
             .ok_or(Refusal::Unknown("transaction"));
         router

@@ -179,7 +179,7 @@ impl Session {
     pub(crate) fn close_consumer(&mut self, close: &CloseConsumer, cx: &mut Context<'_>) {
         let consumer = number(close.consumer_id).and_then(|number| self.consumers.remove(&number));
         let Some(mut consumer) = consumer else {
-            return self.send_null_response(None, cx);
+            return self.respond_when_stored(None, cx);
         };
         if let Some(outgoing) = consumer.outgoing.take() {
             cx.submit(outgoing.close());
@@ -244,7 +244,7 @@ impl Session {
         let Some((consumer, delivery)) = found else {
             return match (ack.requires_response, is_asked) {
                 (true, true) => self.send_exception(None, &Refusal::Unknown("delivery"), cx),
-                (true, false) => self.send_null_response(None, cx),
+                (true, false) => self.respond_when_stored(None, cx),
                 (false, _) => {}
             };
         };

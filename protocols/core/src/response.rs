@@ -45,6 +45,8 @@ pub(crate) enum Expected {
     Upload,
     /// XA_RESP.
     Xa,
+    /// XA_RESP to a rollback, or to the commit of a prepared branch.
+    XaDecision,
     /// Whether a timeout was set.
     XaTimeout,
     /// Branches in doubt.
@@ -91,7 +93,7 @@ impl Session {
             Expected::ForcedDelivery(number, sequence) => self.queue_marker(number, sequence, cx),
             Expected::ProducerCredits(credits) => self.answer_credits(credits, false, cx),
             Expected::Upload => self.uploaded(cx),
-            Expected::Xa => self.send_xa_response(xa::OK, None, cx),
+            Expected::Xa | Expected::XaDecision => self.send_xa_response(xa::OK, None, cx),
             Expected::XaTimeout => {
                 let done = XaSetTimeoutResponse { ok: true };
                 cx.send(&mut self.channel, &Packet::XaSetTimeoutResponse(done));
@@ -174,9 +176,11 @@ impl Session {
             }
             Expected::UploadBegun(id) => self.upload_begin_refused(id, refusal.clone()),
             Expected::Upload => self.upload_refused(refusal, cx),
-            Expected::Xa => {
-                let code = match refusal {
-                    Refusal::Xa(error) => error.code(),
+            Expected::Xa | Expected::XaDecision => {
+                let code = match (refusal, expected) {
+                    (Refusal::Xa(error), _) => error.code(),
+                    // The branch is unchanged. After XAER_RMERR, Narayana would record a heuristic outcome, and not try again.
+                    (_, Expected::XaDecision) => xa::RESOURCE_MANAGER_UNAVAILABLE,
                     _ => xa::RESOURCE_MANAGER_ERROR,
                 };
                 self.send_xa_response(code, Some(refusal.to_string()), cx);

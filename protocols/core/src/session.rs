@@ -21,6 +21,7 @@ use crate::context::{Context, number, send_packet};
 use crate::greeting;
 use crate::producer::LastAddress;
 use crate::response::Expected;
+use crate::transaction::Branch;
 use crate::upload::Upload;
 
 /// The metadata key that JMS clients set on every session.
@@ -54,6 +55,7 @@ pub(crate) struct Session {
     pub consumers: BTreeMap<u32, Consumer>,
     /// The open local transaction, or the current XA branch.
     pub transaction: Option<TransactionId>,
+    pub branch: Option<Branch>,
     pub last_transaction: u32,
     /// The client is a JMS client.
     pub is_jms: bool,
@@ -94,6 +96,7 @@ impl Session {
             },
             consumers: BTreeMap::new(),
             transaction: None,
+            branch: None,
             last_transaction: 0,
             is_jms: false,
             addresses: LastAddress::new(create.default_address.as_deref(), cx),
@@ -283,6 +286,13 @@ impl Session {
         } else {
             None
         }
+    }
+
+    /// Responds to a call that has no work for the engine. As with Artemis, a program may take the response to any call as proof that
+    /// its earlier sends and acknowledgements are stored.
+    pub fn respond_when_stored(&mut self, correlation: Option<i64>, cx: &mut Context<'_>) {
+        let ticket = cx.ticket(&self.channel, Expected::Null(correlation));
+        cx.submit(Command::Session(self.id(), SessionCommand::Barrier(ticket)));
     }
 
     /// Delays the confirmation of the packets received so far until all requests made by now are answered.

@@ -4,14 +4,24 @@
 use std::time::Duration;
 
 use hind_model::command::{Command, TransactionCommand, XaCommand};
+use hind_model::event::Refusal;
 use hind_model::id;
 use hind_model::id::TransactionId;
+use hind_model::xa::XaError;
 
 use crate::codec::packet::transaction::{Commit, Rollback, XaCommit, XaEnd, XaTimeout};
 use crate::codec::{Packet, Xid};
 use crate::context::Context;
 use crate::response::Expected;
 use crate::session::Session;
+
+/// The XA branch that a session works in.
+#[derive(Debug)]
+pub(crate) struct Branch {
+    xid: id::Xid,
+    /// The client has continued it after a reconnect, and may never end it.
+    is_interrupted: bool,
+}
 
 impl Session {
     /// The transaction of the next send.
@@ -48,19 +58,23 @@ impl Session {
 
     pub(crate) fn commit(&mut self, commit: &Commit, cx: &mut Context<'_>) {
         let correlation = commit.correlation.0;
+        if self.branch.is_some() {
+            return self.send_exception(correlation, &Refusal::Xa(XaError::Protocol), cx);
+        }
         match self.transaction.take() {
             Some(id) => {
                 let ticket = cx.ticket(&self.channel, Expected::Commit(correlation));
                 let commit = TransactionCommand::Commit(Some(ticket));
                 cx.submit(Command::Transaction(id, commit));
             }
-            // The transaction is empty.
-            None => self.send_null_response(correlation, cx),
+            None => self.respond_when_stored(correlation, cx),
         }
     }
 
     /// Acknowledged messages count as a delivery attempt. Prefetched ones do not, except the one that the application was
     /// processing, if the client asks for that.
+    ///
+    /// After a reconnect, an XA client's `end` sends this in place of SESS_XA_END.
     pub(crate) fn rollback(&mut self, rollback: &Rollback, cx: &mut Context<'_>) {
         // If acknowledgements are transacted, the message being processed was acknowledged and is counted for that reason.
         let first_failed =
@@ -68,55 +82,94 @@ impl Session {
         for (number, consumer) in &mut self.consumers {
             consumer.release_deliveries(*number, first_failed, cx);
         }
-        match self.transaction.take_if(|_| !self.mode.xa) {
-            Some(id) => {
-                let ticket = cx.ticket(&self.channel, Expected::Null(None));
-                let rollback = TransactionCommand::Rollback(Some(ticket));
-                cx.submit(Command::Transaction(id, rollback));
-            }
-            None => self.send_null_response(None, cx),
+        self.branch = None;
+        if let Some(id) = self.transaction.take() {
+            // If the engine does not know the transaction, it has refused its work too.
+            let ticket = cx.ticket(&self.channel, Expected::Nothing);
+            let rollback = TransactionCommand::Rollback(Some(ticket));
+            cx.submit(Command::Transaction(id, rollback));
         }
+        self.respond_when_stored(None, cx);
+    }
+
+    /// Makes the session's further work part of a branch, and returns the engine's id for that.
+    fn enter(&mut self, xid: &id::Xid, is_interrupted: bool) -> TransactionId {
+        let (xid, id) = (xid.clone(), self.next_transaction());
+        self.branch = Some(Branch {
+            xid,
+            is_interrupted,
+        });
+        *self.transaction.insert(id)
+    }
+
+    /// Ends the session's work in its branch, for a client that goes on without SESS_XA_END.
+    fn leave_if(&mut self, condition: impl FnOnce(&mut Branch) -> bool, cx: &mut Context<'_>) {
+        if let Some(Branch { xid, .. }) = self.branch.take_if(condition) {
+            self.transaction = None;
+            self.submit_unanswered(XaCommand::End { xid, failed: false }, cx);
+        }
+    }
+
+    fn submit_unanswered(&mut self, command: XaCommand, cx: &mut Context<'_>) {
+        let ticket = cx.ticket(&self.channel, Expected::Nothing);
+        cx.submit(Command::Xa(self.id(), command, ticket));
     }
 
     /// Handles an XA packet. Any other packet is ignored, as in Artemis.
     pub(crate) fn handle_xa(&mut self, packet: Packet, cx: &mut Context<'_>) {
         let (command, expected) = match packet {
             Packet::XaStart(xid) => {
-                let id = self.next_transaction();
-                self.transaction = Some(id);
-                (XaCommand::Start(xid.into(), id), Expected::Xa)
+                let xid = xid.into();
+                let id = self.enter(&xid, false);
+                (XaCommand::Start(xid, id), Expected::Xa)
             }
             Packet::XaJoin(xid) => {
-                let id = self.next_transaction();
-                self.transaction = Some(id);
-                (XaCommand::Join(xid.into(), id), Expected::Xa)
+                self.leave_if(|_| true, cx);
+                let xid = xid.into();
+                let id = self.enter(&xid, false);
+                (XaCommand::Join(xid, id), Expected::Xa)
             }
             Packet::XaResume(xid) => {
-                let id = self.next_transaction();
-                self.transaction = Some(id);
-                (XaCommand::Resume(xid.into(), id), Expected::Xa)
+                let xid = xid.into();
+                // The engine refuses a session that works in a branch, and that work goes on.
+                let id = match self.branch {
+                    Some(_) => self.next_transaction(),
+                    None => self.enter(&xid, false),
+                };
+                (XaCommand::Resume(xid, id), Expected::Xa)
             }
             Packet::XaSuspend(()) => {
+                self.branch = None;
                 let id = self.transaction.take().unwrap_or_default();
                 (XaCommand::Suspend(id), Expected::Xa)
             }
             Packet::XaEnd(XaEnd { xid, failed }) => {
-                self.transaction = None;
                 let xid = xid.into();
+                // A transaction manager can also end another branch through this session.
+                if self.branch.take_if(|it| it.xid == xid).is_some() {
+                    self.transaction = None;
+                }
                 (XaCommand::End { xid, failed }, Expected::Xa)
             }
             Packet::XaFailed(xid) => return self.restart_as_rollback_only(&xid.into(), cx),
             Packet::XaPrepare(xid) => (XaCommand::Prepare(xid.into()), Expected::Xa),
             Packet::XaCommit(XaCommit { xid, one_phase }) => {
+                let expected = match one_phase {
+                    true => Expected::Xa,
+                    false => Expected::XaDecision,
+                };
                 let xid = xid.into();
-                (XaCommand::Commit { xid, one_phase }, Expected::Xa)
+                (XaCommand::Commit { xid, one_phase }, expected)
             }
             Packet::XaRollback(xid) => {
                 // The client has discarded its prefetched messages.
                 for (number, consumer) in &mut self.consumers {
                     consumer.release_deliveries(*number, false, cx);
                 }
-                (XaCommand::Rollback(xid.into()), Expected::Xa)
+                let xid = xid.into();
+                // The connection was cut during the client's `end`, which it does not repeat.
+                self.leave_if(|it| it.is_interrupted && it.xid == xid, cx);
+                (XaCommand::Rollback(xid), Expected::XaDecision)
             }
             Packet::XaForget(xid) => (XaCommand::Forget(xid.into()), Expected::Xa),
             Packet::XaInDoubt(()) => (XaCommand::Recover, Expected::XaBranches),
@@ -142,8 +195,7 @@ impl Session {
     /// further work must be rolled back too, so the branch is started again as rollback-only. If the branch was prepared, these
     /// commands are refused, and so is the client's work in it.
     fn restart_as_rollback_only(&mut self, xid: &id::Xid, cx: &mut Context<'_>) {
-        let (begins, joins) = (self.next_transaction(), self.next_transaction());
-        self.transaction = Some(joins);
+        let (begins, joins) = (self.next_transaction(), self.enter(xid, true));
         let failed = true;
         for command in [
             XaCommand::Start(xid.clone(), begins),
@@ -153,8 +205,7 @@ impl Session {
             },
             XaCommand::Join(xid.clone(), joins),
         ] {
-            let ticket = cx.ticket(&self.channel, Expected::Nothing);
-            cx.submit(Command::Xa(self.id(), command, ticket));
+            self.submit_unanswered(command, cx);
         }
     }
 }

@@ -53,7 +53,7 @@ fn is_answered(command: &Command) -> bool {
         Command::Session(_, command) => match command {
             SessionCommand::Stop(ticket) | SessionCommand::Close(ticket) => ticket.is_some(),
             SessionCommand::Metadata(metadata) => metadata.ticket.is_some(),
-            SessionCommand::Room { .. } => true,
+            SessionCommand::Room { .. } | SessionCommand::Barrier(_) => true,
             SessionCommand::Open { .. }
             | SessionCommand::Start
             | SessionCommand::Lose

@@ -394,6 +394,28 @@ fn a_session_that_starts_another_branch_has_given_up_the_one_before() {
 }
 
 #[test]
+fn a_local_rollback_inside_a_branch_returns_its_messages_at_once_and_leaves_it_rollback_only() {
+    for is_rolled_back in [true, false] {
+        let mut broker = Broker::start(Settings::default());
+        broker.connect(1, "a");
+        broker.send(1, message("in", "work"), Some(Anycast));
+        broker.consume(1, 1, "in", None);
+        start(&mut broker, 1, "b");
+        broker.settle_in(1, 1, 1, Outcome::Accepted, IN);
+        broker.send_in(1, message("out", "result"), Some(Anycast), IN);
+        broker.told(1);
+        broker.transaction(1, WORK.0, TransactionCommand::Rollback(None));
+        let told = broker.told(1);
+        assert!(matches!(&told[..], [it] if it.contains("work")), "{told:?}");
+        match is_rolled_back {
+            true => assert_eq!(rollback(&mut broker, 1, "b"), "ok"),
+            false => assert_eq!(commit(&mut broker, 1, "b", true), "100"),
+        }
+        assert_eq!(broker.queue_len("out").unwrap_or(0), 0);
+    }
+}
+
+#[test]
 fn a_suspended_branch_is_resumed_by_another_session() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");

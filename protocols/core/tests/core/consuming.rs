@@ -90,10 +90,7 @@ fn attempts_are_counted_from_one_and_browsers_make_none() {
     let id = driver.deliver(text("a"));
     assert_eq!(received(&mut driver).delivery_count, 0);
     driver.sends_packet(SESSION, Packet::Acknowledge(acknowledge(id, true)));
-    assert!(
-        matches!(driver.answer(), Packet::NullResponse(_)),
-        "ignored, not refused"
-    );
+    assert_eq!(driver.before_barrier(None), [], "ignored, not refused");
 }
 
 #[test]
@@ -200,8 +197,7 @@ fn a_consumer_of_a_deleted_queue_is_disconnected_and_can_still_be_closed() {
         SESSION,
         Packet::CloseConsumer(CloseConsumer { consumer_id: 0 }),
     );
-    assert!(matches!(driver.answer(), Packet::NullResponse(_)));
-    assert_eq!(driver.asked(), []);
+    assert_eq!(driver.before_barrier(None), []);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use hind_core::codec::packet::connection::NullResponse;
 use hind_core::codec::packet::consumer::{ConsumerCredits, CreateConsumer};
 use hind_core::codec::packet::session::CreateSession;
 use hind_core::codec::{Form, Frame, Packet, Since, Version};
@@ -188,6 +189,19 @@ impl Driver {
             Ok([(SESSION, packet)]) => packet,
             other => panic!("expected one answer: {other:?}"),
         }
+    }
+
+    /// Checks that the client gets its response only when the engine has answered a barrier. Returns the commands before that.
+    pub fn before_barrier(&mut self, correlation: Option<i64>) -> Vec<Command> {
+        let mut asked = self.asked();
+        let Some(Command::Session(_, SessionCommand::Barrier(ticket))) = asked.pop() else {
+            panic!("expected a barrier after {asked:?}");
+        };
+        assert_eq!(self.output(), []);
+        self.done(Some(ticket));
+        let done = Packet::NullResponse(NullResponse::to(correlation));
+        assert_eq!(self.answer(), done);
+        asked
     }
 
     /// The only command, which must be a settlement.

@@ -2,15 +2,15 @@
 //! Local transactions and XA branches.
 
 use bytes::Bytes;
-use hind_core::codec::packet::connection::{Exception, NullResponse, code};
-use hind_core::codec::packet::consumer::Acknowledge;
-use hind_core::codec::packet::transaction::{Commit, Rollback, XaEnd};
+use hind_core::codec::packet::connection::{Exception, code};
+use hind_core::codec::packet::consumer::{Acknowledge, CloseConsumer};
+use hind_core::codec::packet::transaction::{Commit, Rollback, XaCommit, XaEnd};
 use hind_core::codec::{Packet, Since, Xid};
 use hind_model::command::{
     Command, ConsumerCommand, Deliveries, Outcome, Settle, TransactionCommand, XaCommand,
 };
 use hind_model::event::{Answer, Event, Prepared, Refusal};
-use hind_model::id::DeliveryId;
+use hind_model::id::{DeliveryId, TransactionId};
 use hind_model::xa::XaError;
 
 use crate::driver::{Driver, Mode, SESSION, text};
@@ -30,14 +30,24 @@ fn commit(correlation: Option<i64>) -> Packet {
 }
 
 #[test]
+fn a_call_without_work_for_the_engine_waits_until_the_earlier_work_is_stored() {
+    let unknown = Packet::CloseConsumer(CloseConsumer { consumer_id: 7 });
+    for mode in [Mode::Auto, Mode::Transacted, Mode::Xa] {
+        let mut driver = Driver::consuming(mode, -1);
+        for (call, correlation) in [
+            (&commit(Some(-2)), Some(-2)),
+            (&RECOVER, None),
+            (&unknown, None),
+        ] {
+            driver.sends_packet(SESSION, call);
+            assert_eq!(driver.before_barrier(correlation), []);
+        }
+    }
+}
+
+#[test]
 fn each_transaction_begins_with_its_first_acknowledgement() {
     let mut driver = Driver::consuming(Mode::Transacted, -1);
-    driver.sends_packet(SESSION, commit(Some(-2)));
-    assert_eq!(
-        driver.answer(),
-        Packet::NullResponse(NullResponse::to(Some(-2)))
-    );
-    assert_eq!(driver.asked(), [], "there was nothing to commit");
     for round in 0..2 {
         let id = driver.deliver(text("a"));
         driver.sends_packet(SESSION, acknowledge(id));
@@ -93,13 +103,12 @@ fn recover_counts_an_attempt_for_the_current_message_but_not_for_prefetched_ones
     }
     driver.output();
     driver.sends_packet(SESSION, RECOVER);
-    let asked = driver.asked();
+    let asked = driver.before_barrier(None);
     let expected = [
         (Deliveries::One(DeliveryId(1)), Outcome::Failed),
         (Deliveries::UpTo(DeliveryId(3)), Outcome::Released),
     ];
     assert_eq!(asked.iter().map(settled).collect::<Vec<_>>(), expected);
-    assert!(matches!(driver.answer(), Packet::NullResponse(_)));
 }
 
 /// Artemis counts the first message sent ahead here, too, which no client has seen.
@@ -112,10 +121,10 @@ fn a_rollback_counts_attempts_only_for_acknowledged_messages() {
     driver.asked();
     driver.output();
     driver.sends_packet(SESSION, RECOVER);
-    let asked = driver.asked();
+    let asked = driver.before_barrier(None);
     let [
         ahead,
-        Command::Transaction(_, TransactionCommand::Rollback(ticket)),
+        Command::Transaction(_, TransactionCommand::Rollback(_)),
     ] = &asked[..]
     else {
         panic!("expected the transaction to be rolled back: {asked:?}");
@@ -124,8 +133,6 @@ fn a_rollback_counts_attempts_only_for_acknowledged_messages() {
         settled(ahead),
         (Deliveries::UpTo(DeliveryId(2)), Outcome::Released)
     );
-    driver.done(*ticket);
-    assert!(matches!(driver.answer(), Packet::NullResponse(_)));
 }
 
 fn branch() -> Xid {
@@ -238,4 +245,85 @@ fn work_after_xa_failed_belongs_to_a_rollback_only_branch() {
             .all(|(_, packet)| matches!(packet, Packet::Receive(_))),
         "the client expects no response"
     );
+}
+
+/// The transaction in which the session's next acknowledgement takes part.
+fn transaction_of_work(driver: &mut Driver) -> Option<TransactionId> {
+    driver.asked();
+    let id = driver.deliver(text("work"));
+    driver.sends_packet(SESSION, acknowledge(id));
+    driver.output();
+    driver.settled().transaction
+}
+
+#[test]
+fn after_a_reconnect_a_rollback_in_place_of_the_end_rolls_back_the_work_of_the_branch() {
+    let mut driver = Driver::consuming(Mode::Xa, -1);
+    driver.sends_packet(SESSION, Packet::XaFailed(branch()));
+    let work = transaction_of_work(&mut driver);
+    driver.sends_packet(SESSION, RECOVER);
+    let asked = driver.before_barrier(None);
+    let [Command::Transaction(id, TransactionCommand::Rollback(_))] = &asked[..] else {
+        panic!("expected a rollback: {asked:?}");
+    };
+    assert_eq!(Some(*id), work);
+    assert_eq!(transaction_of_work(&mut driver), None);
+}
+
+#[test]
+fn a_branch_whose_end_was_cut_is_ended_for_its_rollback() {
+    let mut driver = Driver::consuming(Mode::Xa, -1);
+    driver.sends_packet(SESSION, Packet::XaFailed(branch()));
+    driver.asked();
+    driver.sends_packet(SESSION, Packet::XaRollback(branch()));
+    let asked = driver.asked();
+    let [
+        Command::Xa(_, XaCommand::End { xid, .. }, _),
+        Command::Xa(_, XaCommand::Rollback(rolled_back), _),
+    ] = &asked[..]
+    else {
+        panic!("expected the end and the rollback: {asked:?}");
+    };
+    assert_eq!(xid, rolled_back);
+    assert_eq!(transaction_of_work(&mut driver), None);
+}
+
+#[test]
+fn work_stays_in_its_branch_after_a_call_that_does_not_end_that_branch() {
+    let xid = Xid {
+        format_id: 2,
+        ..branch()
+    };
+    let (resume, failed) = (Packet::XaResume(xid.clone()), false);
+    for call in [Packet::XaEnd(XaEnd { xid, failed }), resume, commit(None)] {
+        let mut driver = Driver::consuming(Mode::Xa, -1);
+        driver.sends_packet(SESSION, Packet::XaStart(branch()));
+        let work = transaction_of_work(&mut driver);
+        driver.sends_packet(SESSION, &call);
+        assert!(work.is_some());
+        assert_eq!(transaction_of_work(&mut driver), work, "{call:?}");
+    }
+}
+
+/// Narayana repeats a decision after XAER_RMFAIL, and takes XAER_RMERR for a rollback.
+#[test]
+fn a_refused_decision_about_a_prepared_branch_is_worth_another_try() {
+    let xa_commit = |one_phase| {
+        let xid = branch();
+        Packet::XaCommit(XaCommit { xid, one_phase })
+    };
+    let rollback = Packet::XaRollback(branch());
+    for (call, code) in [
+        (xa_commit(false), -7),
+        (rollback, -7),
+        (xa_commit(true), -3),
+    ] {
+        let mut driver = Driver::session(Mode::Xa);
+        driver.sends_packet(SESSION, call);
+        let Some(Command::Xa(_, _, ticket)) = driver.asked().pop() else {
+            panic!("expected a decision");
+        };
+        driver.refuse(Some(ticket), Refusal::NotOwner("another user's".into()));
+        assert!(matches!(driver.answer(), Packet::XaResponse(it) if it.code == code));
+    }
 }

@@ -70,6 +70,8 @@ pub mod xa {
     pub const HEURISTIC_ROLLBACK: i32 = 6;
     /// The resource manager failed.
     pub const RESOURCE_MANAGER_ERROR: i32 = -3;
+    /// The resource manager cannot handle the request now.
+    pub(crate) const RESOURCE_MANAGER_UNAVAILABLE: i32 = -7;
     /// No such branch.
     pub const NOT_A_BRANCH: i32 = -4;
     /// The arguments are invalid.
