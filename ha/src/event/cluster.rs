@@ -42,4 +42,7 @@ pub enum ClusterEvent {
     /// The broker at this socket address has refused this one as a copy.
     #[doc(hidden)]
     TakenForCopy(Arc<str>),
+    /// Another running broker with this one's broker id renews the arbiter's lease.
+    #[doc(hidden)]
+    LeasedToTwin,
 }

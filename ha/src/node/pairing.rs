@@ -197,7 +197,7 @@ impl Node {
                 effects.arbiter.push(Asked {
                     at,
                     node: state.node_id,
-                    broker: state.broker_id,
+                    broker: pair.sender_of(&question, state.broker_id),
                     electorate: pair.voter_set().clone(),
                     question,
                 });

@@ -73,6 +73,8 @@ pub(super) struct Arbitration {
     has_logged_wait: bool,
     /// D4: this broker claims in place of a peer that has lost its data, and has logged that.
     replaces_peer: bool,
+    /// D15: the last request is a read under another id, to which this broker's own lease is foreign.
+    is_anonymous: bool,
 }
 
 impl Arbitration {
@@ -176,6 +178,9 @@ impl Pair {
             },
             None => Question::Read,
         };
+        let in_sync = self.arbitration.known.as_ref().map(|it| &it.in_sync[..]);
+        self.arbitration.is_anonymous =
+            purpose == Purpose::Read && self.doubts_own_lease(in_sync.unwrap_or_default(), view);
         let at = view.now;
         debug_assert!(
             self.arbitration.asked.is_none(),
@@ -190,6 +195,14 @@ impl Pair {
         }
         self.arbitration.asked = Some(Pending { at, purpose, value });
         view.orders.push(Order::Arbiter(at, question));
+    }
+
+    /// The sender of the request that was just ordered, for the broker with the id `own`.
+    pub(crate) fn sender_of(&self, question: &Question, own: BrokerId) -> BrokerId {
+        match question {
+            Question::Read if self.arbitration.is_anonymous => BrokerId(own.0.map(|it| !it)),
+            _ => own,
+        }
     }
 
     /// C2, C10 and D4. An empty register names no in-sync set.
@@ -474,6 +487,8 @@ impl Pair {
             self.log_waiting_once(view);
             return;
         }
+        let is_own_lease = self.arbitration.is_anonymous && was_last && leased.is_some();
+        self.on_own_lease(is_own_lease, view);
         let free = leased.map_or(now, |leased| now.after(leased));
         // L4: the last holder has no grants of its own to wait out.
         let mut at = if was_last {
@@ -481,7 +496,11 @@ impl Pair {
         } else {
             free.max(self.granted_until)
         };
-        at = at.max(self.hold.until);
+        at = match is_own_lease {
+            // The lease is watched for a renewal, and the peer may end the doubt.
+            true => now.after(RETRY_INTERVAL),
+            false => at.max(self.hold.until),
+        };
         // H7: a granted claim would exclude the peer, although this broker cannot serve.
         if self.reported_wait().is_some() {
             at = at.max(now.after(RETRY_INTERVAL));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A cloned disk has the broker id of its original, so only their runs tell the two apart. `ha/PROTOCOL.md`, D14.
+//! A cloned disk has the broker id of its original, so only their runs tell the two apart. `ha/PROTOCOL.md`, D14 and D15.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,9 @@ use hind_model::time::Instant;
 use super::order::{Order, View};
 use super::{HaEvent, Pair, send};
 use crate::event::ClusterEvent;
-use crate::peer::{Hello, LinkId, Message};
+use crate::identity::BrokerId;
+use crate::lease::GRANTED;
+use crate::peer::{Hello, LinkId, Message, PeerRole};
 
 /// How long a refused broker does not activate. That is longer than the pause before it dials again, and than a failover.
 const HOLD: Duration = Duration::from_secs(10);
@@ -30,6 +32,8 @@ pub(super) struct Hold {
     /// It does not activate before this time.
     pub until: Instant,
     is_logged: bool,
+    /// Since when the arbiter has shown a lease with this broker's id.
+    leased_since: Option<Instant>,
 }
 
 fn log(event: ClusterEvent, view: &mut View<'_>) {
@@ -97,6 +101,27 @@ impl Pair {
         {
             let address = Arc::clone(&hello.address);
             log(ClusterEvent::TakenForCopy(address), view);
+        }
+    }
+
+    /// D15: whether another run may hold a lease with this broker's id. An idle broker of the in-sync set shows that it is gone.
+    pub(super) fn doubts_own_lease(&self, in_sync: &[BrokerId], view: &View<'_>) -> bool {
+        let is_left = |it: &Hello| it.role == PeerRole::Idle && in_sync.contains(&it.broker);
+        self.options.awaits_own_lease
+            && self.arbitration.held_until().is_none()
+            && self.served_last(view)
+            && !self.partner_hello().is_some_and(is_left)
+    }
+
+    /// D15: whether the arbiter has a lease with this broker's id. One that outlasts the previous run's has been renewed.
+    pub(super) fn on_own_lease(&mut self, is_leased: bool, view: &mut View<'_>) {
+        let since = &mut self.hold.leased_since;
+        *since = since.or(Some(view.now)).filter(|_| is_leased);
+        if since.is_some_and(|it| view.now.since(it) > 2 * GRANTED) {
+            self.hold.until = view.now.after(HOLD);
+            if !std::mem::replace(&mut self.hold.is_logged, true) {
+                log(ClusterEvent::LeasedToTwin, view);
+            }
         }
     }
 }

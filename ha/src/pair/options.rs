@@ -22,6 +22,8 @@ pub struct PairOptions {
     pub has_pair_record: bool,
     /// It states its run to its peers, and asks them before it resumes serving. So a cloned disk cannot take its place.
     pub refuses_clones: bool,
+    /// It waits for a lease with its own broker id to end, which another run may hold. A lock manager's lease would be too long for that.
+    pub awaits_own_lease: bool,
 }
 
 impl Default for PairOptions {
@@ -34,6 +36,7 @@ impl Default for PairOptions {
             withdrawals: 0,
             has_pair_record: false,
             refuses_clones: false,
+            awaits_own_lease: false,
         }
     }
 }

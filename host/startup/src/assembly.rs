@@ -197,6 +197,7 @@ fn pair_options(settings: &Settings) -> PairOptions {
         stall_timeout: settings.disk_stall_timeout,
         has_pair_record: !matches!(replication.arbiter, Arbiter::Members(_)),
         refuses_clones: true,
+        awaits_own_lease: !matches!(replication.arbiter, Arbiter::Lock(_)),
         withdrawals: pairing::pair_settings(settings)
             .map_or(0, |it| withdrawals::count(&it.address)),
     }

@@ -44,6 +44,10 @@ pub(super) fn line(event: &ClusterEvent) -> Line {
             "The broker at {address} refused this one, because it is linked to another running broker with this node id. Messages \
              for it wait here while this broker retries. Stop the one that runs on a restored or cloned data directory."
         )),
+        ClusterEvent::LeasedToTwin => peers::TAKEN_FOR_COPY.line(
+            "Not activating: another running broker has this broker's id, and renews its lease at the arbiter. Stop the one that runs on \
+             a cloned data directory.",
+        ),
         ClusterEvent::Left(node_id) => {
             Line::server_info(format!("Node {node_id} has left the cluster"))
         }

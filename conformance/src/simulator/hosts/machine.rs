@@ -199,6 +199,7 @@ impl<D: Deployment> Hosts<D> {
             pair: PairOptions {
                 has_pair_record: pair.is_some_and(|it| it.isolation.is_none()),
                 refuses_clones: self.layout.states_runs(),
+                awaits_own_lease: self.layout.states_runs(),
                 ..self.layout.pair_options(machine.broker)
             },
             acceptors: self.layout.acceptors(),

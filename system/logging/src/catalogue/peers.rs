@@ -68,6 +68,6 @@ subject! {
         action: "Stop the [copy](../guides/backup.md#a-copy-beside-its-original). To replace the original with it, stop the original.";
     TAKEN_FOR_COPY = HIND5121, Error,
         meaning: "Another broker has refused a link of this one, because it is linked to a running broker with the same node id. \
-            This broker retries. The line repeats every 10 minutes.",
+            Or such a broker holds the arbiter's lease. This broker retries.",
         action: "Stop the [copy](../guides/backup.md#a-copy-beside-its-original), which may be the other broker with this node id.";
 }
