@@ -213,7 +213,7 @@ def test_qpid_jms_reconnects_with_a_new_token_after_an_expiry(artemis, broker, t
     logins = []
 
     def next_token(*_):
-        logins.append(token("cy", 600 if logins else LIFETIME))
+        logins.append(token("ann", 600 if logins else LIFETIME))
         return logins[-1]
 
     factory = java_class(artemis.parents[1] / "lib", FACTORIES["PLAIN"][0])(f"failover:({FACTORIES['PLAIN'][1].format(broker.port('core'))})")
