@@ -34,15 +34,47 @@ pub(crate) const fn outcome(ack_type: AckType) -> Option<Outcome> {
     }
 }
 
+/// Why an acknowledgement was not carried out.
+#[derive(Debug)]
+pub(crate) enum AckFailure {
+    /// After a failover, the client has consumed a copy of a message that the broker cannot count as a delivery.
+    StaleCopy,
+    Refused(Throwable),
+}
+
+impl From<Refusal> for AckFailure {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal.into())
+    }
+}
+
+/// The refusal of an acknowledgement that names no delivery.
+pub(crate) const NOT_DISPATCHED: Refusal =
+    Refusal::Unknown("message among those dispatched to the consumer");
+
 impl Consumers {
+    /// Whether an acknowledgement names a message by the id that it had on a former connection.
+    fn names_old_copy(&self, ack: &MessageAck) -> bool {
+        let mut ends = ack.first_message_id.iter().chain(&ack.last_message_id);
+        ends.any(|id| !self.sequences.contains(&id.broker_sequence_id))
+    }
+
+    /// Returns `true` once for each consumer: at the first call whose acknowledgement names an old copy.
+    pub fn note_old_copy(&mut self, ack: &MessageAck) -> bool {
+        let key = self.key(&ack.consumer_id);
+        let key = key.filter(|_| self.names_old_copy(ack));
+        let consumer = key.and_then(|key| self.open.get_mut(&key));
+        consumer.is_some_and(|it| !std::mem::replace(&mut it.has_named_old_copy, true))
+    }
+
     pub fn acknowledge(
         &mut self,
         ack: &MessageAck,
         transaction: Option<TransactionId>,
         cx: &mut Context<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), AckFailure> {
         if let AckType::Unknown(_) = ack.ack_type {
-            return Err(Refusal::Unknown("type of acknowledgement"));
+            return Err(Refusal::Unknown("type of acknowledgement").into());
         }
         let consumer = self
             .key(&ack.consumer_id)
@@ -55,11 +87,14 @@ impl Consumers {
         let named = match last.map(|at| consumer.dispatched.named_by(ack, at, &self.sequences)) {
             Some(named) if !(is_strict && named.is_inferred) => named,
             // Acknowledged before.
-            None if is_own && !(is_strict && consumer.dispatched.has_requeued) => Named::default(),
+            None if is_own && !(is_strict && consumer.dispatched.has_requeued) => {
+                consumer.dispatched.named_before_settled(ack)
+            }
             _ => {
-                return Err(Refusal::Unknown(
-                    "message among those dispatched to the consumer",
-                ));
+                return Err(match self.names_old_copy(ack) {
+                    true => AckFailure::StaleCopy,
+                    false => NOT_DISPATCHED.into(),
+                });
             }
         };
         if is_strict
@@ -67,9 +102,7 @@ impl Consumers {
                 .dispatched
                 .admit(ack, &named.range, &self.sequences)
         {
-            return Err(Refusal::Unknown(
-                "message: it was consumed twice after a failover",
-            ));
+            return Err(AckFailure::StaleCopy);
         }
         let last = last.map(|at| consumer.dispatched.list[at].place);
         match outcome(ack.ack_type) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A client that has logged in: dispatches its commands, and the engine's replies to them.
 
+mod acknowledging;
 mod sending;
 mod transaction;
 mod work;
@@ -10,12 +11,12 @@ use std::sync::Arc;
 
 use hind_model::command::{self, Metadata, SessionCommand};
 use hind_model::event::Refusal;
+use hind_model::protocol::Close;
 use hind_model::security::user::Identity;
 
-use crate::acknowledgement;
 use crate::advisory::{self, temporary::TemporaryAdvisories};
 use crate::client::transaction::Transactions;
-use crate::codec::{Command, ConnectionInfo, Header, Id, MessageAck, RemoveInfo, Throwable};
+use crate::codec::{Command, ConnectionInfo, Header, Id, RemoveInfo, Throwable};
 use crate::consumer::Consumers;
 use crate::context::Context;
 use crate::deferred::DeferredSends;
@@ -80,8 +81,8 @@ impl Client {
         })
     }
 
-    /// Handles a command, and sees to its response.
-    pub fn command(&mut self, command: Command, cx: &mut Context<'_>) {
+    /// Handles a command, and sees to its response. Returns why the connection must close, if it must.
+    pub fn command(&mut self, command: Command, cx: &mut Context<'_>) -> Option<Close> {
         let header = command.header();
         self.transactions.replay.observe(&command);
         let result = match command {
@@ -95,10 +96,7 @@ impl Client {
                 cx.respond(header);
                 Ok(())
             }
-            Command::MessageAck(ack) => {
-                self.acknowledge(&ack, cx);
-                Ok(())
-            }
+            Command::MessageAck(ack) => return self.acknowledge(&ack, cx),
             Command::MessagePull(pull) => self.consumers.pull(&pull, cx),
             Command::TransactionInfo(info) => self.transaction(&info, cx),
             Command::SessionInfo(info) => self.sessions.add(&info, cx),
@@ -132,6 +130,7 @@ impl Client {
         if let Err(exception) = result {
             cx.fail(header, exception);
         }
+        None
     }
 
     /// Closes a session, producer or consumer. An unknown one is ignored, because a failed creation is removed too.
@@ -172,29 +171,6 @@ impl Client {
         Ok(())
     }
 
-    /// Handles a `MessageAck`. One that cannot be carried out fails its transaction.
-    fn acknowledge(&mut self, ack: &MessageAck, cx: &mut Context<'_>) {
-        let settles = acknowledgement::outcome(ack.ack_type).is_some();
-        let id = ack.transaction_id.as_ref().filter(|_| settles);
-        let work = id.map(|id| self.transactions.work(id)).transpose();
-        let result = work.and_then(|work| {
-            let transaction = work.map(|work| {
-                work.is_replayed = false;
-                work.id
-            });
-            self.consumers
-                .acknowledge(ack, transaction, cx)
-                .map_err(Throwable::from)
-        });
-        if let Err(exception) = result {
-            if let Some(id) = id {
-                self.transactions.fail(id, self.sessions.root, cx);
-            }
-            // Not a ConnectionError: stale acknowledgements are normal after a failover.
-            cx.send_exception_response(ack.header, exception);
-        }
-    }
-
     /// Handles the last reply to a request.
     pub fn completed(&mut self, mut request: Request, cx: &mut Context<'_>) {
         let is_refused = request.refusal.is_some();
@@ -218,7 +194,9 @@ impl Client {
             Purpose::Browse(part, credit) => self.consumers.browsed(*part, *credit, cx),
             Purpose::TransactedAck(ack) if is_refused => self.consumers.ack_refused(ack, cx),
             Purpose::End(xid) => self.transactions.branches.ended(xid),
-            Purpose::Xa if is_refused => self.transactions.replay.end(),
+            Purpose::Xa | Purpose::RepeatedCommit | Purpose::RepeatedRollback if is_refused => {
+                self.transactions.replay.end()
+            }
             _ => {}
         }
         cx.complete(request);

@@ -219,7 +219,11 @@ impl Connection {
             (State::Connected(_), Command::Message(message)) if Upload::is_needed(&message) => {
                 self.upload_whole(now, message, out);
             }
-            (State::Connected(client), command) => client.command(command, &mut cx),
+            (State::Connected(client), command) => {
+                if let Some(close) = client.command(command, &mut cx) {
+                    self.close(close, out);
+                }
+            }
             (_, command) if command.header().response_required => {
                 let message = "The connection has not been registered.";
                 cx.fail(command.header(), throwable(ILLEGAL_STATE, message));

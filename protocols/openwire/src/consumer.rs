@@ -53,6 +53,8 @@ pub(crate) struct Consumer {
     pub prefetch: i64,
     pub pull: Option<Pull>,
     pub dispatched: Dispatched,
+    /// See [`Consumers::note_old_copy`].
+    pub has_named_old_copy: bool,
 }
 
 impl Consumer {
@@ -211,6 +213,7 @@ impl Consumers {
             prefetch,
             pull: None,
             dispatched: Dispatched::new(self.sequences.start + self.offset, omissions),
+            has_named_old_copy: false,
         };
         self.offset = (self.offset + 1) % SEQUENCE_STEP;
         self.parts += count;
@@ -315,7 +318,7 @@ impl Consumers {
             for (dispatch, attempt) in attempts.filter(|_| !consumer.is_browser) {
                 match attempt {
                     Attempt::Failed => cx.submit(dispatch.settlement(Outcome::Failed)),
-                    Attempt::Possible if dispatch.is_first => {
+                    Attempt::Possible if dispatch.attempts == 0 => {
                         let count = ConsumerCommand::CountAttempt(dispatch.delivery);
                         cx.submit_for(dispatch.part, count);
                     }

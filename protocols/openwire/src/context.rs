@@ -8,6 +8,7 @@ use hind_model::event::{Answer, Prepared, Refusal};
 use hind_model::id::{ConsumerId, Ticket};
 use hind_model::protocol::Outbound;
 use hind_model::time::Now;
+use hind_model::xa::XaError;
 
 use crate::advisory::temporary::{TemporaryAdvisories, is_temporary};
 use crate::codec::{
@@ -17,7 +18,7 @@ use crate::codec::{
 };
 use crate::destination;
 use crate::options::Options;
-use crate::refusal::{ROLLED_BACK, throwable};
+use crate::refusal::{ROLLED_BACK, commit_in_doubt, throwable};
 use crate::requests::{Purpose, Request, Requests};
 use crate::xid::from_xid;
 
@@ -91,7 +92,9 @@ impl Context<'_> {
         }
         let exception = match (request.purpose, request.refusal) {
             (Purpose::Xa, None) => return self.respond_xa(header, request.answers.pop()),
-            (_, None)
+            // After an exception, the client would neither redeliver the branch's messages nor forget them.
+            (Purpose::RepeatedRollback, Some(Refusal::Xa(XaError::Unknown)))
+            | (_, None)
             | (Purpose::Delete, Some(Refusal::QueueMissing(_) | Refusal::AddressMissing(_))) => {
                 return self.respond(header);
             }
@@ -105,6 +108,7 @@ impl Context<'_> {
             (Purpose::TransactedAck(_) | Purpose::End(_), Some(refusal)) => {
                 return self.send_exception_response(header, refusal.into());
             }
+            (Purpose::RepeatedCommit, Some(Refusal::Xa(XaError::Unknown))) => commit_in_doubt(),
             (Purpose::Commit, Some(refusal)) => throwable(ROLLED_BACK, refusal),
             (_, Some(refusal)) => refusal.into(),
         };

@@ -43,8 +43,8 @@ pub(crate) struct Dispatch {
     pub is_credited: bool,
     /// It was acknowledged in a transaction that has not ended.
     pub is_in_transaction: bool,
-    /// The message has no failed attempt from before this dispatch.
-    pub is_first: bool,
+    /// The message's failed attempts from before this dispatch, up to 255.
+    pub attempts: u8,
     /// An acknowledgement may have meant it.
     pub is_in_doubt: bool,
     /// The client has discarded it as expired, after acknowledging it in a transaction.
@@ -71,7 +71,7 @@ impl Dispatch {
             delivery: delivery.delivery,
             is_credited: is_pulled,
             is_in_transaction: false,
-            is_first: delivery.attempts == 0,
+            attempts: u8::try_from(delivery.attempts).unwrap_or(u8::MAX),
             is_in_doubt: false,
             has_expired: false,
             is_rolled_back: false,
@@ -127,7 +127,7 @@ pub(crate) struct Named {
 }
 
 impl Named {
-    fn range(range: Range<usize>) -> Self {
+    pub fn range(range: Range<usize>) -> Self {
         Self {
             range,
             ..Self::default()
@@ -162,12 +162,12 @@ pub(crate) struct Dispatched {
     /// The consumer works in local transactions, which acknowledge every delivered message, also before a rollback.
     pub is_transacted: bool,
     /// The client has been seen to change the order, so even a range that fits its count may mean other messages.
-    reorders: bool,
+    pub reorders: bool,
     /// The last [`Place::batch`].
     batches: u32,
     /// The newest dispatch that a transaction has acknowledged with the id of a former connection. The client has then consumed
     /// its old copy of the message, and may still hold the new one.
-    consumed_as_old_copy: Option<i64>,
+    pub consumed_as_old_copy: Option<i64>,
 }
 
 impl Dispatched {
@@ -236,6 +236,7 @@ impl Dispatched {
                 last
             }
             None => (last + 1).saturating_sub(count),
+            Some(_) if self.follows_old_copies(ack, last, own) => 0,
             Some(id) => match self.position(id, own) {
                 Some(first) if is_own(id) && ack.last_message_id.as_ref().is_some_and(is_own) => {
                     self.note_order(ack, first);
@@ -275,7 +276,7 @@ impl Dispatched {
 
     /// Whether an acknowledgement names every unacknowledged message that the application has received. One in a transaction
     /// does too, but a client that changes the order acknowledges each message of a transaction by itself.
-    fn is_complete(&self, ack: &MessageAck) -> bool {
+    pub fn is_complete(&self, ack: &MessageAck) -> bool {
         use AckType::{Poison, Redelivered, Standard};
         matches!(ack.ack_type, Standard | Poison | Redelivered)
             && ack.transaction_id.is_none()
@@ -368,36 +369,6 @@ impl Dispatched {
             self.list[at].place.batch = self.batches;
             self.list[at].fail(false, commands);
         }
-    }
-
-    /// Checks that a transaction which acknowledges `range` has consumed no message a second time: after a failover, the client
-    /// may have one copy from each connection. Returns whether the transaction may commit.
-    pub fn admit(&mut self, ack: &MessageAck, range: &Range<usize>, own: &Range<i64>) -> bool {
-        let last = ack.last_message_id.as_ref();
-        let first = ack.first_message_id.as_ref();
-        let ends = || first.into_iter().chain(last);
-        let is_second_copy = |id: &MessageId| {
-            own.contains(&id.broker_sequence_id)
-                && Some(id.broker_sequence_id) <= self.consumed_as_old_copy
-                && self
-                    .position(id, own)
-                    .is_none_or(|at| self.list[at].is_in_transaction)
-        };
-        if ends().any(is_second_copy) {
-            return false;
-        }
-        if ends().all(|id| own.contains(&id.broker_sequence_id)) {
-            return true;
-        }
-        // Both copies are in this transaction.
-        if usize::try_from(ack.message_count).is_ok_and(|count| count > range.len()) {
-            return false;
-        }
-        let newest = self.list.range(range.clone()).next_back();
-        self.consumed_as_old_copy = self
-            .consumed_as_old_copy
-            .max(newest.map(|it| it.place.sequence));
-        true
     }
 
     /// Whether all dispatches before `at` are in transactions, so that the engine has none of them as unsettled.

@@ -10,7 +10,7 @@
 //!                          ├─ producer, sending  convert; upload if large or compressed; deferred while the destination is full
 //!                          ├─ consumer           source, virtual_topic; prefetch for windows, pulls and browsers
 //!                          ├─ advisory           announcements; temporary destinations that the client may send to
-//!                          ├─ acknowledgement    dispatched, reordering; attempts when a consumer closes
+//!                          ├─ acknowledgement    dispatched, reordering, old_copies; attempts when a consumer closes
 //!                          └─ transaction, xa    replay after a failover
 //! events ─▶ connection ─▶ requests (responses) or delivery (dispatches; download if large) ─▶ codec ─▶ bytes
 //! ```
@@ -36,6 +36,7 @@ mod download;
 mod failover;
 mod handshake;
 mod inactivity;
+mod old_copies;
 mod options;
 mod producer;
 mod refusal;

@@ -6,7 +6,6 @@
 use std::fmt::Display;
 
 use hind_model::event::Refusal;
-use hind_model::xa::XaError;
 
 use crate::codec::Throwable;
 
@@ -32,7 +31,7 @@ pub(crate) fn exception(refusal: &Refusal) -> Throwable {
             let message = format_args!("User name [{user}] or password is invalid.");
             return throwable(SECURITY, message);
         }
-        Refusal::Xa(error) => return xa(*error, error),
+        Refusal::Xa(error) => return xa(error.code(), error),
         Refusal::NotAuthorized { .. } | Refusal::NotOwner(_) | Refusal::QueueLimit { .. } => {
             "javax.jms.JMSSecurityException"
         }
@@ -65,9 +64,19 @@ pub(crate) fn exception(refusal: &Refusal) -> Throwable {
 }
 
 /// An `XAException`. Its code is not a field on the wire: the client finds it at the end of the message.
-pub(crate) fn xa(error: XaError, message: impl Display) -> Throwable {
-    let message = format_args!("{message} xaErrorCode:{}", error.code());
+fn xa(code: i32, message: impl Display) -> Throwable {
+    let message = format_args!("{message} xaErrorCode:{code}");
     throwable("javax.transaction.xa.XAException", message)
+}
+
+/// The exception for a replayed commit whose prepared branch is unknown: it was committed, or is on another broker.
+///
+/// This code leaves the branch to the transaction manager's recovery. `XAER_NOTA` would make it report a heuristic outcome.
+pub(crate) fn commit_in_doubt() -> Throwable {
+    const XAER_RMFAIL: i32 = -7;
+    let message =
+        "no XA transaction branch has this XID; it may have been committed before the failover";
+    xa(XAER_RMFAIL, message)
 }
 
 impl From<Refusal> for Throwable {

@@ -21,6 +21,8 @@ const WINDOW: Duration = Duration::from_secs(5);
 /// Whether a connection is still being restored.
 #[derive(Debug)]
 pub(crate) struct Replay {
+    /// The client has had a former connection.
+    pub is_reconnect: bool,
     is_running: bool,
     until: Instant,
 }
@@ -28,6 +30,7 @@ pub(crate) struct Replay {
 impl Replay {
     pub fn new(is_reconnect: bool, now: Now) -> Self {
         Self {
+            is_reconnect,
             is_running: is_reconnect,
             until: now.monotonic.after(WINDOW),
         }
@@ -58,8 +61,8 @@ impl Replay {
         self.is_running && self.is_recent(now)
     }
 
-    /// Whether a commit, or the end of a branch, may have been issued before the client noticed the failover.
+    /// Whether a command may have been issued before the client noticed the failover.
     pub fn is_recent(&self, now: Now) -> bool {
-        now.monotonic < self.until
+        self.is_reconnect && now.monotonic < self.until
     }
 }

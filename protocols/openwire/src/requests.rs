@@ -45,6 +45,10 @@ pub(crate) enum Purpose {
     Commit,
     /// The end of this connection's work on an XA branch.
     End(Xid),
+    /// The commit of a prepared branch, which may have been carried out on a former connection.
+    RepeatedCommit,
+    /// The rollback of a branch, likewise.
+    RepeatedRollback,
     /// Any other XA operation.
     Xa,
 }

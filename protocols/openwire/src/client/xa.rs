@@ -33,6 +33,8 @@ pub(crate) struct Branches {
     /// Branches that were ended here and not completed, as far as is known. A `BEGIN` must not start one of them afresh after
     /// a timeout, or only its second half would commit.
     ended: BTreeSet<XaTransactionId>,
+    /// Those of `ended` that may have begun on a former connection.
+    replayed: BTreeSet<XaTransactionId>,
     /// Engine sessions without a branch.
     idle: Vec<SessionId>,
 }
@@ -42,6 +44,11 @@ impl Branches {
     pub fn work(&mut self, id: &XaTransactionId) -> Option<&mut Work> {
         let branch = self.active.get_mut(id).filter(|branch| branch.begun > 0)?;
         Some(&mut branch.work)
+    }
+
+    /// Whether the client has replayed and ended a branch, and has not completed it.
+    pub fn has_undecided_replay(&self) -> bool {
+        !self.replayed.is_empty()
     }
 
     /// Handles the engine's reply to an end.
@@ -100,9 +107,15 @@ impl Client {
             TransactionOperation::Forget => XaCommand::Forget(xid),
             TransactionOperation::Recover => XaCommand::Recover,
         };
+        let purpose = match (operation, self.transactions.replay.is_recent(cx.now)) {
+            (TransactionOperation::CommitTwoPhase, true) => Purpose::RepeatedCommit,
+            (TransactionOperation::Rollback, true) => Purpose::RepeatedRollback,
+            _ => Purpose::Xa,
+        };
         let branches = &mut self.transactions.branches;
         branches.ended.remove(id);
-        let ticket = cx.requests.expect(header, Purpose::Xa, 1);
+        branches.replayed.remove(id);
+        let ticket = cx.requests.expect(header, purpose, 1);
         match branches.active.get(id) {
             Some(Branch { work, .. }) => {
                 let command = Command::Xa(work.session, command, ticket);
@@ -173,11 +186,16 @@ impl Client {
         }
         branch.ending += 1;
         let work = branch.work;
-        if branches.ended.len() >= TRANSACTIONS_MAX {
-            // Branches that another connection completes are never removed.
-            branches.ended.pop_first();
+        // Branches that another connection completes are never removed.
+        if branches.ended.len() >= TRANSACTIONS_MAX
+            && let Some(dropped) = branches.ended.pop_first()
+        {
+            branches.replayed.remove(&dropped);
         }
         branches.ended.insert(id.clone());
+        if work.is_replayed {
+            branches.replayed.insert(id.clone());
+        }
         self.fail_if_incomplete(&work, cx);
         let ticket = cx.requests.expect(header, Purpose::End(xid), 1);
         self.deferred

@@ -226,25 +226,32 @@ impl Client {
 
     /// The engine delivers a new message.
     pub fn deliver(&mut self, consumer: id::ConsumerId) {
+        self.deliver_after(consumer, 0);
+    }
+
+    fn deliver_after(&mut self, consumer: id::ConsumerId, attempts: u32) {
         self.messages += 1;
         let mut message =
             message::Message::new("q".into(), Kind::Bytes, Bytes::from_static(b"body"));
         message.id = id::MessageId(self.messages);
-        self.deliver_again(consumer, message, 0);
+        self.deliver_again(consumer, message, attempts);
     }
 
     /// Delivers `N` messages, and returns their ids as the client sees them.
     pub fn dispatched<const N: usize>(&mut self, consumer: id::ConsumerId) -> [MessageId; N] {
-        [(); N].map(|()| {
-            self.deliver(consumer);
-            match self.received_one() {
-                Command::MessageDispatch(MessageDispatch {
-                    message: Some(message),
-                    ..
-                }) => message.message_id.expect("an id"),
-                other => panic!("expected a dispatch: {other:?}"),
-            }
-        })
+        [(); N].map(|()| self.dispatched_again(consumer, 0))
+    }
+
+    /// The same for one message with this many failed attempts.
+    pub fn dispatched_again(&mut self, consumer: id::ConsumerId, attempts: u32) -> MessageId {
+        self.deliver_after(consumer, attempts);
+        match self.received_one() {
+            Command::MessageDispatch(MessageDispatch {
+                message: Some(message),
+                ..
+            }) => message.message_id.expect("an id"),
+            other => panic!("expected a dispatch: {other:?}"),
+        }
     }
 
     /// Takes the engine's commands in short form.
@@ -374,6 +381,19 @@ pub fn ack(
         last_message_id: Some(last.clone()),
         message_count,
         ..MessageAck::default()
+    }
+}
+
+/// A standard acknowledgement in this transaction.
+pub fn ack_in(
+    transaction_id: Option<TransactionId>,
+    first: &MessageId,
+    last: &MessageId,
+    count: i32,
+) -> MessageAck {
+    MessageAck {
+        transaction_id,
+        ..ack(AckType::Standard, first, last, count)
     }
 }
 

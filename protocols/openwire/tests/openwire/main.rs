@@ -7,6 +7,7 @@ mod codec;
 mod connecting;
 mod consuming;
 mod driver;
+mod failover;
 mod fuzz;
 mod large;
 mod producing;

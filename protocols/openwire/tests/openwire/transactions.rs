@@ -13,18 +13,6 @@ use hind_openwire::codec::*;
 
 use crate::driver::*;
 
-fn ack_in(
-    transaction_id: Option<TransactionId>,
-    first: &MessageId,
-    last: &MessageId,
-    count: i32,
-) -> MessageAck {
-    MessageAck {
-        transaction_id,
-        ..ack(AckType::Standard, first, last, count)
-    }
-}
-
 #[test]
 fn rolled_back_deliveries_can_be_acknowledged_again_and_return_their_credit_once() {
     let mut client = Client::connected();
@@ -138,65 +126,6 @@ fn the_placeholder_that_a_client_replays_for_an_awaited_response_is_ignored() {
         correlation_id: 0,
     });
     assert_eq!(client.received(), []);
-}
-
-/// The id that a message had on the client's former connection.
-fn old_copy(id: &MessageId) -> MessageId {
-    MessageId {
-        broker_sequence_id: -1,
-        ..id.clone()
-    }
-}
-
-/// Whether an acknowledgement fails the new transaction `number`.
-fn fails(client: &mut Client, number: i64, ends: [&MessageId; 2], count: i32) -> bool {
-    client.sends_all([
-        transaction(Begin, local(number)).into(),
-        ack_in(local(number), ends[0], ends[1], count).into(),
-    ]);
-    client.steps().contains(&"Fail".to_owned())
-}
-
-#[test]
-fn only_one_of_the_two_copies_that_a_failover_leaves_with_a_client_can_commit() {
-    let mut client = Client::reconnected();
-    let consumer = client.consumes(10);
-    let [first, second] = client.dispatched(consumer);
-    let old = old_copy(&first);
-    assert!(!fails(&mut client, 1, [&old, &old], 1));
-    assert!(fails(&mut client, 2, [&first, &first], 1), "still open");
-    client.notify(Event::Concluded(Box::new(Concluded {
-        consumer,
-        deliveries: vec![DeliveryId(1)],
-        conclusion: Conclusion::Settled,
-    })));
-    assert!(fails(&mut client, 3, [&first, &first], 1));
-    assert!(fails(&mut client, 4, [&first, &second], 2));
-    assert!(!fails(&mut client, 5, [&second, &second], 1));
-}
-
-#[test]
-fn the_new_copy_of_a_message_commits_after_the_rollback_of_the_old_one() {
-    let mut client = Client::reconnected();
-    let consumer = client.consumes(10);
-    let [new] = client.dispatched(consumer);
-    let old = old_copy(&new);
-    assert!(!fails(&mut client, 1, [&old, &old], 1));
-    client.notify(Event::Concluded(Box::new(Concluded {
-        consumer,
-        deliveries: vec![DeliveryId(1)],
-        conclusion: Conclusion::Kept,
-    })));
-    assert!(!fails(&mut client, 2, [&new, &new], 1));
-}
-
-#[test]
-fn a_transaction_with_both_copies_of_a_message_fails() {
-    let mut client = Client::reconnected();
-    let consumer = client.consumes(10);
-    let [first, second] = client.dispatched(consumer);
-    assert!(fails(&mut client, 1, [&old_copy(&first), &second], 3));
-    assert!(!fails(&mut client, 2, [&old_copy(&first), &second], 2));
 }
 
 #[test]
