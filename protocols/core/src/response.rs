@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hind_model::event::{Answer, Prepared, Refusal};
 use hind_model::id::UploadId;
+use hind_model::xa::XaError;
 
 use crate::codec::packet::connection::{Exception, NullResponse, code};
 use crate::codec::packet::producer::ProducerCredits;
@@ -47,6 +48,8 @@ pub(crate) enum Expected {
     Xa,
     /// XA_RESP to a rollback, or to the commit of a prepared branch.
     XaDecision,
+    /// XA_RESP to the end of a branch that cannot commit.
+    XaRollbackOnly,
     /// Whether a timeout was set.
     XaTimeout,
     /// Branches in doubt.
@@ -94,6 +97,9 @@ impl Session {
             Expected::ProducerCredits(credits) => self.answer_credits(credits, false, cx),
             Expected::Upload => self.uploaded(cx),
             Expected::Xa | Expected::XaDecision => self.send_xa_response(xa::OK, None, cx),
+            Expected::XaRollbackOnly => {
+                self.refused(expected, &Refusal::Xa(XaError::RolledBack), cx);
+            }
             Expected::XaTimeout => {
                 let done = XaSetTimeoutResponse { ok: true };
                 cx.send(&mut self.channel, &Packet::XaSetTimeoutResponse(done));
@@ -176,7 +182,7 @@ impl Session {
             }
             Expected::UploadBegun(id) => self.upload_begin_refused(id, refusal.clone()),
             Expected::Upload => self.upload_refused(refusal, cx),
-            Expected::Xa | Expected::XaDecision => {
+            Expected::Xa | Expected::XaDecision | Expected::XaRollbackOnly => {
                 let code = match (refusal, expected) {
                     (Refusal::Xa(error), _) => error.code(),
                     // The branch is unchanged. After XAER_RMERR, Narayana would record a heuristic outcome, and not try again.

@@ -146,10 +146,16 @@ impl Session {
             Packet::XaEnd(XaEnd { xid, failed }) => {
                 let xid = xid.into();
                 // A transaction manager can also end another branch through this session.
-                if self.branch.take_if(|it| it.xid == xid).is_some() {
+                let own = self.branch.take_if(|it| it.xid == xid);
+                if own.is_some() {
                     self.transaction = None;
                 }
-                (XaCommand::End { xid, failed }, Expected::Xa)
+                // The client would refuse a commit in one phase by itself, and nobody would roll the branch back.
+                let expected = match own.is_some_and(|it| it.is_interrupted && !failed) {
+                    true => Expected::XaRollbackOnly,
+                    false => Expected::Xa,
+                };
+                (XaCommand::End { xid, failed }, expected)
             }
             Packet::XaFailed(xid) => return self.restart_as_rollback_only(&xid.into(), cx),
             Packet::XaPrepare(xid) => (XaCommand::Prepare(xid.into()), Expected::Xa),

@@ -289,6 +289,31 @@ fn a_branch_whose_end_was_cut_is_ended_for_its_rollback() {
 }
 
 #[test]
+fn the_end_of_an_interrupted_branch_asks_for_a_rollback() {
+    for (begin, failed, code) in [
+        (Packet::XaFailed(branch()), false, 100),
+        (Packet::XaFailed(branch()), true, 0),
+        (Packet::XaStart(branch()), false, 0),
+    ] {
+        let mut driver = Driver::session(Mode::Xa);
+        driver.sends_packet(SESSION, begin);
+        for command in driver.asked() {
+            if let Command::Xa(_, _, ticket) = command {
+                driver.done(Some(ticket));
+            }
+        }
+        driver.output();
+        let xid = branch();
+        driver.sends_packet(SESSION, Packet::XaEnd(XaEnd { xid, failed }));
+        let Command::Xa(_, XaCommand::End { .. }, ticket) = driver.asked_one() else {
+            panic!("expected the end");
+        };
+        driver.done(Some(ticket));
+        assert!(matches!(driver.answer(), Packet::XaResponse(it) if it.code == code));
+    }
+}
+
+#[test]
 fn work_stays_in_its_branch_after_a_call_that_does_not_end_that_branch() {
     let xid = Xid {
         format_id: 2,
