@@ -46,16 +46,19 @@ def half(kind: type[Broker], program: str | Path, offset: int, peer: int, *flags
 class ReplicatedPair:
     """Starts in sync, with the primary active. `stack` removes both brokers."""
 
-    def __init__(self, stack: ExitStack, program: Path, configure: Change | None = None, flags: Sequence[str] = (), anonymous: bool = True) -> None:
+    def __init__(self, stack: ExitStack, program: Path, configure: Change | None = None, flags: Sequence[str] = (), anonymous: bool = True,
+                 prints_logs: bool = True, is_hind: bool = True) -> None:
         def start(kind: type[Broker], offset: int, peer: int, *role: str) -> Broker:
             broker = stack.enter_context(half(kind, program, offset, peer, "--no-autotune", *role, *flags, configure=configure, anonymous=anonymous))
-            stack.callback(broker.print_log)
+            if prints_logs:
+                stack.callback(broker.print_log)
             return broker
 
         first, second = free_offset(), free_offset()
         self.primary = start(Broker, first, second)
         self.backup = start(Standby, second, first, "--backup")
-        wait_for_log(self.primary, 0, IN_SYNC)
+        # Of Artemis's brokers, only the backup logs this.
+        wait_for_log(self.primary if is_hind else self.backup, 0, IN_SYNC)
         self.in_sync_since = time.monotonic()
 
     def end(self, broker: Broker, kill: bool) -> None:
