@@ -404,6 +404,9 @@ impl Queue {
         }
         self.forget_mirrored(&entry.message);
         self.leave_place(entry.place, &entry.message, entry.scheduled);
+        if entry.place == Place::Held && !self.cursor.after.is_empty() {
+            self.cursor.after.remove(&id);
+        }
         if entry.message.expiration != 0 {
             self.expiring.remove(&(entry.message.expiration, id));
         }

@@ -192,9 +192,15 @@ fn a_search_and_a_count_report_the_messages_of_a_damaged_page_and_remove_none() 
     }
 }
 
-#[test]
-fn a_removal_reaches_the_held_messages_that_depaging_releases_meanwhile() {
-    use hind_model::command::{Credit, Outcome};
+/// The number of unpaged messages of `q` that wait behind its pages.
+fn held(broker: &Broker) -> usize {
+    let queue = broker.node.engine().state().queues.named("q");
+    queue.expect("there").cursor.after.len()
+}
+
+/// A restarted broker on which some do, with the client `admin`.
+fn with_held_messages() -> Broker {
+    use hind_model::command::Outcome;
 
     let mut broker = Broker::with(&[(
         "q",
@@ -211,24 +217,29 @@ fn a_removal_reaches_the_held_messages_that_depaging_releases_meanwhile() {
     }
     broker.send_many(1, "q", 5..9);
     broker.crash_and_restart();
-    let held = |broker: &Broker| {
-        broker
-            .node
-            .engine()
-            .state()
-            .queues
-            .named("q")
-            .expect("there")
-            .cursor
-            .after
-            .len()
-    };
     assert!(held(&broker) > 0);
     broker.connect(1, "admin");
+    broker
+}
+
+#[test]
+fn a_removal_reaches_the_held_messages_that_depaging_releases_meanwhile() {
+    use hind_model::command::Credit;
+
+    let mut broker = with_held_messages();
     broker.page_answers = Some(Vec::new());
     let removal = Operation("removeMessages", r#"["AMQPriority >= 0"]"#);
     broker.send(1, super::request("queue.q", &removal), None);
     broker.consume_with(1, 2, "q", None, |open| open.credit = Credit::messages(0));
     (0..50).for_each(|_| broker.answer_pages());
+    assert_eq!((held(&broker), broker.count("q")), (0, 0));
+}
+
+#[test]
+fn a_purge_of_a_paused_queue_ends_although_a_restart_has_held_messages_behind_its_pages() {
+    let mut broker = with_held_messages();
+    broker.consume(1, 1, "replies", Some(Anycast));
+    broker.manage("queue.q", &Operation("pause", "[]"));
+    broker.manage("queue.q", &Operation("removeAllMessages", "[]"));
     assert_eq!((held(&broker), broker.count("q")), (0, 0));
 }
