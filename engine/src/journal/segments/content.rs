@@ -7,7 +7,7 @@ use std::ops::{Deref, Range};
 use bytes::Bytes;
 
 use super::damage::Damage;
-use super::head::{Head, generation, record_size};
+use super::head::{HEAD, Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
 use crate::journal::Position;
 use crate::journal::record::{LastAddress, Record, kind};
@@ -81,7 +81,25 @@ impl Content {
             }
         }
         let pieces = pieces.into_iter();
-        pieces.map(|piece| self.bytes.slice(piece)).collect()
+        pieces.map(|piece| self.with_zero_padding(piece)).collect()
+    }
+
+    /// The bytes of whole records. No checksum covers their padding, so it can be damaged or missing, and a replica refuses that.
+    fn with_zero_padding(&self, piece: Range<usize>) -> Bytes {
+        let first = self.records.partition_point(|it| it.offset < piece.start);
+        let paddings = (self.records[first..].iter())
+            .take_while(|it| it.offset < piece.end)
+            .map(|it| it.offset + HEAD + it.head.payload..it.offset + record_size(it.head.payload));
+        let is_zero = |bytes: &[u8]| bytes.iter().all(|it| *it == 0);
+        if (paddings.clone()).all(|it| self.bytes.get(it).is_some_and(is_zero)) {
+            return self.bytes.slice(piece);
+        }
+        let mut copy = self.bytes[piece.start..piece.end.min(self.bytes.len())].to_vec();
+        copy.resize(piece.len(), 0);
+        for padding in paddings {
+            copy[padding.start - piece.start..padding.end - piece.start].fill(0);
+        }
+        copy.into()
     }
 
     /// The segment's last position at or before `to`.
@@ -206,6 +224,24 @@ mod tests {
         file.extend(batch.writes.iter().flat_map(|it| it.pieces.concat()));
         storage.on_stored(batch.end);
         file.len()
+    }
+
+    #[test]
+    fn a_replica_follows_records_whose_padding_is_damaged_or_missing() {
+        let (mut storage, mut file) = (Storage::new(JournalSettings::default()), Vec::new());
+        for epoch in 1..=2 {
+            storage.begin(Branch { epoch, holder: 1 }, Vec::new());
+            write(&mut file, storage.take_batch(), &mut storage);
+        }
+        let content = |file: &[u8]| Content::of(Segment(1), Bytes::copy_from_slice(file));
+        let stream = |file: &[u8]| content(file).stream(Position(1), Position(2));
+        let ends = Vec::from_iter(content(&file).in_order().map(|it| {
+            assert!(record_size(it.head.payload) > HEAD + it.head.payload);
+            it.offset + HEAD + it.head.payload
+        }));
+        let mut damaged = file[..ends[1]].to_vec();
+        damaged[ends[0]] = 1;
+        assert_eq!(stream(&damaged), stream(&file));
     }
 
     #[test]
