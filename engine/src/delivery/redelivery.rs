@@ -31,13 +31,15 @@ pub(super) fn redeliver(
     let Some(settings) = settings_of_queue(router.store.state(), queue_id) else {
         return;
     };
+    let counted = router.store.counted_early_mut();
+    let before = counted.remove(&QueuedMessage::new(queue_id, message));
     let Some(queue) = router.store.queue_mut(queue_id) else {
         return;
     };
     let Some(entry) = queue.entry(message) else {
         return;
     };
-    let attempts = entry.attempts + 1;
+    let attempts = before.unwrap_or(entry.attempts) + 1;
 
     if settings
         .max_delivery_attempts
@@ -131,6 +133,7 @@ fn store_attempt(
 }
 
 /// Counts an attempt for each message that a client holds unsettled or in an open transaction, as the end of its connection will.
+/// If the delivery fails here after all, [`redeliver`] does not count it again.
 pub(crate) fn count_held_deliveries(store: &mut Store, clients: &Clients, turn: &mut Turn<'_>) {
     let mut held = Vec::new();
     for (id, client) in clients.accepted(ConnectionId(0)) {
@@ -153,12 +156,25 @@ pub(crate) fn count_held_deliveries(store: &mut Store, clients: &Clients, turn: 
     }
     for (queue, message) in held {
         if let Some(entry) = store.queue(queue).and_then(|it| it.entry(message)) {
-            let mark = Mark {
-                count: entry.attempts + 1,
-                scheduled: entry.scheduled,
-            };
-            store_attempt(store, None, QueuedMessage::new(queue, message), mark, turn);
+            let (queued, attempts) = (QueuedMessage::new(queue, message), entry.attempts);
+            let before = *store.counted_early_mut().entry(queued).or_insert(attempts);
+            store_count(store, queued, before + 1, turn);
         }
+    }
+}
+
+/// Undoes [`count_held_deliveries`] for the deliveries that have not failed since.
+pub(crate) fn uncount_held_deliveries(store: &mut Store, turn: &mut Turn<'_>) {
+    for (queued, before) in std::mem::take(store.counted_early_mut()) {
+        store_count(store, queued, before, turn);
+    }
+}
+
+fn store_count(store: &mut Store, queued: QueuedMessage, count: u32, turn: &mut Turn<'_>) {
+    let queue = store.queue(queued.queue);
+    if let Some(entry) = queue.and_then(|it| it.entry(queued.message)) {
+        let scheduled = entry.scheduled;
+        store_attempt(store, None, queued, Mark { count, scheduled }, turn);
     }
 }
 

@@ -11,7 +11,7 @@ use crate::audit_log::audit_connection;
 use crate::bindings::temporary::delete_temporary;
 use crate::clients::session::facts::ConnectionFacts;
 use crate::delivery::consumer::close_consumer;
-use crate::delivery::redelivery::count_held_deliveries;
+use crate::delivery::redelivery::{count_held_deliveries, uncount_held_deliveries};
 use crate::large_message::download::close_downloads;
 use crate::plugin_log::{Change, log_session};
 use crate::routing::plugin_events::report_connection;
@@ -210,6 +210,12 @@ impl Engine {
     #[doc(hidden)]
     pub fn prepare_hand_over(&mut self, turn: &mut Turn<'_>) {
         count_held_deliveries(&mut self.store, &self.clients, turn);
+    }
+
+    /// The hand-over does not take place, so the connections go on.
+    #[doc(hidden)]
+    pub fn cancel_hand_over(&mut self, turn: &mut Turn<'_>) {
+        uncount_held_deliveries(&mut self.store, turn);
     }
 
     /// Notifies all clients that the broker is stopping.

@@ -42,7 +42,7 @@ use crate::age::earliest_wall;
 use crate::gate::{Gate, Held};
 use crate::journal::Level;
 use crate::journal::record::{ClusterEntry, Record, Row};
-use crate::keys::ConsumerKey;
+use crate::keys::{ConsumerKey, QueuedMessage};
 use crate::settings::ClusteredSettings;
 use crate::tracer::Tracer;
 use crate::turn::Turn;
@@ -90,6 +90,8 @@ pub(crate) struct Store {
     staging: OrderedMap<QueueId, QueueId>,
     /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
     transacted: OrderedMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
+    /// The deliveries that were counted as failed before a hand-over to the peer, each with its former count.
+    counted_early: OrderedMap<QueuedMessage, u32>,
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
     alarms: schedule::Alarms,
     /// The first id and the random number of each stored [incarnation](incarnations), oldest first.
@@ -131,6 +133,7 @@ impl Store {
             dropped: Dropped::default(),
             staging: OrderedMap::new(),
             transacted: OrderedMap::new(),
+            counted_early: OrderedMap::new(),
             alarms: schedule::Alarms::default(),
             incarnations: Arc::default(),
             next_id: 1,
@@ -256,6 +259,10 @@ impl Store {
         message: (QueueId, MessageId),
     ) -> Option<(ConsumerKey, DeliveryId)> {
         self.transacted.remove(&message)
+    }
+
+    pub(crate) fn counted_early_mut(&mut self) -> &mut OrderedMap<QueuedMessage, u32> {
+        &mut self.counted_early
     }
 
     /// Forgets the timer and the transacted messages of a queue that is about to be deleted.

@@ -207,7 +207,11 @@ impl Node {
                 let turn = &mut effects.turn(now, &mut self.storage);
                 self.engine.prepare_hand_over(turn);
             }
-            Order::Thaw => self.hold(now, effects, |it| it.set_handing_over(false)),
+            Order::Thaw => {
+                let turn = &mut effects.turn(now, &mut self.storage);
+                self.engine.cancel_hand_over(turn);
+                self.hold(now, effects, |it| it.set_handing_over(false));
+            }
             Order::Mute => {
                 let seen = self.engine.gate().durable();
                 self.hold(now, effects, |it| it.set_suspended(Some(seen)));

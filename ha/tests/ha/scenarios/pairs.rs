@@ -95,6 +95,26 @@ fn a_message_that_a_consumer_holds_at_a_hand_over_comes_again_as_redelivered() {
 }
 
 #[test]
+fn a_held_message_counts_one_attempt_if_its_consumer_leaves_during_a_hand_over_or_that_fails() {
+    for fails in [false, true] {
+        let mut pair = Pair::start();
+        pair.brokers[0].connect(1, "a");
+        pair.brokers[0].send(1, message("q", "held"), Some(Anycast));
+        pair.brokers[0].consume(1, 1, "q", Some(Anycast));
+        pair.pass(500);
+        pair.brokers[0].input(Input::Operator(Operation::Stop));
+        if fails {
+            pair.kill(1);
+        }
+        pair.brokers[0].lose(1);
+        pair.exchange();
+        let queues = &pair.brokers[0].node.engine().state().queues;
+        let entries = queues.named("q").expect("there").entries();
+        assert_eq!(Vec::from_iter(entries.map(|it| it.1.attempts)), [1]);
+    }
+}
+
+#[test]
 fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
     let mut pair = Pair::start();
     pair.brokers[0].connect(1, "a");
