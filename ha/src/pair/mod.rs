@@ -151,6 +151,8 @@ pub struct Pair {
     reported_level: Level,
     /// The pair has been in sync since this broker started.
     was_in_sync: bool,
+    /// M11: this broker has restarted, and another may have served meanwhile.
+    has_returned: bool,
     /// The level of this broker's store.
     store_level: Level,
     /// The first position in the journal.
@@ -187,6 +189,7 @@ impl Pair {
             reservation: None,
             was_spare: false,
             was_in_sync: false,
+            has_returned: false,
             port: Port::default(),
             known: KnownBrokers::default(),
             writing: None,
@@ -321,6 +324,7 @@ impl Pair {
             self.known
                 .announce(&self.settings.address, &self.links, view);
         }
+        self.review_return(view.state);
         self.update_port(view);
         self.assert_invariants(view);
     }

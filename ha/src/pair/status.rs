@@ -29,13 +29,9 @@ impl Pair {
             .iter()
             .rev()
             .take_while(|it| it.in_sync.len() < 2);
-        // Without an arbiter, nothing tells a restarted broker that its peer was forced meanwhile.
-        let has_returned = || {
-            !self.was_in_sync
-                && self.isolation.is_some()
-                && state.history.iter().any(|it| it.in_sync.len() > 1)
-        };
-        let is_unsafe = self.isolation == Some(IsolationPolicy::Available) || self.offers_check;
+        let is_unsafe = self.isolation == Some(IsolationPolicy::Available)
+            || self.offers_check
+            || self.has_returned;
         self.level() >= Level::FIFTH
             && match self.backup_state() {
                 // A spare may have taken the place of a broker that still serves.
@@ -43,8 +39,22 @@ impl Pair {
                     (is_unsafe || state.history.last().is_some_and(|it| it.forced))
                         && self.known.has_unaccounted(&self.links, &state.history)
                 }
-                _ => has_returned() || is_unsafe || alone.any(|it| it.forced),
+                _ => is_unsafe || alone.any(|it| it.forced),
             }
+    }
+
+    /// Without an arbiter, nothing tells a restarted broker that another was forced meanwhile, until it has met them all.
+    pub(super) fn review_return(&mut self, state: &NodeState) {
+        self.has_returned = match self.was_in_sync {
+            false => {
+                self.isolation.is_some() && state.history.iter().any(|it| it.in_sync.len() > 1)
+            }
+            true => {
+                self.has_returned
+                    && self.serves()
+                    && self.known.has_unaccounted(&self.links, &state.history)
+            }
+        };
     }
 
     /// The status without the parts that need the journal.

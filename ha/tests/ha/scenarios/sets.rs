@@ -15,7 +15,7 @@ use hind_ha::input::{Input, Operation};
 use hind_ha::pair::{HaEvent, PairOptions, Role};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::IsolationPolicy::{self, Available, Safe, SafeStandby};
-use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::id::Ticket;
 
 use crate::harness::broker::*;
@@ -439,6 +439,26 @@ fn a_spare_with_acknowledged_messages_gets_the_place_to_merge_them() {
     set.pass(7_000);
     assert_eq!(set.roles()[B], "active");
     assert_eq!(set.brokers[B].queue_len("q"), Some(2));
+}
+
+#[test]
+fn m11_a_restarted_broker_keeps_publications_until_it_has_met_every_broker_of_its_set() {
+    let mut set = Set::start(PLAIN);
+    set.kill(&[B, C]);
+    set.pass(3_000);
+    set.kill(&[A]);
+    set.restart(A);
+    for (side, is_kept) in [(C, true), (B, false)] {
+        set.restart(side);
+        set.pass(7_000);
+        assert_eq!(set.roles()[C], "replica");
+        set.brokers[A].connect(1, "a");
+        set.brokers[A].send(1, message("t", "x"), Some(Multicast));
+        set.brokers[A].lose(1);
+        set.pass(500);
+        let kept = set.brokers[A].queue_len("$.artemis.internal.split-brain");
+        assert_eq!(kept.is_some(), is_kept);
+    }
 }
 
 #[test]
