@@ -158,6 +158,10 @@ impl TailCut {
             state.history.clear();
             Manifest::default()
         } else {
+            // The rest of the log lacks acknowledged records, and names files that the tail has deleted.
+            if self.state != TailState::Parked {
+                state.mark = Mark::Out;
+            }
             storage.manifest_for_cut(self.after)
         }
     }

@@ -47,7 +47,11 @@ fn may_have_successor(other: &Hello, is_arbitrated: bool, view: &View<'_>) -> bo
     // It has given up its files for an active broker that this one does not know. An arbiter would name one of this epoch.
     let has_cleared = other.history.is_empty()
         && other.epoch >= view.state.epoch.saturating_add(is_arbitrated.into());
-    is_spare || has_cleared || is_replaced_by(other, view)
+    // M1: it has cut off its own epoch for a third broker.
+    let last = view.state.history.last();
+    let has_given_way = last.is_some_and(|it| view.end < it.first)
+        && (view.state.peer.as_ref()).is_some_and(|it| *it != other.address);
+    is_spare || has_cleared || has_given_way || is_replaced_by(other, view)
 }
 
 /// D9: whether an unfinished first copy that begins at `oldest` must not be continued. A copy of a compacted journal is

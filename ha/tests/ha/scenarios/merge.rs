@@ -238,6 +238,32 @@ fn m10_merged_messages_can_be_parked_for_an_operator() {
 }
 
 #[test]
+fn m1_a_broker_that_has_cut_off_a_merged_tail_does_not_serve_the_rest_by_itself() {
+    let mut pair = Pair::with(available);
+    pair.cut();
+    pair.pass(5_000);
+    for broker in &mut pair.brokers {
+        broker.connect(1, "a");
+        broker.send(1, message("memory", "x"), Some(Anycast));
+        broker.lose(1);
+    }
+    let has_merged = |pair: &Pair, side: usize| {
+        let identity = pair.brokers[side].node.identity();
+        identity.is_some_and(|it| !it.set_aside.is_empty())
+    };
+    let merged = (0..10).find_map(|_| {
+        pair.link_up();
+        pair.exchange();
+        (0..2).find(|side| has_merged(&pair, *side))
+    });
+    let merged = merged.expect("one gives way");
+    pair.kill(1 - merged);
+    pair.pass(10_000);
+    let last = pair.brokers[merged].host_commands.last();
+    assert_ne!(last, Some(&HostCommand::Open));
+}
+
+#[test]
 fn s8_what_was_acknowledged_alone_before_a_force_is_there_when_its_broker_returns() {
     let mut pair = Pair::start();
     pair.brokers[0].connect(1, "a");
