@@ -169,41 +169,40 @@ impl Repairs {
         scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
-        let awaits = |it: &&mut Held| {
+        let awaits = |it: &Held| {
             (it.part.file, it.part.offset) == (copy.file, copy.offset)
                 && it.fault().is_some()
                 && it.asked.contains(&copy.link)
                 && !it.lacking.contains(&copy.link)
         };
         // Not requested, or no longer waited for.
-        let Some(held) = self.held.iter_mut().find(awaits) else {
+        let Some(first) = self.held.iter().find(|it| awaits(it)) else {
             return;
         };
-        let next = match copy.verify(&held.part) {
-            Ok(next) => next,
-            Err(lack) => {
-                held.lacking.insert(copy.link);
-                held.lack = Some(lack);
-                return;
-            }
-        };
-        let PeerCopy {
-            file,
-            offset,
-            bytes,
-            ..
-        } = copy;
-        if let Some(what) = held.fault().cloned().filter(|_| has_file(state, file)) {
-            effects.disk.push(file.patch(offset, bytes.clone()));
+        let (part, fault) = (first.part, first.fault().cloned());
+        let (file, offset, verified) = (part.file, part.offset, copy.verify(&part));
+        if let Some(what) = fault.filter(|_| verified.is_ok() && has_file(state, file)) {
+            effects.disk.push(file.patch(offset, copy.bytes.clone()));
             if self.repaired.replace(file) != Some(file) || offset == 0 {
                 let file = file.name();
                 Integrity::FileRepaired { file, what }.log(effects);
             }
         }
-        held.reading = Reading::Intact(());
-        match &mut held.answer {
-            Some(answer) => *answer = file.was_read(offset, bytes),
-            None => scrub.schedule_next(now, next),
+        // A broker that has to repeat its read answers equal requests once.
+        for held in (self.held.iter_mut()).filter(|it| it.part == part && awaits(it)) {
+            match &verified {
+                Ok(next) => {
+                    held.reading = Reading::Intact(());
+                    match &mut held.answer {
+                        Some(answer) => *answer = file.was_read(offset, copy.bytes.clone()),
+                        None => scrub.schedule_next(now, *next),
+                    }
+                }
+                Err(lack) => {
+                    held.lacking.insert(copy.link);
+                    held.lack = Some(lack.clone());
+                }
+            }
         }
     }
 
