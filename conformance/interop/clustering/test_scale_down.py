@@ -173,6 +173,25 @@ def test_the_target_of_the_group_keeps_the_messages_for_a_node_that_is_down(clus
     assert [it for it in received if it != "probe"] == sent[:-1]
 
 
+def test_messages_that_wait_for_a_non_durable_queue_reach_the_queue_of_its_name_at_the_target(cluster):
+    leaving, target, other = cluster(3, {0: TO_SECOND})
+    configuration = '{"name":"all","address":"topic","routing-type":"MULTICAST","durable":false}'
+    forwarding = "$.artemis.internal.sf.my-cluster." + leaving.value(read(BROKER, "NodeID"))
+    with stomp(other) as producer:
+        leaving.value(execute(BROKER, "createQueue(String)", configuration))
+        await_subscription(producer, leaving, "all")
+        other.value(execute(jolokia.queue(forwarding, forwarding, "multicast"), "pause()"))
+        for number in range(10):
+            producer.send("topic", f"waiting {number}", routing="MULTICAST", persistent="true")
+    assert count(other, forwarding, forwarding) >= 10
+
+    assert leaving.stop(SECONDS) == 0
+    with stomp(target) as consumer:
+        consumer.subscribe("topic::all", ack="auto", routing="MULTICAST")
+        received = list(iter(lambda: text(consumer.message()), "waiting 9"))
+    assert [it for it in received if it != "probe"] == [f"waiting {number}" for number in range(9)]
+
+
 def test_a_backup_scales_down_when_its_primary_dies(start_broker):
     first, second, third = (free_offset() for _ in range(3))
     pair = ["--no-autotune", "--replicated"]

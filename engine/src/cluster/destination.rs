@@ -14,6 +14,7 @@ use super::Cluster;
 use super::notification::Announcement;
 use crate::queue::{Queue, WithPublisher};
 use crate::state::State;
+use crate::store::Store;
 
 /// A queue of another node.
 #[derive(Clone, Debug)]
@@ -21,6 +22,8 @@ pub(crate) struct Destination {
     pub queue: Arc<str>,
     pub address: Arc<str>,
     pub routing: RoutingType,
+    /// Empty if it has none, or that is unknown.
+    pub filter: Arc<str>,
     /// It ends with its consumers.
     pub is_volatile: bool,
 }
@@ -48,6 +51,7 @@ impl Destination {
             queue: it.queue_name().into(),
             address: it.address.clone(),
             routing: it.routing.unwrap_or(unstated),
+            filter: it.filter.clone(),
             is_volatile: it.is_volatile(),
         }));
         // A restart forgets the anycast queues of other nodes. They are usually named like their address.
@@ -59,6 +63,7 @@ impl Destination {
                 queue: only.unwrap_or(address).into(),
                 address: address.into(),
                 routing: RoutingType::Anycast,
+                filter: Arc::default(),
                 is_volatile: false,
             });
         }
@@ -182,6 +187,24 @@ impl Cluster {
             )
         });
         Some(local.chain(remote).max_by_key(|(rank, _)| *rank)?.1)
+    }
+
+    /// Whether one of the nodes whose ids `selects` takes, which may be this one, has a queue with the name, address and routing
+    /// type of an announced one.
+    pub(crate) fn has_namesake(
+        &self,
+        store: &Store,
+        announced: &Announcement,
+        selects: impl Fn(&str) -> bool,
+    ) -> bool {
+        let name = announced.queue_name();
+        let local = store.queues().named(name).is_some_and(|it| {
+            *it.address_name() == announced.address && Some(it.routing()) == announced.routing
+        });
+        let namesakes = (self.bindings).namesakes(&announced.address, &announced.routing_name);
+        let mut remote = namesakes.into_iter().flat_map(|it| self.bindings.of(it));
+        local && selects(store.node_id())
+            || remote.any(|it| it.announced.queue_name() == name && selects(it.announced.node_id()))
     }
 
     /// A remote queue of this name that the address reaches; a reachable one if there is any.

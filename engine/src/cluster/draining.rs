@@ -255,6 +255,7 @@ impl Cluster {
             queue: drained.name.clone(),
             address: drained.address.clone(),
             routing: RoutingType::Multicast,
+            filter: Default::default(),
             is_volatile: false,
         };
         self.substitute(state, &subscription, message)

@@ -53,8 +53,8 @@ pub(crate) struct Member {
     pub moves_sessions: bool,
     /// Whether it answers questions about the owners of MQTT sessions, as of its last list.
     pub checks_owners: bool,
-    /// Its latest deleted queues of shared subscriptions, which messages on the store-and-forward queue may still name.
-    pub ended_shared: VecDeque<Announcement>,
+    /// Its latest deleted queues that live on at other nodes, which messages on the store-and-forward queue may still name.
+    pub ended: VecDeque<Announcement>,
     /// Whether it has the subscriptions of its mirror's target.
     pub completeness: Completeness,
     /// Whether its pair [may be split](super::split), as of its last list.
@@ -100,7 +100,7 @@ impl Member {
             is_forgotten: false,
             moves_sessions: true,
             checks_owners: false,
-            ended_shared: VecDeque::new(),
+            ended: VecDeque::new(),
             completeness: Completeness::Complete,
             may_be_split: false,
             is_hind: false,
@@ -125,14 +125,20 @@ impl Member {
         self.has_ignored = false;
     }
 
-    /// Notes that one of its queues is gone. `has_backlog`: messages are waiting for the member.
-    pub fn note_removal(&mut self, announced: &Announcement, has_backlog: bool) {
+    /// Notes that one of its queues is gone. `has_namesake`: another node has such a queue. `has_backlog`: messages are
+    /// waiting for the member.
+    pub fn note_removal(
+        &mut self,
+        announced: &Announcement,
+        has_namesake: bool,
+        has_backlog: bool,
+    ) {
         const ENDED_MAX: usize = 10_000;
         if !has_backlog {
-            self.ended_shared.clear();
-        } else if announced.is_shared {
-            self.ended_shared.truncate(ENDED_MAX - 1);
-            self.ended_shared.push_front(announced.clone());
+            self.ended.clear();
+        } else if announced.is_shared || announced.is_volatile() && has_namesake {
+            self.ended.truncate(ENDED_MAX - 1);
+            self.ended.push_front(announced.clone());
         }
     }
 
@@ -158,8 +164,14 @@ impl Member {
         let may_be_at_peer = self.may_be_split
             && announced.routing == Some(RoutingType::Multicast)
             && (announced.is_shared || !announced.is_volatile());
+        // The stop of one broker of a split pair does not end the members of a shared subscription at the other.
+        let awaits_peer = may_be_at_peer && (self.is_connected || self.down_since.is_some());
         generation < self.complete && !may_be_at_peer
-            || is_gone && !is_unheard && announced.is_volatile() && Some(generation) <= self.stopped
+            || is_gone
+                && !is_unheard
+                && !awaits_peer
+                && announced.is_volatile()
+                && Some(generation) <= self.stopped
     }
 
     /// Whether its list is missing, and it has neither stopped nor been unreachable for `connection-ttl`.

@@ -80,7 +80,11 @@ impl Cluster {
                 cluster_name: announced.cluster_name,
                 routing_name: announced.routing_name,
                 filter: announced.filter,
-                precedence: announced.precedence,
+                // Level 2 has no field for it.
+                precedence: match turn.storage.allows(Level::THIRD) {
+                    true => announced.precedence,
+                    false => 0,
+                },
             })
         });
         let stored = store.state().remote_bindings().get(id);

@@ -189,6 +189,7 @@ fn give(
                 queue,
                 address,
                 routing: Multicast,
+                filter: Arc::default(),
                 is_volatile: false,
             });
             Vec::from_iter(missed.filter_map(|it| {

@@ -15,7 +15,7 @@ use super::Item;
 use super::target::MergeTarget;
 use crate::cluster::destination::{Destination, remote_ids};
 use crate::cluster::notification::Announcement;
-use crate::journal::record::{QueueRecord, Record, RemoteBindingRecord, Table};
+use crate::journal::record::{QueueRecord, Record, RemoteBindingRecord, RowKey, Table};
 use crate::mqtt::roaming::unwrap_message;
 use crate::mqtt_state::STAGING;
 use crate::routing::Router;
@@ -128,9 +128,15 @@ impl MergeTarget {
         change: &mut Change<'_>,
         turn: &mut Turn<'_>,
     ) -> Option<()> {
-        if (router.cluster.members.values()).any(|it| it.queue_name == queue.name) {
-            return None;
-        }
+        let mut members = router.cluster.members.values();
+        // A member that has scaled down stays until its queue is empty, and this broker may not know the queues that the message names.
+        let has_left = match members.find(|it| it.queue_name == queue.name) {
+            Some(member) => {
+                let departure = RowKey::ScaleDown(&member.node_id);
+                (router.store.cluster_entries().row(departure)).map(|_| true)?
+            }
+            None => has_left,
+        };
         let unwrapped = unwrap_message(message);
         let (message, destinations) = match &unwrapped {
             Some((message, destination)) => (message, vec![destination.clone()]),

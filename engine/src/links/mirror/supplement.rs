@@ -142,6 +142,7 @@ impl Applied<'_> {
                     queue: Arc::clone(name),
                     address: Arc::clone(address),
                     routing: RoutingType::Multicast,
+                    filter: Arc::default(),
                     is_volatile: false,
                 };
                 cluster.substitute(store.state(), &subscription, message)

@@ -577,8 +577,9 @@ impl Departure {
             let mut members = router.cluster.members.iter();
             let (id, _) = members.find(|(_, it)| it.queue == queue.id())?;
             Some(Destination::Replaced(Arc::new(steps::queues_of(
-                router.cluster,
+                router,
                 *id,
+                &target.node_id,
                 router.clients.naming_peer(self.link.connection).is_some(),
             ))))
         }

@@ -134,9 +134,7 @@ impl Redirect {
         match (self.ends_at, self.link.state) {
             (Some(end), _) if is_empty && now < end => {}
             (Some(_), _)
-                if is_empty
-                    && self.lingers < LINGERS_MAX
-                    && !self.is_replaced(router.store, router.cluster, id) =>
+                if is_empty && self.lingers < LINGERS_MAX && !self.is_replaced(router, id) =>
             {
                 self.lingers += 1;
                 self.ends_at = Some(now.after(LINGER));
@@ -147,7 +145,7 @@ impl Redirect {
             }
             (_, LinkState::Down) => self.connect(parts, turn),
             (None, _) => {
-                let queues = steps::queues_of(router.cluster, id, false)
+                let queues = steps::queues_of(router, id, &self.departed.target, false)
                     .into_values()
                     .collect();
                 self.link
@@ -156,8 +154,9 @@ impl Redirect {
             }
             (Some(_), _) => {
                 let destination = Destination::Replaced(Arc::new(steps::queues_of(
-                    router.cluster,
+                    router,
                     id,
+                    &self.departed.target,
                     router.clients.naming_peer(self.link.connection).is_some(),
                 )));
                 self.drain = Drain::begin(
@@ -189,15 +188,15 @@ impl Redirect {
     }
 
     /// Whether this node knows each subscription of the member at the target.
-    fn is_replaced(&self, store: &Store, cluster: &Cluster, member: MemberId) -> bool {
-        let target = &self.departed.target;
+    fn is_replaced(&self, router: &Router<'_>, member: MemberId) -> bool {
+        let (cluster, target) = (&*router.cluster, &self.departed.target);
         let id = cluster.find_member(self.departed.connection, target);
         let is_known = |queue: &str| {
             let name = format!("{queue}{target}");
             id.is_some_and(|id| cluster.bindings.find(id, &name).is_some())
         };
-        let mut queues = steps::queues_of(cluster, member, false).into_values();
-        target == store.node_id()
+        let mut queues = steps::queues_of(router, member, target, false).into_values();
+        target == router.store.node_id()
             || queues.all(|it| it.routing == Some(RoutingType::Anycast) || is_known(&it.queue))
     }
 

@@ -13,11 +13,11 @@ use hind_model::message::{Message, Value};
 use hind_model::scale_down::{BranchMessage, Destination, DuplicateIds};
 use hind_model::site::mirror::is_mirror_queue;
 
-use crate::cluster::Cluster;
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{Announcement, Lifetime, ends_with_uuid};
 use crate::cluster::precedence::STAND_IN;
 use crate::queue::Queue;
+use crate::routing::Router;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::{KEPT, is_store_and_forward};
 use crate::state::State;
@@ -74,14 +74,15 @@ pub(super) fn namesake(settings: &ClusteredSettings, queue: &Queue) -> Destinati
     }
 }
 
-/// The lasting queues of a member, by the ids that its store-and-forward queue uses. `with_shared`: the target can pass on the messages
-/// of non-durable shared subscriptions.
+/// The queues of a member that live on at the `target`, by the ids that its store-and-forward queue uses. `with_shared`: the target can
+/// pass on the messages of non-durable shared subscriptions.
 pub(super) fn queues_of(
-    cluster: &Cluster,
+    router: &Router<'_>,
     member: MemberId,
+    target: &str,
     with_shared: bool,
 ) -> BTreeMap<u64, Arc<CreateQueue>> {
-    let bindings = &cluster.bindings;
+    let (cluster, bindings) = (&*router.cluster, &router.cluster.bindings);
     let first = bindings.next_after(QueueId(0));
     let all = std::iter::successors(first, |it| bindings.next_after(it.id));
     let own = all.filter(|it| it.member == member).map(|it| &it.announced);
@@ -89,15 +90,22 @@ pub(super) fn queues_of(
         .members
         .get(&member)
         .into_iter()
-        .flat_map(|it| &it.ended_shared);
+        .flat_map(|it| &it.ended);
     own.chain(ended)
         .filter(|it| with_shared || !it.is_shared)
-        .filter_map(|it| Some((it.id, replacement(it)?)))
+        .filter_map(|it| {
+            let is_at_target = || cluster.has_namesake(router.store, it, |node| node == target);
+            Some((it.id, replacement(it, is_at_target)?))
+        })
         .collect()
 }
 
-/// The queue that replaces one of another node; `None` if that one has ended with its consumer.
-fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
+/// The queue that replaces one of another node; `None` if that one has ended with its consumer or its node, and the target has none
+/// of its name.
+fn replacement(
+    announced: &Announcement,
+    is_at_target: impl Fn() -> bool,
+) -> Option<Arc<CreateQueue>> {
     let name = &announced.cluster_name;
     let name = name.get(..name.len().checked_sub(UUID_LENGTH)?)?;
     let is_lasting = match announced.lifetime {
@@ -108,7 +116,7 @@ fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
         None => !name.starts_with("nonDurable.") && !ends_with_uuid(name),
     };
     let routing = announced.routing.unwrap_or(RoutingType::Anycast);
-    (is_lasting || announced.is_shared).then(|| {
+    (is_lasting || announced.is_shared || announced.is_volatile() && is_at_target()).then(|| {
         Arc::new(CreateQueue {
             queue: name.into(),
             address: Arc::clone(&announced.address),
@@ -117,7 +125,7 @@ fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
             durable: is_lasting,
             temporary: false,
             auto_created: routing == RoutingType::Anycast,
-            shared: !is_lasting,
+            shared: announced.is_shared && !is_lasting,
             options: QueueOptionsOverrides::default(),
         })
     })

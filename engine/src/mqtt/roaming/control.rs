@@ -305,6 +305,7 @@ impl Queued {
             address: self.queue.0.clone(),
             queue: self.queue.1.clone(),
             routing: RoutingType::Multicast,
+            filter: Arc::default(),
             is_volatile: false,
         };
         (message, destination)

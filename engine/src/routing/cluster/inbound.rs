@@ -271,10 +271,13 @@ fn remove_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let Some(binding) = bindings.remove(id) else {
         return;
     };
+    let announced = &binding.announced;
+    let has_namesake = (router.cluster).has_namesake(router.store, announced, |_| true);
     if let Some(member) = router.cluster.members.get_mut(&binding.member) {
         member.bindings -= 1;
         member.note_removal(
-            &binding.announced,
+            announced,
+            has_namesake,
             router.store.message_count(member.queue) > 0,
         );
         member.confirmed -= usize::from(binding.generation == member.generation);

@@ -133,7 +133,7 @@ pub(crate) fn replacement(
                 turn,
             ),
             routing: gone.routing,
-            filter: Arc::default(),
+            filter: Arc::clone(&gone.filter),
             user: Arc::default(),
             // No subscriber knows the changed name, so the queue must not collect new messages.
             options: QueueOptions {

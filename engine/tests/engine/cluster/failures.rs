@@ -6,6 +6,7 @@ use hind_model::command::Outcome;
 
 use super::nodes::*;
 use crate::harness::broker::*;
+use crate::harness::management::{Ask, request};
 
 /// Two nodes. The second has the durable subscription `daily` and a non-durable one.
 fn subscribed() -> Nodes {
@@ -86,4 +87,24 @@ fn deleting_the_queue_for_a_dead_node_makes_the_broker_forget_its_subscriptions(
         assert_eq!(nodes[0].queue_len(&queue), None);
         nodes.restart(0);
     }
+}
+
+#[test]
+fn the_stand_in_for_a_subscription_of_a_forgotten_node_has_its_filter() {
+    let mut nodes = Nodes::start(2);
+    let mut urgent = durable_queue("news", "urgent", Multicast);
+    urgent.filter = "AMQPriority < 9".to_owned();
+    nodes[1].add_queue(CLIENT, urgent);
+    nodes.exchange();
+    nodes.isolate(1);
+    nodes.send(0, "news", Multicast, "a");
+    let gone = format!(r#"["{}"]"#, nodes[1].cluster_node_id());
+    let forget = request("broker", &Ask::Operation("forgetNode", &gone));
+    nodes[0].send(CLIENT, forget, None);
+    nodes.pass(1_000);
+    let mut rejected = message("news", "b");
+    rejected.priority = 9;
+    nodes[0].send(CLIENT, rejected, Some(Multicast));
+    nodes.send(0, "news", Multicast, "c");
+    assert_eq!(nodes[0].held_on("urgent"), "a c");
 }
