@@ -61,7 +61,8 @@ pub fn live_is_log(
         false => lines(live, false) != lines(folded, false),
     };
     if differs {
-        let difference = difference(&lines(live, with_ids), &lines(folded, with_ids));
+        let all = |state| [lines(state, with_ids), state.table_lines()].concat();
+        let difference = difference(&all(live), &all(folded));
         let what = format!("with every record applied {times}×, {difference}");
         return Err(Violation::new("fold", what));
     }

@@ -50,6 +50,8 @@ pub struct Bulk {
     before_damage: Vec<(Name, Vec<u8>)>,
     /// The last damage that changed each file, and the content after it.
     after_damage: BTreeMap<Name, (Damage, Vec<u8>)>,
+    /// The file that a fault has deleted last, of which the operator has a copy.
+    lost: Option<(Name, Entry)>,
     volumes: Volumes,
     random: Random,
 }
@@ -105,6 +107,7 @@ impl Bulk {
             damage: Vec::new(),
             before_damage: Vec::new(),
             after_damage: BTreeMap::new(),
+            lost: None,
             volumes: Volumes::default(),
             random,
         }

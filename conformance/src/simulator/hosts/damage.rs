@@ -232,6 +232,9 @@ impl<D: Deployment> Hosts<D> {
         if matches!(event, Integrity::PrimaryReplaced(_)) {
             self.ending(at);
         }
+        if matches!(event, Integrity::FilesUnavailable { .. }) {
+            self.supply_lost_file(at);
+        }
         let Machine { broker, damage, .. } = &self.machines[at];
         let has_spares = self.brokers_of(broker.node).count() > 2;
         let is_founded = match event {
@@ -257,6 +260,16 @@ impl<D: Deployment> Hosts<D> {
                 at,
                 format!("it reports a loss that did not happen: {event:?}"),
             );
+        }
+    }
+
+    /// The operator restores a deleted file for which a broker waits, unless a replica must have it.
+    fn supply_lost_file(&mut self, at: usize) {
+        let is_alone = !self.is_replicated(at) || self.machines[at].damage.is_overruled;
+        let Machine { disk, process, .. } = &mut self.machines[at];
+        if let Some(process) = process.as_ref().filter(|_| is_alone) {
+            let files = process.node().engine().state().files();
+            (disk.bulk).return_lost_file(|name| files.iter().any(|it| Name::from(*it) == name));
         }
     }
 

@@ -130,8 +130,9 @@ pub fn rest(world: &mut World) -> Result<(), Violation> {
         world.oracle.effective |=
             Features::from_iter((world.hosts.counters.get(counter) > 0).then_some(feature));
     }
-    // A link's acknowledgements need no sync, because its target recognises a repetition.
-    let crash = if world.scenario().features.has_link() {
+    // A link's acknowledgements need no sync, because its target recognises a repetition. In a cluster, only expiry is a second exit.
+    let features = world.scenario().features;
+    let crash = if features.has_link() || features.has(Cluster) && features.has(Expiry) {
         Crash::Kill
     } else {
         Crash::PowerLoss

@@ -292,6 +292,7 @@ pub fn leftover(hosts: &Hosts) -> Option<Violation> {
             );
             let (name, _) = disk.files().find(|(name, _)| {
                 !disk.is_aside(*name)
+                    && !disk.has_listed_mount_point()
                     && match *name {
                         Name::Page(id) => state.pages.get(id).is_none(),
                         Name::Body(id) => !state.needs(File::Body(id)),

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hind_engine::notice::Notice;
+use hind_engine::notice::bridge::BridgeEvent;
 use hind_engine::notice::history::HistoryEvent;
 use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_model::id::Ticket;
@@ -11,7 +12,7 @@ use hind_model::json::Json;
 
 use super::Hosts;
 use super::inspection::{self, Content};
-use super::oracle::{Event, Failure, Listing, Oracle, Place};
+use super::oracle::{Event, Failure, Kind, Listing, Oracle, Place};
 use super::scenario::Site;
 use super::tracker::Tracker;
 use crate::simulator::feature::Feature;
@@ -82,10 +83,19 @@ impl Monitor {
                 Logged::Notice(Notice::ScaleDown(ScaleDownEvent::Began)) => {
                     incidents.begin(now, node, Event::Failure(Failure::ScaleDown));
                 }
+                Logged::Notice(Notice::ScaleDown(ScaleDownEvent::Failed { .. })) => {
+                    incidents.begin(now, node, Event::FailedScaleDown).until = now
+                }
                 Logged::Notice(Notice::ScaleDown(ScaleDownEvent::RedirectDelayed {
                     reason,
                     ..
                 })) => self.awaits_enabled_queue |= reason.contains("is disabled"),
+                Logged::Notice(Notice::Bridge(
+                    _,
+                    BridgeEvent::Lost {
+                        is_orderly: false, ..
+                    },
+                )) => incidents.begin(now, node, Event::BrokenLink).until = now,
                 Logged::Notice(Notice::History(event))
                     if matches!(*event, HistoryEvent::Damaged { .. })
                         && hosts.machines_with_data(node).len() == 1 =>
@@ -113,6 +123,7 @@ impl Monitor {
             split.from = split.settled;
         }
         oracle.incidents.settle(hosts.now);
+        note_second_sessions(hosts, oracle);
         oracle.list(
             hosts.now,
             &listings(hosts, hosts.layout.scenario.serving),
@@ -131,6 +142,20 @@ impl Monitor {
             let incident = &mut oracle.incidents.all[number];
             (incident.until, incident.count) =
                 (hosts.now, result.as_number().map(i64::cast_unsigned));
+        }
+    }
+}
+
+fn note_second_sessions(hosts: &Hosts, oracle: &mut Oracle) {
+    let scenario = &hosts.layout.scenario;
+    for address in &scenario.addresses {
+        let (client, nodes) = (address.part("device"), scenario.nodes_of(scenario.serving));
+        let states = nodes.filter_map(|it| inspection::state(hosts, it));
+        let sessions = states.filter_map(|it| it.client_sessions.of_client(&client));
+        if sessions.count() > 1 {
+            let (address, kind) = (address.number, Kind::Session);
+            let event = Event::TwoSessions(Place { address, kind });
+            oracle.incidents.begin(hosts.now, 0, event);
         }
     }
 }

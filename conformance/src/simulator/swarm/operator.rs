@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use hind_model::id::Ticket;
 use hind_model::json::Json;
 use hind_model::management::{self, Resource};
+use hind_model::message::properties::ORIGINAL_QUEUE;
 use hind_model::site::mirror::queue_name;
 
 use super::diagnosis::expect_cause;
@@ -261,7 +262,8 @@ impl Operator {
                 .incidents
                 .begin(world.hosts.now, node, Event::Operation(Retry, place));
             let answer = world.call(node, queue(&name), "retryMessages", Vec::new())?;
-            let left = inspection::count(&world.hosts, node, &name).filter(|it| *it > 0);
+            let count = inspection::count(&world.hosts, node, &name).unwrap_or(0);
+            let left = Some(count - without_origin(world, node, &name)).filter(|it| *it > 0);
             world.report(left.map(|it| Violation::new("retry", format!("{name} of node {node} keeps {it} messages after a retry with the result {answer:?}"))));
         }
         Ok(())
@@ -330,4 +332,14 @@ fn purge_mirror(world: &mut World) {
             vec![name.into(), Json::from(true)],
         ),
     };
+}
+
+/// The dead letters of a queue that a retry leaves, because another node had forwarded them to a queue that was being deleted.
+fn without_origin(world: &World, node: usize, queue: &str) -> u64 {
+    let may_exist = world.scenario().has(Cluster) && world.scenario().has(Recreate);
+    let state = inspection::state(&world.hosts, node).filter(|_| may_exist);
+    let queue = state.and_then(|it| it.queues.named(queue));
+    let entries = queue.into_iter().flat_map(|it| it.entries());
+    let unknown = entries.filter(|(_, it)| it.message.properties.get(ORIGINAL_QUEUE).is_none());
+    unknown.count() as u64
 }

@@ -67,7 +67,8 @@ impl State {
     }
 
     /// The deleted queues that still have messages in memory.
-    pub(super) fn deleted(&self) -> impl Iterator<Item = &Queue> {
+    #[doc(hidden)]
+    pub fn deleted(&self) -> impl Iterator<Item = &Queue> {
         self.deleted_queues.values().map(|queue| &**queue)
     }
 

@@ -106,4 +106,18 @@ impl State {
         }
         digest.0.finish()
     }
+
+    /// The parts of [`State::durable_digest`] other than addresses, queues, pages, branches and duplicate ids, for a report.
+    #[doc(hidden)]
+    pub fn table_lines(&self) -> Vec<String> {
+        let mut lines = Vec::from_iter(self.client_sessions.lines());
+        lines.push(format!("{:?} {:?}", self.made, self.merged));
+        lines.extend(self.owners.stored().map(|it| format!("{it:?}")));
+        lines.extend(self.remote_bindings.iter().map(|it| format!("{it:?}")));
+        let entries = self.cluster_entries.iter();
+        let stored = entries.filter(|it| !matches!(it.row.key(), RowKey::Merged(_)));
+        lines.extend(stored.map(|it| format!("{it:?}")));
+        lines.extend(self.retained.iter().map(|it| format!("{it:?}")));
+        lines
+    }
 }

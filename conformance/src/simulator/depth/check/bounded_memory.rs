@@ -31,6 +31,10 @@ pub fn within_limits(process: &Process, model: &Model) -> Result<(), Violation> 
             queues_read += u64::from(queue.cursor.in_memory.messages > 0);
             messages.extend(queue.entries());
         }
+        // The messages of a deleted queue leave memory in later turns.
+        let deleted = state.deleted();
+        let deleted = deleted.filter(|it| it.record.address == address.record.id);
+        messages.extend(deleted.flat_map(|it| it.entries()));
         // A message is charged once, however many queues of the address hold it.
         messages.sort_unstable_by_key(|(id, _)| *id);
         messages.dedup_by_key(|(id, _)| *id);
@@ -234,6 +238,7 @@ fn pages_at_rest(
     for (name, _) in disk.bulk.files() {
         if let Name::Page(id) = name
             && !disk.bulk.is_aside(name)
+            && !disk.bulk.has_listed_mount_point()
             && state.pages.get(id).is_none()
         {
             return broken(format!("the file of page {id} is left"));

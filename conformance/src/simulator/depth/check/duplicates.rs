@@ -63,7 +63,7 @@ pub fn on_delivery(
     let untouched = model.crashes == 0 && never_failed(model, uid, name);
     if redelivered && untouched && !model.may_be_undone(copy) {
         return broken(format!(
-            "{uid} came from {name} with redelivered:true the first time"
+            "{uid} came from {name} with redelivered:true the first time: {copy:?}"
         ));
     }
     Ok(())

@@ -41,7 +41,8 @@ pub fn at_rest(process: &Process, disk: &Disk) -> Result<u64, Violation> {
     // A paged message keeps its body until it is read, even if the file was lost meanwhile.
     let mut missing = counted.difference(&files);
     let lost = missing.all(|body| disk.bulk.is_damaged(Name::Body(*body)));
-    if !files.is_subset(&counted) || !lost {
+    let has_orphan = !files.is_subset(&counted) && !disk.bulk.has_listed_mount_point();
+    if has_orphan || !lost {
         return broken(format!("there are {files:?}, messages need {counted:?}"));
     }
     if engine.large_backlog() > 0 {

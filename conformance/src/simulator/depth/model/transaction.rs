@@ -111,7 +111,8 @@ impl Model {
         let Ack::InTransaction(number) = copy.ack else {
             return false;
         };
-        self.transactions[number.0].stage == Stage::Committing && self.may_fail(number)
+        let stage = self.transactions[number.0].stage;
+        matches!(stage, Stage::Committing | Stage::InDoubt) && self.may_fail(number)
     }
 
     /// Whether something sent in the transaction may find its address full, so that it cannot be committed.

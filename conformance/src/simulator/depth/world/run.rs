@@ -209,6 +209,16 @@ impl World {
         {
             self.step()?;
         }
+        // The replica's confirmation of the last records may be on its way.
+        let limit = self.hosts.now + 1_000_000_000;
+        let is_unconfirmed =
+            |it: &hind_ha::Node| it.engine().gate().durable() < it.storage().appended();
+        while self.hosts.now < limit
+            && ((self.machine().process.as_ref()).is_some_and(|it| is_unconfirmed(it.node()))
+                || !self.machine().disk.bulk.is_idle())
+        {
+            self.step()?;
+        }
         // What is stuck is not lost.
         let process = self
             .machine()

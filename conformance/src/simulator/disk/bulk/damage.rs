@@ -62,7 +62,15 @@ impl Bulk {
             return false;
         }
         let name = random.pick(&names);
-        self.files.remove(&name).is_some()
+        self.lost = self.files.remove_entry(&name);
+        true
+    }
+
+    /// Puts the file of [`Bulk::lose_file`] back, if it is still missing and `is_needed`.
+    pub fn return_lost_file(&mut self, is_needed: impl Fn(Name) -> bool) {
+        if let Some((name, entry)) = self.lost.take_if(|it| is_needed(it.0)) {
+            self.files.entry(name).or_insert(entry);
+        }
     }
 
     /// Whether a broker is right to report the file as damaged. It never is for a missing one.

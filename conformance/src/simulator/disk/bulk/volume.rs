@@ -60,7 +60,8 @@ impl Bulk {
         self.volumes.outage = None;
     }
 
-    /// Whether the process has seen an empty mount point, for which it may refuse to start.
+    /// Whether the process has seen an empty mount point, for which it may refuse to start. It then cannot have found the files
+    /// that a crash has orphaned, so those stay until the next start.
     pub fn has_listed_mount_point(&self) -> bool {
         self.volumes.has_listed_mount_point
     }

@@ -71,7 +71,7 @@ impl<'a> Case<'a> {
         });
         let incidents = self
             .incidents(until)
-            .filter(|it| self.may_pass(it.node) || !it.is(&[Failure::LinkLoss]))
+            .filter(|it| !it.is(&[Failure::LinkLoss]) || self.may_pass(it.node))
             .map(|it| (it.from, it.node, format!("{:?}", it.event)));
         let mut events = Vec::from_iter(deliveries.chain(incidents));
         events.sort();

@@ -16,6 +16,12 @@ pub enum Event {
     Operation(Feature, Place),
     /// A subscription has ended or has no member.
     Unsubscribed(Place),
+    /// Two nodes had a session of this subscription's client when the brokers last settled.
+    TwoSessions(Place),
+    /// A bridge has lost its connection without an announcement.
+    BrokenLink,
+    /// A scale-down has ended without having moved all messages.
+    FailedScaleDown,
     FullDisk,
     /// A broker has logged that a file of a history is lost.
     DamagedHistory,

@@ -48,6 +48,18 @@ fn is_delivered_without_lock(oracle: &Oracle, finding: &Finding) -> bool {
     })
 }
 
+/// Whether a publication was sent to a node that had just rejoined after a scale-down, while another node was down or split.
+fn is_sent_to_newcomer(oracle: &Oracle, finding: &Finding) -> bool {
+    finding.uid.is_some_and(|uid| {
+        let sent = &oracle.sent[uid];
+        let incidents = || oracle.incidents.during(sent.at, sent.at);
+        finding.violation.what.contains("for Session of")
+            && incidents().any(|it| it.is(&[Failure::ScaleDown]) && it.node == sent.node)
+            && incidents()
+                .any(|it| it.is(&[Failure::Restart, Failure::SplitBrain]) && it.node != sent.node)
+    })
+}
+
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
@@ -90,5 +102,12 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
         seed: 238,
         checks: &["duplicates", "attempts", "order"],
         signature: |oracle, _, finding| is_delivered_without_lock(oracle, finding),
+    },
+    KnownFault {
+        name: "new_node_lacks_subscription_of_absent_broker",
+        features: "Pair,Cluster,Amqp,Witness,Topic,Mqtt,Large,CoreBridge,Disable,Recreate,Resubscribe,Kill,Partition,ScaleDown",
+        seed: 113001580,
+        checks: &["no_loss"],
+        signature: |oracle, _, finding| is_sent_to_newcomer(oracle, finding),
     },
 ];

@@ -2,7 +2,7 @@
 //! Which messages keep their order, and when one may be overtaken.
 
 use super::case::{Case, Excuse, first_of};
-use super::{Event, Failure, Kind, Outcome};
+use super::{Event, Failure, Incident, Kind, Outcome};
 use crate::simulator::feature::Feature::*;
 use crate::simulator::swarm::scenario::Site;
 
@@ -59,6 +59,32 @@ impl Case<'_> {
             && self.address.has(Redistribution)
             && self.may_have_moved(until))
         .then_some("excuse.overtaken.redistribution")
+    }
+
+    /// A crash can undo its removal by a ring, a newer value or a purge, unless the acknowledgement of a later message was confirmed.
+    pub fn excuse_return(self, later: Self, until: u64) -> Option<Excuse> {
+        let mut removals = self.oracle.whereabouts.removals.iter();
+        let is_undone = removals.any(|removal| {
+            let mut incidents = self.oracle.incidents.during(removal.at, until);
+            self.may_be_in(removal)
+                && incidents.any(|it| {
+                    it.is(&[Failure::Restart])
+                        && it.node == removal.location.node
+                        && (removal.at..later.consumed_at()).contains(&it.from)
+                })
+        });
+        is_undone.then_some("excuse.overtaken.undone_removal")
+    }
+
+    /// Whether a scale-down that has lost a link has left its MQTT client two sessions, and those were not merged before it was sent.
+    fn has_session_from_scale_down(self, until: u64) -> bool {
+        let incidents = &self.oracle.incidents;
+        let is_disturbed = |it: &Incident| {
+            let mut all = incidents.during(it.settled, it.until);
+            it.is(&[Failure::ScaleDown]) && all.any(|it| it.event == Event::BrokenLink)
+        };
+        self.has_met(Event::TwoSessions(self.place), until)
+            && incidents.during(0, until).any(is_disturbed)
     }
 
     /// The reason for which later messages may have overtaken it by a time.
@@ -118,7 +144,7 @@ impl Case<'_> {
                 "excuse.overtaken.node_left",
             ),
             (
-                self.has_session_beside_forgotten(until),
+                self.has_session_beside_forgotten(until) || self.has_session_from_scale_down(until),
                 "excuse.overtaken.second_session",
             ),
             (

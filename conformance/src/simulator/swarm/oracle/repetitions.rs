@@ -64,12 +64,24 @@ impl Case<'_> {
                 Event::SiteReturn if self.may_follow_resumed_move(incident) => {
                     Some("excuse.repeated.unconfirmed_move")
                 }
+                Event::FailedScaleDown if self.may_be_half_moved(incident) => {
+                    Some("excuse.repeated.failed_scale_down")
+                }
                 // As in Artemis, a retry to a queue that is named like its address passes the diverts again.
                 Event::Operation(Retry, place) if self.is_behind_divert_of(place.address) => {
                     Some("excuse.repeated.retry_through_divert")
                 }
                 _ => None,
             })
+    }
+
+    /// Whether a scale-down that fails has lost its link before, and its node may still have had the message.
+    fn may_be_half_moved(self, failure: &Incident) -> bool {
+        let mut earlier = self.oracle.incidents.during(failure.settled, failure.from);
+        self.place.kind != Kind::Stream
+            && self.may_pass(failure.node)
+            && earlier.any(|it| it.event == Event::BrokenLink && self.sent.at <= it.from)
+            && (self.copy.deliveries.iter()).any(|it| it.at >= failure.from)
     }
 
     /// The reason for which its expiry queue may get a copy from each site. The lost site had not mirrored its copy, or has made it

@@ -243,8 +243,8 @@ impl<'a> Verdict<'a> {
                 .and_then(|it| last.insert((case.place, node, it), case.uid));
             if let Some(before) = before.filter(|it| *it > case.uid)
                 && !self.accept(case.excuse_overtaking(at).or_else(|| {
-                    Case::of(self.oracle, self.scenario, before, case.place)?
-                        .excuse_redistribution(at)
+                    let later = Case::of(self.oracle, self.scenario, before, case.place)?;
+                    (later.excuse_redistribution(at)).or(case.excuse_return(later, at))
                 }))
             {
                 self.report(

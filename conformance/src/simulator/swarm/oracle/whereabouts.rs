@@ -92,10 +92,21 @@ impl<'a> Case<'a> {
         listed.chain(unlisted)
     }
 
-    /// Whether it was on its queue at another node of the same site for a whole span of time.
+    /// Whether it was on its queue at another node of the same site for a whole span of time. A node that scales down keeps a
+    /// message until the target has confirmed it.
     fn is_listed_elsewhere(self, location: Location, from: u64, until: u64) -> bool {
-        self.stays_at_site(location.node)
-            .any(|it| it.location.node != location.node && it.from < from && until < it.until)
+        self.stays_at_site(location.node).any(|it| {
+            it.location.node != location.node
+                && it.from < from
+                && until < it.until
+                && !self.ends_in_scale_down(it, until)
+        })
+    }
+
+    /// Whether a stay ends in a scale-down of its node that has begun by a time.
+    fn ends_in_scale_down(self, stay: &Stay, by: u64) -> bool {
+        let mut incidents = self.oracle.incidents.during(stay.until, by);
+        incidents.any(|it| it.is(&[Failure::ScaleDown]) && it.node == stay.location.node)
     }
 
     fn is_same_site(self, one: usize, other: usize) -> bool {
@@ -175,10 +186,7 @@ impl<'a> Case<'a> {
 
     /// Whether it can have been on its way to another node while that had another message on its queue.
     pub fn may_have_arrived_beside(self, other: Self) -> bool {
-        let scales_down = |stay: &Stay| {
-            let mut incidents = self.oracle.incidents.during(stay.until, stay.until);
-            incidents.any(|it| it.is(&[Failure::ScaleDown]) && it.node == stay.location.node)
-        };
+        let scales_down = |stay: &Stay| self.ends_in_scale_down(stay, stay.until);
         self.possible_stays(0, OPEN)
             .filter(|it| {
                 it.location
