@@ -130,8 +130,9 @@ impl Router<'_> {
     }
 
     /// See [`Placement::known_subscriptions`]. `None` unless the hop is a durable message for all subscriptions of its address.
+    /// Only queues with at least this precedence count.
     #[cold]
-    fn known_subscriptions(&mut self, hop: &Hop) -> Option<Box<[u64]>> {
+    fn known_subscriptions(&mut self, hop: &Hop, least: i64) -> Option<Box<[u64]>> {
         let Arrival {
             target,
             origin,
@@ -150,18 +151,14 @@ impl Router<'_> {
         {
             return None;
         }
-        let mut names = Vec::from_iter(
-            self.cluster
-                .bindings
-                .reach(&address.name)
-                .map(|(key, _)| origin_hash(&key.1)),
-        );
+        let bindings = &self.cluster.bindings;
+        let remote = (bindings.reach(&address.name))
+            .filter(|(_, all)| bindings.of(all).any(|it| it.announced.precedence >= least));
+        let mut names = Vec::from_iter(remote.map(|(key, _)| origin_hash(&key.1)));
         let local = self.store.addresses_mut().reach(target.address);
-        names.extend(
-            local
-                .iter()
-                .filter_map(|id| Some(origin_hash(self.store.queue(*id)?.name()))),
-        );
+        let local = (local.iter().filter_map(|id| self.store.queue(*id)))
+            .filter(|it| self.cluster.precedence_of(it.record()) >= least);
+        names.extend(local.map(|it| origin_hash(it.name())));
         names.sort_unstable();
         self.store.spend_each(names.len());
         Some(names.into())
@@ -222,7 +219,7 @@ impl Router<'_> {
             if self.store.mirrors().is_on() && origin.is_mirrored() {
                 placement.mirrored = Some(mirrored(self.store, hop, history.is_some()));
                 if self.store.mirrors().may_lack_subscriptions() {
-                    placement.known_subscriptions = self.known_subscriptions(hop);
+                    placement.known_subscriptions = self.known_subscriptions(hop, i64::MIN);
                 }
             }
             if origin.when_full() == WhenFull::Page {
@@ -235,8 +232,9 @@ impl Router<'_> {
             (placement.duplicate, placement.history) = (duplicate, history);
             placement.may_be_staged = true;
             change.place(placement);
+            // A session that has left its queue may have gone to the other broker.
             if self.cluster.split.is_keeping()
-                && let Some(known) = self.known_subscriptions(hop)
+                && let Some(known) = self.known_subscriptions(hop, 0)
             {
                 change.place_all(self.keep(&hop.message, &Recipients::AllBut(known), turn));
             }
