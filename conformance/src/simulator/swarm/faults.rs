@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 
 use super::consumer::Duty;
+use super::operator::Operator;
 use super::oracle::{Event, Failure, OPEN};
 use super::traffic::{self, QUOTA};
 use super::world::World;
@@ -224,6 +225,7 @@ fn force(world: &mut World) -> Result<(), Violation> {
         .oracle
         .incidents
         .begin(world.hosts.now, 0, Event::Failure(Failure::SplitBrain));
+    Operator::undo_old_operations(world, others[0])?;
     traffic::burst(world)?;
     if world.hosts.active(0).is_some() {
         world.oracle.effective |= Force;

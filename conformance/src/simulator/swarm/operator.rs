@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::address::queue_options::QueueOptions;
 use hind_model::id::Ticket;
 use hind_model::json::Json;
 use hind_model::management::{self, Resource};
@@ -13,10 +14,12 @@ use super::diagnosis::expect_cause;
 use super::inspection;
 use super::message::COLOURS;
 use super::monitor;
-use super::oracle::{Event, Failure, Kind, Place};
+use super::oracle::{Event, Failure, Kind, OPEN, Place};
+use super::run::RECONNECT_MS;
 use super::scenario::Site;
 use super::world::World;
 use crate::simulator::check::Violation;
+use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Disk;
 use crate::simulator::feature::Feature::{self, *};
 
@@ -224,6 +227,40 @@ impl Operator {
         }
         if must_reload {
             world.hosts.reload();
+        }
+        Ok(())
+    }
+
+    /// A forced broker may lack the records that have enabled or resumed a queue in an earlier round. The operator repeats those.
+    pub fn undo_old_operations(world: &mut World, machine: usize) -> Result<(), Violation> {
+        let Some(process) = &world.hosts.machines[machine].process else {
+            return Ok(());
+        };
+        let (scenario, mut calls) = (world.scenario(), Vec::new());
+        for address in &scenario.addresses {
+            let (address, name) = (address.number, address.first_queue());
+            let Some(queue) = process.node().engine().state().queues.named(&name) else {
+                continue;
+            };
+            let (record, kind) = (&queue.record, Kind::First);
+            let is_disabled = !QueueOptions::from_record(&record.options).enabled;
+            for (is_set, feature, undo) in [
+                (is_disabled, Disable, "enable"),
+                (record.paused, Pause, "resume"),
+            ] {
+                let event = Event::Operation(feature, Place { address, kind });
+                let mut current = world.oracle.incidents.during(OPEN, OPEN);
+                if is_set && !current.any(|it| it.event == event && it.node == 0) {
+                    calls.push((name.clone(), undo));
+                }
+            }
+        }
+        let limit = world.hosts.now + RECONNECT_MS * MILLISECOND;
+        for (name, undo) in calls {
+            while world.hosts.active(0).is_none() && world.hosts.now < limit {
+                world.step(limit)?;
+            }
+            world.hosts.invoke(0, queue(&name), undo, Vec::new());
         }
         Ok(())
     }

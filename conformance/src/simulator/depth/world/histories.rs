@@ -204,7 +204,10 @@ impl World {
                 .has_lost(page, self.hosts.layout.loses_files())
         };
         let has_good_copy = |page| self.machine().has_replica() && !self.has_copied_damage(page);
-        if page.is_some_and(|it| !is_lost(it) || has_good_copy(it)) {
+        // The files of an unmounted volume are only logged as missing.
+        let is_hidden = matches!(event, HistoryEvent::Missing { .. })
+            && self.machine().disk.bulk.has_listed_mount_point();
+        if page.is_some_and(|it| !is_lost(it) || has_good_copy(it)) && !is_hidden {
             let what =
                 format!("it gives up a file that is sound here or on its replica: {event:?}");
             return Err(Violation::new("damage", what));
