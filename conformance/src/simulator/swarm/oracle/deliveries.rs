@@ -244,6 +244,8 @@ impl Case<'_> {
             had_gap
                 && !earlier.iter().any(|it| it.is_acknowledged)
                 && !headers.properties.contains_key(GAP)
+                // The history can have it twice, each with an offset of its own.
+                && !self.may_be_routed_again()
                 && !is_filled(),
             "gap",
             "arrived again without its gap",
