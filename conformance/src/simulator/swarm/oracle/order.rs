@@ -61,17 +61,22 @@ impl Case<'_> {
         .then_some("excuse.overtaken.redistribution")
     }
 
-    /// A crash can undo its removal by a ring, a newer value or a purge, unless the acknowledgement of a later message was confirmed.
+    /// A crash can undo its removal by a ring, a newer value, a purge or a move, unless the acknowledgement of a later message was
+    /// confirmed.
     pub fn excuse_return(self, later: Self, until: u64) -> Option<Excuse> {
-        let mut removals = self.oracle.whereabouts.removals.iter();
-        let is_undone = removals.any(|removal| {
-            let mut incidents = self.oracle.incidents.during(removal.at, until);
-            self.may_be_in(removal)
-                && incidents.any(|it| {
-                    it.is(&[Failure::Restart])
-                        && it.node == removal.location.node
-                        && (removal.at..later.consumed_at()).contains(&it.from)
-                })
+        let discards = self.oracle.whereabouts.removals.iter();
+        let discards = discards.filter(|it| self.may_be_in(it));
+        let moves = self.incidents(until);
+        let moves =
+            moves.filter(|it| it.event == Event::Operation(Move, self.place) && it.count.is_none());
+        let mut removals = (discards.map(|it| (it.at, it.location.node)))
+            .chain(moves.map(|it| (it.from, it.node)));
+        let is_undone = removals.any(|(at, node)| {
+            self.oracle.incidents.during(at, until).any(|it| {
+                it.is(&[Failure::Restart])
+                    && it.node == node
+                    && (at..later.consumed_at()).contains(&it.from)
+            })
         });
         is_undone.then_some("excuse.overtaken.undone_removal")
     }
