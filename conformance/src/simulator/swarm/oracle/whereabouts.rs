@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::Case;
 use super::{Failure, Incident, OPEN, Place};
+use crate::simulator::feature::Feature::SharedStore;
 
 /// A queue on one node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -157,9 +158,14 @@ impl<'a> Case<'a> {
         } else {
             failure.from
         };
+        // A broker that is cut off from its shared store ends after its successor has begun to serve.
+        let ends_late = |it: &Stay| {
+            self.scenario.has(SharedStore)
+                && self.oracle.incidents.settled_before(it.until) == failure.settled
+        };
         let ends_with_broker = |it: &Stay| {
             it.is_cut
-                && it.until <= failure.until
+                && (it.until <= failure.until || ends_late(it))
                 && !self.is_listed_elsewhere(it.location, it.until, it.until)
         };
         is_being_sent
