@@ -95,8 +95,9 @@ impl KnownBrokers {
         let in_sync = history.last().map_or(&[][..], |it| &it.in_sync);
         let is_accounted = |address: &Arc<str>| {
             links.values().filter_map(|it| it.hello.as_ref()).any(|it| {
-                it.address == *address
-                    && (in_sync.contains(&it.broker) || it.history.last().is_none_or(is_ours))
+                // A history still names the epochs that a merge has cut off.
+                let last = it.history.iter().rfind(|entry| entry.first <= it.end);
+                it.address == *address && (in_sync.contains(&it.broker) || last.is_none_or(is_ours))
             })
         };
         self.sent.0.len() > 2 && !self.sent.0[1..].iter().all(is_accounted)
