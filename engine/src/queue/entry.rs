@@ -6,8 +6,23 @@ use std::sync::Arc;
 use hind_model::id::{ConnectionId, MessageId};
 use hind_model::message::Message;
 
-use super::{Place, Queue};
+use super::Queue;
 use crate::journal::record::PagePlace;
+
+/// The delivery state of a message on a queue.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Place {
+    /// Waiting at the gate, or being processed by the engine. Ends with `Queue::release`.
+    Held,
+    /// Ready for delivery.
+    Ready,
+    /// Read ahead of the page cursor, and available only to consumers with a filter. Ends with `Queue::read_up_to`.
+    Ahead,
+    /// Waiting for its scheduled delivery time.
+    Scheduled,
+    /// With a consumer or an open transaction.
+    Delivering,
+}
 
 /// One message on one queue.
 #[derive(Clone, Debug)]

@@ -94,24 +94,9 @@ use tally::Tally;
 #[doc(hidden)]
 pub use crate::compat::queue::*;
 pub(crate) use deliver::WithPublisher;
-pub use entry::Entry;
+pub use entry::{Entry, Place};
 pub use tally::Counters;
 pub use update::QueueUpdate;
-
-/// The delivery state of a message on a queue.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Place {
-    /// Waiting at the gate, or being processed by the engine. Ends with `Queue::release`.
-    Held,
-    /// Ready for delivery.
-    Ready,
-    /// Read ahead of the page cursor, and available only to consumers with a filter. Ends with `Queue::read_up_to`.
-    Ahead,
-    /// Waiting for its scheduled delivery time.
-    Scheduled,
-    /// With a consumer or an open transaction.
-    Delivering,
-}
 
 with_released_fields! {
     /// A queue with its messages and consumers.
