@@ -6,6 +6,7 @@
 
 mod disk;
 mod files;
+mod hold;
 mod pairing;
 mod request;
 mod shutdown;
@@ -72,6 +73,8 @@ pub struct Node {
     probation: Option<Probation>,
     /// Set for a broker with a shared store.
     store: Option<Store>,
+    /// The client input that is held back, while the node is frozen.
+    held: Option<VecDeque<Input>>,
     /// The other nodes of its cluster, and its links to them.
     membership: Membership,
     late_tails: LateTails,
@@ -128,6 +131,7 @@ impl Node {
                 .store
                 .clone()
                 .map(|it| Store::new(it, !scale_down::replaces_failover(&settings))),
+            held: None,
             membership: Membership::new(&settings),
             late_tails: LateTails::default(),
             startup: Startup::default(),
@@ -203,12 +207,14 @@ impl Node {
         if self.replication.as_ref().is_some_and(is_lease_expired) {
             self.decide(now, effects, Pair::tick);
         }
+        self.follow_store_lease(now, effects);
         for input in inputs {
             match self.probation {
                 None => self.step(now, input, effects),
                 Some(_) => self.step_withdrawn(now, input, effects),
             }
         }
+        self.follow_store_lease(now, effects);
         if self.probation.is_some() {
             return self.finish_withdrawn(now, effects);
         }
@@ -380,11 +386,7 @@ impl Node {
             self.tick_pair(now, effects);
             self.tick_store(now, effects);
         }
-        let input = match &mut self.replication {
-            Some(replication) => replication.defer_if_frozen(input),
-            None => Some(input),
-        };
-        if let Some(input) = input {
+        if let Some(input) = self.defer_if_frozen(input) {
             self.client_input(now, input, effects);
         }
     }
@@ -473,7 +475,7 @@ impl Node {
             self.has_merge_items().then_some(now.monotonic),
             self.queries.has_waiting().then_some(now.monotonic),
             replication.and_then(Replication::deadline),
-            self.store.as_ref().and_then(Store::deadline),
+            (self.store.as_ref()).and_then(|it| it.deadline(&self.activation)),
             self.membership.deadline(),
             self.checkpoint.deadline(),
             self.scrub.deadline(),
@@ -487,8 +489,7 @@ impl Node {
 
     /// Whether the engine's background jobs run: the node serves, and is not frozen.
     pub fn is_running_jobs(&self) -> bool {
-        let replication = self.replication.as_ref();
-        self.activation.serves() && !replication.is_some_and(Replication::is_frozen)
+        self.activation.serves() && !self.is_frozen()
     }
 
     /// Bytes not yet handled or stored, here or by the replica: a host stops reading from clients while they are too many.
@@ -497,7 +498,7 @@ impl Node {
         let here = self.storage.backlog() + self.engine.large_backlog();
         let there = self.replication.as_ref().map_or(0, Replication::backlog);
         // The same buffers wait for both disks.
-        here.max(there) + self.engine.deferred_bytes()
+        here.max(there) + self.engine.deferred_bytes() + self.held_backlog()
     }
 
     /// Takes the connections that the host is to stop (true) or resume reading from, because many of their commands wait.
@@ -611,10 +612,7 @@ impl Node {
                 return;
             }
         }
-        let frozen = self
-            .replication
-            .as_ref()
-            .is_some_and(Replication::is_frozen);
+        let frozen = self.is_frozen();
         loop {
             if !frozen {
                 self.engine
@@ -669,7 +667,10 @@ impl Node {
     fn durable(&self) -> Position {
         let stored = self.storage.stored();
         let Some(replication) = &self.replication else {
-            return stored;
+            return match self.is_frozen() {
+                true => self.engine.gate().durable(),
+                false => stored,
+            };
         };
         // A9. A scale-down is what a backup does instead of waiting for a replica.
         if replication.pair().lacks_required_replica() && !self.engine.scales_down_without_clients()

@@ -8,7 +8,8 @@
 //! ```
 //!
 //! There is one journal, so no broker can be behind. No clock decides who may serve: the operating system releases the lock
-//! when its holder is gone. The lock file holds only the last holder's intent and address.
+//! when its holder is gone. A holder that cannot check its lock only suspends its clients.
+//! The lock file holds only the last holder's intent and address.
 //!
 //! A waiting primary takes over first, then the holder of the backup lock, then the further backups. The active broker
 //! announces the first of them that can read the store.
@@ -70,6 +71,10 @@ pub(crate) struct Store {
     serves_since: Instant,
     /// The primary waits, and this backup fails back at this time.
     fails_back_at: Option<Instant>,
+    /// Until when the lock is certainly this broker's, if the host has said so.
+    leased_until: Option<Instant>,
+    /// That time has passed, and the broker holds back its clients.
+    is_suspended: bool,
     /// The waiting broker knows that the lock is about to be free.
     is_leaving: bool,
     /// This broker serves clients after a takeover.
@@ -98,6 +103,8 @@ impl Store {
             is_failing_back: false,
             serves_since: Instant::default(),
             fails_back_at: None,
+            leased_until: None,
+            is_suspended: false,
             is_leaving: false,
             takes_clients,
             listens: false,
@@ -291,6 +298,7 @@ impl Store {
             StoreEvent::Signed(_) => {
                 return self.apply_waiting(now, stage, engine, storage, effects);
             }
+            StoreEvent::Leased(until) => self.leased_until = Some(until),
             StoreEvent::Lost(why) => return Some(AfterLockEvent::Fail(why)),
         }
         None
@@ -404,9 +412,29 @@ impl Store {
         self.on_time(now, stage, effects)
     }
 
-    /// When [`Store::on_time`] is due.
-    pub fn deadline(&self) -> Option<Instant> {
-        self.fails_back_at
+    /// When [`Store::on_time`] or [`Store::follow_lease`] is due.
+    pub fn deadline(&self, stage: &Stage) -> Option<Instant> {
+        let lease = (self.leased_until).filter(|_| stage.serves() && !self.is_suspended);
+        self.fails_back_at.into_iter().chain(lease).min()
+    }
+
+    pub fn is_suspended(&self) -> bool {
+        self.is_suspended
+    }
+
+    /// B10: suspends a serving broker when its lease has expired, and resumes it on a renewal. Returns whether that has changed.
+    pub fn follow_lease(&mut self, now: Instant, stage: &Stage, effects: &mut Effects) -> bool {
+        let is_over = stage.serves() && self.leased_until.is_some_and(|until| until <= now);
+        if std::mem::replace(&mut self.is_suspended, is_over) == is_over {
+            return false;
+        }
+        if is_over {
+            let event = HaEvent::SharedStore(SharedStoreEvent::LeaseOver);
+            effects.turnings.push(event);
+        } else if stage.serves() {
+            effects.turnings.push(HaEvent::AnswersAgain);
+        }
+        true
     }
 
     /// Begins the failback, if that is due.

@@ -55,6 +55,10 @@ pub enum StoreEvent {
     /// held that, if one did, and the signature.
     #[doc(hidden)]
     BackupLockHeld(Option<Instant>, Signature),
+    /// The file server has confirmed the lock, and gives it to no other broker before this time. It comes before
+    /// [`StoreEvent::Locked`], and then periodically.
+    #[doc(hidden)]
+    Leased(Instant),
 }
 
 /// The status of the other broker of a shared store, as its lock shows it.

@@ -122,9 +122,11 @@ def test_the_lock_monitor_outlasts_an_outage_of_the_store_only_within_its_retrie
         await_line(patient, "if 100000 more fail")
         sending = pool.submit(send, client, "during")
         wait_until(lambda: patient.log_text().count("HIND4107") >= 10, PATIENCE, "ten failed checks")
+        await_line(patient, "HIND4108")
         assert not sending.done()
         away.rename(lock)
         assert sending.result()
+        await_line(patient, "client traffic resumes")
     patient.stop()
 
     hasty = create(hind, *SHARED, configure=core_settings(journal_lock_monitor_timeout=20, journal_lock_monitor_max_retries=2))

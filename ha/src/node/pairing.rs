@@ -2,8 +2,6 @@
 //! A node as one broker of a replicated pair: it calls the pair's state machine and carries out its orders, and passes the
 //! peer's data to replication.
 
-use std::collections::VecDeque;
-
 use hind_engine::journal::record::BranchStart;
 use hind_engine::journal::{Branch, PeerSynced};
 use hind_model::time::Now;
@@ -15,7 +13,6 @@ use crate::arbiter::Asked;
 use crate::effect::{Effects, HostCommand};
 use crate::event::{HaEvent, Integrity};
 use crate::identity::{IDENTIFIED, Mark, TailState};
-use crate::input::Input;
 use crate::integrity::PeerCopy;
 use crate::pair::{Order, Pair, View};
 use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
@@ -260,23 +257,15 @@ impl Node {
     }
 
     /// Freezes or thaws the node, and serves the input that is held back no longer.
-    fn hold(
-        &mut self,
-        now: Now,
-        effects: &mut Effects,
-        change: impl FnOnce(&mut Replication) -> VecDeque<Input>,
-    ) {
-        for input in change(self.paired()) {
-            self.serve(now, input, effects);
-        }
+    fn hold(&mut self, now: Now, effects: &mut Effects, change: impl FnOnce(&mut Replication)) {
+        change(self.paired());
+        self.update_hold(now, effects);
     }
 
     /// Stops serving for good. Commands that were held back are dropped.
     fn cease(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Ceased;
-        for input in self.paired().take_frozen() {
-            self.client_input(now, input, effects);
-        }
+        self.release_held(now, effects);
     }
 
     /// The end of a turn of a broker that serves.

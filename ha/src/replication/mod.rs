@@ -24,7 +24,6 @@ use hind_engine::state::State;
 use hind_model::time::Instant;
 
 use crate::effect::Effects;
-use crate::input::Input;
 use crate::integrity::{Holders, Repairs, Scrub};
 use crate::pair::{Pair, PairOptions, Progress, Role};
 use crate::peer::{FileMessage, LinkId, Message, PeerEvent};
@@ -55,8 +54,6 @@ pub(crate) struct Replication {
     kept_until: Option<Instant>,
     repairs: Repairs,
     holders: Holders,
-    /// Client input that is held back during a hand-over or a suspension.
-    frozen: Option<VecDeque<Input>>,
     /// A hand-over is draining the journal.
     is_handing_over: bool,
     /// Set while the lease has expired: the gate stays at this position.
@@ -87,7 +84,6 @@ impl Replication {
             kept_until: None,
             repairs: Repairs::default(),
             holders: Holders::default(),
-            frozen: None,
             is_handing_over: false,
             suspended_at: None,
             replica_wait: ReplicaWait::default(),
@@ -201,23 +197,6 @@ impl Replication {
         std::mem::take(&mut self.behind_hello)
     }
 
-    /// Holds back a client's input while the node is frozen; otherwise returns it.
-    pub fn defer_if_frozen(&mut self, input: Input) -> Option<Input> {
-        match &mut self.frozen {
-            // Deadlines stay due until the node thaws.
-            Some(_) if matches!(input, Input::Time) => None,
-            Some(kept) => {
-                kept.push_back(input);
-                None
-            }
-            None => Some(input),
-        }
-    }
-
-    pub fn is_frozen(&self) -> bool {
-        self.frozen.is_some()
-    }
-
     /// The last position that the replica has synced.
     fn replicated(&self) -> Position {
         match self.pair.role() {
@@ -251,30 +230,19 @@ impl Replication {
         }
     }
 
-    /// Begins or ends a hand-over. Returns the input that is held back no longer.
-    pub fn set_handing_over(&mut self, is_handing_over: bool) -> VecDeque<Input> {
+    /// Begins or ends a hand-over.
+    pub fn set_handing_over(&mut self, is_handing_over: bool) {
         self.is_handing_over = is_handing_over;
-        self.hold()
     }
 
-    /// Keeps the gate at this position, or lets it go on. Returns the input that is held back no longer.
-    pub fn set_suspended(&mut self, at: Option<Position>) -> VecDeque<Input> {
+    /// Keeps the gate at this position, or lets it go on.
+    pub fn set_suspended(&mut self, at: Option<Position>) {
         self.suspended_at = at;
-        self.hold()
     }
 
-    /// The node serves no more: returns the input that was held back.
-    pub fn take_frozen(&mut self) -> VecDeque<Input> {
-        self.frozen.take().unwrap_or_default()
-    }
-
-    /// Freezes or thaws client input, as the flags require. Returns the input that was held back.
-    fn hold(&mut self) -> VecDeque<Input> {
-        if self.is_handing_over || self.suspended_at.is_some() {
-            self.frozen.get_or_insert_default();
-            return VecDeque::new();
-        }
-        self.take_frozen()
+    /// Whether the node must hold back client input.
+    pub fn holds_input(&self) -> bool {
+        self.is_handing_over || self.suspended_at.is_some()
     }
 }
 

@@ -32,6 +32,10 @@ const RETRY_PERIOD: Duration = Duration::from_millis(50);
 const HAND_OVER_RETRY_PERIOD: Duration = Duration::from_millis(5);
 /// How often the holder verifies the lock, and checks which brokers wait.
 const CHECK_PERIOD: Duration = Duration::from_millis(250);
+/// How long a check vouches for the lock. NFS and SMB servers keep the locks of a silent host for 10 s or longer.
+const LEASE: Duration = Duration::from_secs(5);
+/// How often the node gets a new lease.
+const RENEWAL_PERIOD: Duration = Duration::from_secs(1);
 /// The default of `journal-lock-monitor-timeout`.
 const CHECK_RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// How long a broker does not try a lock that it has released.
@@ -172,9 +176,21 @@ impl StoreLock {
         thread::Builder::new()
             .name("hind-store".to_owned())
             .spawn(move || {
-                let mut last = None;
-                let poll = || lock.poll(clock.monotonic());
-                while let Some((event, pause)) = lock.tracker.run(Place::Lock, poll) {
+                let (mut last, mut renewed) = (None, Instant::default());
+                let poll = || {
+                    let asked = clock.monotonic();
+                    Some((asked, lock.poll(asked)?))
+                };
+                while let Some((asked, (event, pause))) = lock.tracker.run(Place::Lock, poll) {
+                    let renews = match event {
+                        Some(StoreEvent::Locked(..)) => true,
+                        Some(StoreEvent::Waiting(_)) => asked.since(renewed) >= RENEWAL_PERIOD,
+                        _ => false,
+                    };
+                    if renews {
+                        renewed = asked;
+                        notify(StoreEvent::Leased(asked.after(LEASE)));
+                    }
                     match &event {
                         Some(StoreEvent::Held(_, it)) if it.legacy != FailoverIntent::Leaving => {
                             lock.watch_holder()

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log lines about the further brokers of a shared store.
+//! The log lines about the further brokers and the lease of a shared store.
 
 use hind_ha::shared_store::SharedStoreEvent;
 
-use super::catalogue::pair;
+use super::catalogue::{disks, pair};
 use super::line::Line;
 
 pub(crate) fn line(event: &SharedStoreEvent) -> Line {
@@ -15,6 +15,10 @@ pub(crate) fn line(event: &SharedStoreEvent) -> Line {
         SharedStoreEvent::NotForced => pair::FORCE_IGNORED.line(
             "Ignored the request to force activation: another backup of this shared store holds the backup lock. Force \
              that one, or stop it first.",
+        ),
+        SharedStoreEvent::LeaseOver => disks::LOCK_UNCONFIRMED.line(
+            "The file server has not confirmed the lock of the shared store, so another broker may take over. Client traffic \
+             is suspended until it answers; check the file server and the mount.",
         ),
         SharedStoreEvent::TooOld { address, level } => pair::WAITING_BROKER_TOO_OLD.line(format!(
             "The broker at {} waits for the shared store, but does not support its format level {level}. It cannot take \

@@ -112,8 +112,6 @@ pub(super) enum Logged {
     Serves,
     /// The broker has closed its acceptors, or its process has ended while they were open.
     StopsServing,
-    /// The file server has released the lock of the broker's shared store. The broker does not know that yet.
-    LostLock,
     /// The broker's link to or from this other machine has ended.
     LinkEnded(usize),
     Notice(Notice),

@@ -5,12 +5,13 @@
 //! its lease then ends, the server releases its locks, and its last writes can arrive after a successor has read the journal.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use hind_ha::input::Input;
 use hind_ha::shared_store::{FailoverIntent, StoreEvent, StoreRequest};
 
 use super::store_lock::StoreLock;
-use super::{Deployment, HostEvent, Hosts, Incarnation, Logged};
+use super::{Deployment, HostEvent, Hosts, Incarnation};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -18,6 +19,8 @@ use crate::simulator::disk::late::LateWrites;
 
 /// How long the file server keeps the locks of a silent host.
 const LEASE: u64 = 600 * MILLISECOND;
+/// How long a check vouches for the lock.
+const HOLDER_LEASE: Duration = Duration::from_millis(550);
 /// The periods of the real lock's monitor: while it waits, during a hand-over, while it holds the lock, and after it has declined it.
 const RETRY_PERIOD: u64 = 50 * MILLISECOND;
 const HAND_OVER_PERIOD: u64 = 5 * MILLISECOND;
@@ -164,7 +167,7 @@ impl<D: Deployment> Hosts<D> {
         let SharedStore { lock, clients, .. } = self.store(at).expect("it has joined");
         let client = clients.entry(at).or_default();
         let is_silent = client.is_fenced || now < client.cut_until.max(client.paused_until);
-        let (events, pause) = match () {
+        let (mut events, pause) = match () {
             () if is_silent || !is_running => (Vec::new(), RETRY_PERIOD),
             () if lock.is_kept_by(broker) => {
                 let list = lock.waiting(broker);
@@ -180,6 +183,9 @@ impl<D: Deployment> Hosts<D> {
                 (_, events) => (events, RETRY_PERIOD),
             },
         };
+        if !is_silent && is_running && lock.is_held_by(broker) {
+            events.insert(0, StoreEvent::Leased(clocks.monotonic.after(HOLDER_LEASE)));
+        }
         for event in events {
             self.input(of, Input::Store(event));
         }
@@ -198,7 +204,6 @@ impl<D: Deployment> Hosts<D> {
         if runs {
             store.clients.entry(at).or_default().is_fenced = true;
             self.count_fault(at, "store.lock_lost");
-            self.log.push_back((at, Logged::LostLock));
             let late = self.machines[at].disk.fence();
             let event = HostEvent::Server(ServerEvent::Returns(of, late));
             self.at(returns_at.unwrap_or(self.now), event);

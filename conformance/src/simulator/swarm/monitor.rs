@@ -64,11 +64,7 @@ impl Monitor {
                 }
                 Logged::StopsServing => {
                     self.serving.remove(&machine);
-                    incidents.end(now, |it| it.event == Event::LostLock(machine));
                     incidents.begin(now, node, Event::Failure(Failure::Restart));
-                }
-                Logged::LostLock if self.serving.contains(&machine) => {
-                    incidents.begin(now, node, Event::LostLock(machine));
                 }
                 // The nodes of the main site come first, so the later node tells what kind of link it was.
                 Logged::LinkEnded(other) => {
@@ -102,7 +98,7 @@ impl Monitor {
                 {
                     incidents.begin(now, node, Event::DamagedHistory).until = now
                 }
-                Logged::LostLock | Logged::Notice(_) => {}
+                Logged::Notice(_) => {}
                 Logged::QueueChanged(view) => tracker.update(machine, &view, hosts, whereabouts),
                 Logged::QueueDeleted(id) => tracker.close(machine, Some(id), now, whereabouts),
                 Logged::QueuesClosed => tracker.close(machine, None, now, whereabouts),

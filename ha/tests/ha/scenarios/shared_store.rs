@@ -2,6 +2,7 @@
 //! Nodes with a shared store: failover, failback, further backups and the loss of the lock.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_engine::journal::Level;
 use hind_engine::journal::request::{Batch, Completion};
@@ -439,6 +440,38 @@ fn a_broker_that_loses_the_lock_acknowledges_nothing_more() {
             .iter()
             .all(|it| !matches!(it, StoreRequest::Sign(it) if it.legacy == FailoverIntent::Kept))
     );
+}
+
+#[test]
+fn a_holder_whose_lock_is_not_confirmed_delivers_nothing_until_it_is() {
+    let mut pair = Pair::serving(false);
+    let primary = &mut pair.brokers[PRIMARY];
+    let renew = |broker: &mut Broker| {
+        let until = broker.now.monotonic.after(Duration::from_secs(5));
+        broker.input(Input::Store(StoreEvent::Leased(until)));
+    };
+    let deliveries = |broker: &mut Broker| {
+        let told = broker.told(1);
+        told.iter().filter(|it| it.contains("body")).count()
+    };
+    renew(primary);
+    primary.connect(1, "client");
+    primary.send(1, message("work", "body"), Some(Anycast));
+    primary.consume(1, 1, "work", Some(Anycast));
+    primary.pass(4_999);
+    primary.send(1, message("work", "body"), Some(Anycast));
+    assert_eq!(deliveries(primary), 2);
+
+    primary.pass(1);
+    let warning = HaEvent::SharedStore(SharedStoreEvent::LeaseOver);
+    assert_eq!(primary.ha_events.last(), Some(&warning));
+    primary.send(1, message("work", "body"), Some(Anycast));
+    assert_eq!(deliveries(primary), 0);
+    assert!(primary.node.backlog() > 0);
+
+    renew(primary);
+    assert_eq!(primary.ha_events.last(), Some(&HaEvent::AnswersAgain));
+    assert_eq!((deliveries(primary), primary.node.backlog()), (1, 0));
 }
 
 #[test]

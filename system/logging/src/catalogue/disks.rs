@@ -30,6 +30,11 @@ subject! {
             `journal-lock-monitor-max-retries` times; then it stops.",
         action: "Check the file server and the mount.";
     #[doc(hidden)]
+    LOCK_UNCONFIRMED = HIND4108, Warn,
+        meaning: "No check of the shared store's lock has succeeded for 5 s. The active broker suspends client traffic until one \
+            does, because its peer may take over.",
+        action: "Check the file server and the mount.";
+    #[doc(hidden)]
     BACKUP_FAILED = HIND4120, Warn,
         meaning: "The broker has given up a [backup](../guides/backup.md#when-a-backup-fails), and keeps no files for it any more. \
             Its archive is incomplete.",

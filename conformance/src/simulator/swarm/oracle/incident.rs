@@ -30,8 +30,6 @@ pub enum Event {
         machine: usize,
         offset: i64,
     },
-    /// This machine's broker serves without the lock of its shared store.
-    LostLock(usize),
     /// A mirror's target has lost data, or events for it were purged or filtered.
     Divergence,
     /// A lost site has started again, and has not caught up.

@@ -33,21 +33,6 @@ pub(super) fn recognise(
         .find(|it| (it.signature)(oracle, scenario, finding))
 }
 
-/// Whether a broker that had lost the lock of its shared store has delivered the message or, for a wrong order, a later one.
-fn is_delivered_without_lock(oracle: &Oracle, finding: &Finding) -> bool {
-    let is_meant = |uid: usize| {
-        let is_order = finding.violation.check == "order";
-        finding
-            .uid
-            .is_some_and(|it| it == uid || is_order && it < uid)
-    };
-    let copies = oracle.copies.iter().filter(|(key, _)| is_meant(key.0));
-    copies.flat_map(|(_, it)| &it.deliveries).any(|delivery| {
-        let lost = Event::LostLock(oracle.visits[delivery.visit].machine);
-        (oracle.incidents.during(delivery.at, delivery.at)).any(|it| it.event == lost)
-    })
-}
-
 /// Whether a publication was sent to a node that had just rejoined after a scale-down, while another node was down or split.
 fn is_sent_to_newcomer(oracle: &Oracle, finding: &Finding) -> bool {
     finding.uid.is_some_and(|uid| {
@@ -95,13 +80,6 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
                 && oracle.incidents.has(0, Event::SiteReturn)
                 && finding.violation.what.contains("*.filterId.federation.")
         },
-    },
-    KnownFault {
-        name: "former_holder_of_store_delivers",
-        features: "Pair,SmallBudget,OpenWire,Topic,LastValue,SameName,Partition,Reload,SharedStore",
-        seed: 238,
-        checks: &["duplicates", "attempts", "order"],
-        signature: |oracle, _, finding| is_delivered_without_lock(oracle, finding),
     },
     KnownFault {
         name: "new_node_lacks_subscription_of_absent_broker",

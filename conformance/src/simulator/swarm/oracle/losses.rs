@@ -23,37 +23,18 @@ impl Case<'_> {
         self.copy.seen_at > 0 || !self.copy.deliveries.is_empty()
     }
 
-    /// The last time at which it had certainly outlasted an incident. A delivery can be late by as long as its consumer is connected.
-    fn known_at(self, incident: &Incident) -> u64 {
-        let is_operation = matches!(incident.event, Event::Operation(..));
-        let visits = self.copy.deliveries.iter().map(|it| self.visit(it).from);
-        visits
-            .chain([self.copy.seen_at])
-            .filter(|it| !(is_operation && self.is_split_since(incident, *it)))
-            .fold(self.sent.at, u64::max)
-    }
-
-    /// Whether the node of an operation is split at a time, and has not settled since. The operation then reaches the other broker
-    /// only with the merge.
-    fn is_split_since(self, operation: &Incident, time: u64) -> bool {
-        self.oracle.incidents.during(time, time).any(|it| {
-            it.is(&[Failure::SplitBrain])
-                && (it.node, it.settled) == (operation.node, operation.settled)
-                && time < it.until
-        })
-    }
-
-    /// Whether its producer has repeated the send during a split brain. The merge takes one of the two for a duplicate, even if the
-    /// queue has not got the other.
-    fn is_repeated_in_split(self, operation: &Incident) -> bool {
-        self.sent.repeated_on == Some(operation.node)
-            && self.sent.message.has_duplicate_id
-            && self.is_split_since(operation, self.sent.at)
+    /// The last time at which it certainly existed. A delivery can be late by as long as its consumer is connected.
+    fn known_at(self) -> u64 {
+        self.copy
+            .deliveries
+            .iter()
+            .map(|it| self.visit(it).from)
+            .fold(self.sent.at.max(self.copy.seen_at), u64::max)
     }
 
     /// Whether an incident falls into the time in which it has vanished.
     pub fn has_vanished_in(self, incident: &Incident) -> bool {
-        (self.known_at(incident) < incident.until || self.is_in_unread_history(incident))
+        (self.known_at() < incident.until || self.is_in_unread_history(incident))
             && incident.from <= self.copy.missed_at.unwrap_or(OPEN)
     }
 
@@ -141,9 +122,7 @@ impl Case<'_> {
     }
 
     fn loss_by(self, incident: &Incident) -> Option<Excuse> {
-        let is_repeated = self.is_repeated_in_split(incident);
-        let is_new =
-            (is_repeated || !self.has_arrived()) && incident.settled <= self.sent.confirmed_at;
+        let is_new = !self.has_arrived() && incident.settled <= self.sent.confirmed_at;
         let is_being_sent = is_new && incident.from <= self.sent.confirmed_at;
         match incident.event {
             // Forgetting a node ends its subscriptions for later messages.
@@ -190,7 +169,7 @@ impl Case<'_> {
                 if place == self.place
                     && is_new
                     && !self.scenario.is_remote(incident.node)
-                    && (is_repeated || !self.was_queued_beside(incident.node))
+                    && !self.was_queued_beside(incident.node)
                     && (is_being_sent
                         || self.scenario.has(Cluster) && self.may_be_in_transit(incident)) =>
             {
