@@ -316,6 +316,10 @@ impl PageStore {
                     store.mark_to_depage(queue);
                 }
             }
+            // Otherwise a queue does this when it is depaged.
+            if (store.address(page.address)).is_some_and(|it| it.queues.is_empty()) {
+                stop_paging_if_done(store, page.address, turn);
+            }
             if self.left_over.remove(&id) || page.written > 0 {
                 let delete = Request::Page(PageRequest::Delete(id));
                 turn.storage.ask_when_synced(delete);
@@ -390,10 +394,14 @@ pub(super) fn stop_paging_if_done(store: &mut Store, id: AddressId, turn: &mut T
     let Some(address) = store.address(id) else {
         return;
     };
-    if !address.paging.active || !store.may_stop_paging(address) {
+    if !address.paging.active {
         return;
     }
     let left = store.pages().of(id).map_or(0, |of| of.left);
+    // Under another policy, a paging address counts as full. Without pages, nothing would check it again.
+    if !store.may_stop_paging(address) && (left > 0 || address.pages_by_policy()) {
+        return;
+    }
     let queues = address.queues.iter().filter_map(|id| store.queue(*id));
     let in_memory: u64 = queues
         .clone()
