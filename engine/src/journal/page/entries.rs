@@ -89,7 +89,8 @@ impl<'a> Entries<'a> {
     /// Where reading continues, once the iteration has ended.
     pub fn resume(&self) -> Resume {
         Resume {
-            offset: self.place(),
+            // A damaged file can end anywhere, and later entries are appended behind the gap.
+            offset: self.place().next_multiple_of(ALIGNMENT as u64),
             at_least: self.at_least,
         }
     }
