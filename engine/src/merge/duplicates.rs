@@ -4,10 +4,12 @@
 //! In a cluster, the target may know a duplicate id without having the message: it has forwarded the message, or a scale-down has
 //! brought only the id. So the source names the messages that it has got from another broker, and those are never skipped.
 
+use hind_model::id::QueueId;
 use hind_model::message::Message;
 
 use super::target::MergeTarget;
 use crate::journal::record::MessageRecord;
+use crate::queue::admission::Exclusion;
 use crate::routing::named::reaches;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
@@ -42,6 +44,15 @@ impl MergeTarget {
         sequence.is_some_and(|it| self.is_new(it))
             && self.forwarded != Some(message.id)
             && !self.has_unmarked_members(state)
+    }
+
+    /// Whether the local counterpart of a source's queue is disabled, or filters the message out. It may then lack the local copy.
+    pub(super) fn refuses(&self, state: &State, queue: QueueId, message: &Message) -> bool {
+        let here = (self.queues.get(&queue)).and_then(|it| state.queues().named(&it.name));
+        here.is_some_and(|it| {
+            let exclusion = it.exclusion_by_name(message, || None);
+            matches!(exclusion, Some(Exclusion::Disabled | Exclusion::Filter))
+        })
     }
 
     /// Without `use-duplicate-detection`, the source cannot tell a member's message from a producer's.

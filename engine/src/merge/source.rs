@@ -130,14 +130,9 @@ impl MergeSource {
         let messages = logged.chain(branches).filter(|id| *id > known.message);
         let mut messages: Vec<MessageId> = messages.collect();
         messages.sort_unstable();
-        let from = known.place.map_or(PageId(0), |place| place.page);
         let histories = diverged_history_pages(state, highest_id);
         let pages = state.pages().iter().map(|(id, _)| id);
-        // Pages that the target has merged still tell which messages it has put in its histories.
-        let pages = pages.filter(|id| *id >= from || !histories.is_empty());
-        let pages = pages
-            .chain(histories.iter().copied().filter(|id| *id >= from))
-            .collect();
+        let pages = pages.chain(histories).collect();
         Self {
             highest_id,
             known,
@@ -338,7 +333,7 @@ impl MergeSource {
     /// Queues a paged message that the target lacks: if it is still on a queue, or only in a history.
     fn add_paged(&mut self, place: PagePlace, record: MessageRecord, state: &State) {
         let PagePlace { page: id, index } = place;
-        let is_known = self.known.place.is_some_and(|known| place <= known);
+        let is_known = self.known.covers(record.message.id, place);
         let Some(page) = state.pages().get(id) else {
             return;
         };

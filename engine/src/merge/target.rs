@@ -171,18 +171,18 @@ impl MergeTarget {
             }
             Item::Record(Record::Queue(record)) => self.merge_queue(router, record, turn),
             Item::Record(Record::Message(record)) => {
-                self.progress.message = record.message.id;
+                self.progress.pass(record.message.id, None);
                 self.merge_message(router, &record, false, body, turn);
             }
             Item::Record(Record::Paged(record)) => {
-                self.progress.place = Some(record.place);
+                (self.progress).pass(record.message.message.id, Some(record.place));
                 self.merge_message(router, &record.message, true, body, turn);
             }
             Item::Record(Record::History(HistoryRecord::Entry(HistoryEntry {
                 at,
                 content: EntryContent::Own(record),
             }))) => {
-                self.progress.place = Some(at.place);
+                self.progress.pass(record.message.id, Some(at.place));
                 self.merge_entry(router, &record, body, turn);
             }
             Item::Record(record @ (Record::Prepared(_) | Record::CommitPart(_))) => {
@@ -273,8 +273,11 @@ impl MergeTarget {
         router.store.keep_identity(&record.message, &mut message);
         replace_body(&mut message.body, body);
         let (mut routes, mut change) = (Vec::new(), Change::new(None, true));
-        let is_wanted = !is_duplicate && !is_overruled(router.store, &message);
+        let is_wanted = !is_overruled(router.store, &message);
         for route in record.routes.iter().filter(|_| is_wanted) {
+            if is_duplicate && !self.refuses(router.store.state(), route.queue, &message) {
+                continue;
+            }
             if self
                 .queues
                 .get(&route.queue)
@@ -290,11 +293,15 @@ impl MergeTarget {
             }
         }
 
-        if is_wanted && self.misses_history(router.store.state(), record, &routes, is_paged) {
+        let is_new = is_wanted && !is_duplicate;
+        if is_new && self.misses_history(router.store.state(), record, &routes, is_paged) {
             place_entry(router, message.clone(), None, &mut change, turn);
         }
         if !routes.is_empty() {
-            let plan = self.plan(router, message, &routes, is_paged, turn);
+            let mut plan = self.plan(router, message, &routes, is_paged, turn);
+            if is_duplicate {
+                plan.first.history = InHistory::No;
+            }
             let tried = routes.iter().filter(|route| route.count > 0);
             change.write_last(tried.map(|route| Record::DeliveryCount {
                 queue: route.queue,

@@ -10,10 +10,22 @@ use crate::journal::{Branch, Position};
 /// How much of a tail the target of a merge has stored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Progress {
-    /// Messages in memory up to this one.
+    /// The highest merged id. The messages in memory are merged up to it.
     pub message: MessageId,
-    /// Messages in pages up to this one; `None`: none yet.
+    /// The messages in pages are merged up to this place, except those with a higher id. `None`: none yet.
     pub place: Option<PagePlace>,
+}
+
+impl Progress {
+    /// Notes a merged message. One from memory comes before all pages.
+    pub(crate) fn pass(&mut self, message: MessageId, place: Option<PagePlace>) {
+        (self.message, self.place) = (self.message.max(message), place);
+    }
+
+    /// Whether a paged message is merged. A source that has served between two attempts can have added to any open page.
+    pub(crate) fn covers(self, message: MessageId, place: PagePlace) -> bool {
+        message <= self.message && self.place.is_some_and(|it| place <= it)
+    }
 }
 
 /// The journal record of how far a [tail](crate::merge::Tail) has been merged.
