@@ -12,7 +12,8 @@ use crate::routing::Router;
 use crate::turn::Turn;
 
 impl Router<'_> {
-    /// Stores and marks a queue, if it ends with its members and other nodes may have some.
+    /// Stores and marks a queue, if it ends with its members and other nodes may have some. A queue that is still stored for a
+    /// former persistent member is marked on any broker.
     pub(in crate::routing) fn store_if_shared(
         &mut self,
         id: QueueId,
@@ -22,7 +23,7 @@ impl Router<'_> {
         let Some(queue) = self
             .store
             .queue(id)
-            .filter(|it| self.may_outlive_node(it) && turn.storage.allows(Level::FIFTH))
+            .filter(|it| self.needs_shared_mark(it) && turn.storage.allows(Level::FIFTH))
         else {
             return;
         };
@@ -35,21 +36,18 @@ impl Router<'_> {
         }
     }
 
-    fn may_outlive_node(&self, queue: &Queue) -> bool {
+    fn needs_shared_mark(&self, queue: &Queue) -> bool {
         let (cluster, settings, id) = (&*self.cluster, self.store.settings(), queue.id());
         // A pair needs a cluster connection even without a cluster.
         let is_clustered = !cluster.members.is_empty() || !cluster.split.is_paired();
+        let has_other_nodes = is_clustered
+            && (settings.cluster.connections.iter()).any(|it| it.max_hops > 0)
+            && is_shared_address(settings, queue.address_name());
         (queue.is_temporary()
             || cluster.draining.precedence(id).is_some() && !cluster.is_stand_in(id))
             && queue.is_shared_subscription()
             && !queue.is_stream()
-            && is_clustered
-            && settings
-                .cluster
-                .connections
-                .iter()
-                .any(|it| it.max_hops > 0)
-            && is_shared_address(settings, queue.address_name())
+            && (has_other_nodes || queue.is_stored())
     }
 
     /// Puts a queue into the journal, with the messages that it gets from now on.
