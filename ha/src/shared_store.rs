@@ -418,6 +418,10 @@ impl Store {
         self.fails_back_at.into_iter().chain(lease).min()
     }
 
+    pub fn awaits_failback(&self) -> bool {
+        self.fails_back_at.is_some()
+    }
+
     pub fn is_suspended(&self) -> bool {
         self.is_suspended
     }

@@ -165,6 +165,9 @@ impl Recovery<'_> {
                 let identity = self.identity.as_ref().expect(IDENTIFIED);
                 self.late_tails.copy(recovered.late, identity, effects);
                 self.storage.record_peer_synced(manifest.peer_synced);
+                if let Some(pair) = self.pair.as_mut().filter(|_| recovered.torn_bytes > 0) {
+                    pair.know_torn_tail();
+                }
                 self.storage.raise_level(self.checkpoint.level());
                 self.check_files(effects);
                 Ok(())

@@ -34,6 +34,8 @@ const COPIES_MAX: usize = 64;
 pub(super) struct Runs {
     admitted: OrderedMap<ConnectionId, Claim>,
     waiting: OrderedMap<ConnectionId, Waiting>,
+    /// When each admitted link was asked, until it answers. A broker that dials again does not restart that time.
+    asked_at: OrderedMap<ConnectionId, Instant>,
     /// Oldest first.
     copies: VecDeque<Refusal>,
     /// When it was last logged that another broker has refused this one.
@@ -157,6 +159,7 @@ impl Runs {
         let Some(original) = self.admitted.get(&link).cloned() else {
             return;
         };
+        self.asked_at.remove(&link);
         let refused = self.waiting.iter();
         let refused = refused.filter(|(_, it)| it.asked.contains(&link));
         for link in Vec::from_iter(refused.map(|(link, _)| *link)) {
@@ -202,6 +205,7 @@ impl Runs {
     /// A connection has ended. Returns the node that it was admitted for.
     pub fn closed(&mut self, link: ConnectionId) -> Option<Arc<str>> {
         self.waiting.remove(&link);
+        self.asked_at.remove(&link);
         Some(self.admitted.remove(&link)?.run.node_id)
     }
 
@@ -219,7 +223,8 @@ impl Runs {
             for rival in &rivals {
                 if !waiting.asked.contains(rival) {
                     waiting.asked.push(*rival);
-                    waiting.until = waiting.until.max(now.after(ANSWER_TIMEOUT));
+                    let asked_at = *self.asked_at.entry(*rival).or_insert(now);
+                    waiting.until = waiting.until.max(asked_at.after(ANSWER_TIMEOUT));
                     order(*rival, RunOrder::Ask, effects);
                 }
             }
@@ -230,6 +235,7 @@ impl Runs {
             }
             for rival in self.rivals(&waiting.claim) {
                 self.admitted.remove(&rival);
+                self.asked_at.remove(&rival);
                 order(rival, RunOrder::Drop, effects);
             }
             self.admitted.insert(link, waiting.claim);

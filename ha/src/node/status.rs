@@ -120,6 +120,12 @@ impl Node {
         self.queries.collect(abandon, &mut self.engine);
     }
 
+    /// Whether the node has withdrawn, or is about to fail back a shared store.
+    #[doc(hidden)]
+    pub fn awaits_restart(&self) -> bool {
+        self.probation.is_some() || self.store.as_ref().is_some_and(|it| it.awaits_failback())
+    }
+
     fn availability(&self) -> Availability {
         match self.activation {
             Stage::Serving if self.is_running_jobs() => Availability::Active,

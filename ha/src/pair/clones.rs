@@ -16,6 +16,8 @@ use crate::peer::{Hello, LinkId, Message, PeerRole};
 
 /// How long a refused broker does not activate. That is longer than the pause before it dials again, and than a failover.
 const HOLD: Duration = Duration::from_secs(10);
+/// The same until the peer has proved that the other run lives. That run is usually this broker's previous one.
+const UNPROVED_HOLD: Duration = Duration::from_secs(3);
 
 /// A second run with the broker id of a linked broker.
 #[derive(Clone, Copy, Debug)]
@@ -95,7 +97,8 @@ impl Pair {
 
     /// The peer is linked to another run with this broker's id.
     pub(super) fn on_duplicate(&mut self, link: LinkId, is_proved: bool, view: &mut View<'_>) {
-        self.hold.until = view.now.after(HOLD);
+        let hold = if is_proved { HOLD } else { UNPROVED_HOLD };
+        self.hold.until = self.hold.until.max(view.now.after(hold));
         if let Some(hello) = self.links[&link].hello.as_ref().filter(|_| is_proved)
             && !std::mem::replace(&mut self.hold.is_logged, true)
         {

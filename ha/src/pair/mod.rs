@@ -153,6 +153,7 @@ pub struct Pair {
     was_in_sync: bool,
     /// M11: this broker has restarted, and another may have served meanwhile.
     has_returned: bool,
+    torn_tail: Option<peer_lookup::TornTail>,
     /// The level of this broker's store.
     store_level: Level,
     /// The first position in the journal.
@@ -190,6 +191,7 @@ impl Pair {
             was_spare: false,
             was_in_sync: false,
             has_returned: false,
+            torn_tail: None,
             port: Port::default(),
             known: KnownBrokers::default(),
             writing: None,

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use hind_engine::journal::Level;
 use hind_model::random::Random;
+use hind_model::time::Instant;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
 use crate::arbiter::identity::Identity;
 use crate::event::Integrity;
-use crate::identity::{Mark, NodeId};
+use crate::identity::{HistoryEntry, Mark, NodeId};
+use crate::lease::GRANTED;
 use crate::peer::{Hello, LinkId, Message, PeerRequest, PeerRole};
 
 /// How long a primary without a node id waits for a peer whose address does not refuse connections. A backup dials at
@@ -23,14 +25,23 @@ const SHORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 const DIAL_TIMEOUT: Duration = Duration::from_millis(300);
 /// How often a primary that waits for its arbiter looks at the last answer.
 const RECORD_PERIOD: Duration = Duration::from_millis(50);
+/// D16: the time for the peer to outwait this broker's leases, and to claim.
+const YIELD: Duration = GRANTED.saturating_mul(2);
+
+/// The end of this broker's journal was incomplete at its start.
+#[derive(Debug, Default)]
+pub(super) struct TornTail {
+    yields_until: Option<Instant>,
+}
 
 impl Pair {
     /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without asking it.
     pub(super) fn start_peer_lookup(&mut self, view: &mut View<'_>) {
         // D14: the arbiter would take a clone of the active broker for that broker.
-        let may_be_clone =
-            self.options.refuses_clones && self.is_arbitrated() && self.served_last(view);
-        let stored = view.state.peer.clone().filter(|_| may_be_clone);
+        // D16: a torn tail may be damage.
+        let has_doubt = self.options.refuses_clones || self.torn_tail.is_some();
+        let asks = has_doubt && self.is_arbitrated() && self.served_last(view);
+        let stored = view.state.peer.clone().filter(|_| asks);
         let address = self.settings.peer_address.clone().or(stored.clone());
         let wait = match (self.needs_node_id(view), &address) {
             (true, Some(_)) => KNOWN_PEER_TIMEOUT,
@@ -89,6 +100,10 @@ impl Pair {
             self.lookup_until = Some(self.hold.until);
             return;
         }
+        if let Some(until) = self.yields_until(view) {
+            self.lookup_until = Some(until);
+            return;
+        }
         // A replica of this set follows an active broker, which has the node id and will dial too.
         let mut hellos = self
             .links
@@ -127,6 +142,25 @@ impl Pair {
             }
         }
         self.begin(view);
+    }
+
+    /// Recovery has cut off a torn tail. Called before [`Pair::recovered`].
+    pub(crate) fn know_torn_tail(&mut self) {
+        self.torn_tail = Some(TornTail::default());
+    }
+
+    /// D16: until when this broker leaves the claim to a peer that has records of its torn tail. They may have been acknowledged.
+    fn yields_until(&mut self, view: &View<'_>) -> Option<Instant> {
+        let last = |history: &[HistoryEntry]| history.last().map(|it| it.branch);
+        let has_more = self.partner_hello().is_some_and(|it| {
+            it.role != PeerRole::Active
+                && it.mark == Mark::In
+                && it.end > view.end
+                && last(&it.history) == last(&view.state.history)
+        });
+        let yields = has_more && self.is_arbitrated();
+        let tail = self.torn_tail.as_mut().filter(|_| yields)?;
+        Some(*tail.yields_until.get_or_insert(view.now.after(YIELD))).filter(|it| view.now < *it)
     }
 
     pub(super) fn needs_node_id(&self, view: &View<'_>) -> bool {
