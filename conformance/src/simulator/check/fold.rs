@@ -56,12 +56,16 @@ pub fn live_is_log(
     let folded = fold(disk, times, settings)?;
     let folded = folded.state();
     let with_ids = has_only_durable_ids || live.duplicates.iter().eq(folded.duplicates.iter());
+    // The journal stops counting deliveries at `max-redelivery-records`.
+    let most = settings.engine.max_redelivery_records.unwrap_or(u32::MAX);
+    let mut entries = live.queues.iter().flat_map(|it| it.entries());
+    let all = |state| [lines(state, with_ids, most), state.table_lines()].concat();
     let differs = match with_ids {
-        true => folded.durable_digest() != digest,
-        false => lines(live, false) != lines(folded, false),
+        true if folded.durable_digest() == digest => false,
+        true => !entries.any(|(_, it)| it.attempts > most) || all(live) != all(folded),
+        false => lines(live, false, most) != lines(folded, false, most),
     };
     if differs {
-        let all = |state| [lines(state, with_ids), state.table_lines()].concat();
         let difference = difference(&all(live), &all(folded));
         let what = format!("with every record applied {times}×, {difference}");
         return Err(Violation::new("fold", what));
@@ -79,7 +83,7 @@ fn difference(live: &[String], folded: &[String]) -> String {
 }
 
 /// The durable state, one item per line.
-fn lines(state: &State, with_ids: bool) -> Vec<String> {
+fn lines(state: &State, with_ids: bool, attempts_max: u32) -> Vec<String> {
     let mut lines: Vec<String> = state
         .addresses
         .iter()
@@ -90,7 +94,7 @@ fn lines(state: &State, with_ids: bool) -> Vec<String> {
         let name = &queue.record.name;
         for (id, entry) in queue.sorted() {
             if entry.paged.is_none() && queue.logs(&entry.message) {
-                let (attempts, scheduled) = (entry.attempts, entry.scheduled);
+                let (attempts, scheduled) = (entry.attempts.min(attempts_max), entry.scheduled);
                 lines.push(format!(
                     "{name} {id} attempts {attempts} scheduled {scheduled}"
                 ));

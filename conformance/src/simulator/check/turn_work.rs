@@ -5,8 +5,9 @@ use hind_engine::work::BUDGET;
 
 /// How many budgets one turn may use: the commands and each background job have their own.
 const BUDGETS: u64 = 8;
-/// The most work of steps that cannot be split, such as routing one message or closing one MQTT connection.
-const INDIVISIBLE: u64 = 512;
+/// The most work of steps that cannot be split, such as closing one MQTT connection or routing one message. The first message of a
+/// group can be assigned on a dozen queues, and each assignment is sent to four other nodes.
+const INDIVISIBLE: u64 = 768;
 
 /// The work budget of a simulated process. Every third has one so small that ordinary commands take several turns.
 pub fn budget(seed: u128) -> u64 {

@@ -143,6 +143,11 @@ impl Armed {
         self.waiting.push(fault);
     }
 
+    /// How often this fault waits.
+    pub fn count(&self, fault: Fault) -> usize {
+        self.waiting.iter().filter(|it| **it == fault).count()
+    }
+
     /// Cancels every fault that has not occurred.
     pub fn disarm(&mut self) {
         self.waiting.clear();

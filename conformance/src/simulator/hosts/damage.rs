@@ -6,6 +6,7 @@
 use hind_engine::journal::request::Segment;
 use hind_engine::notice::Notice;
 use hind_ha::Node;
+use hind_ha::input::Input;
 use hind_ha::integrity::Integrity;
 use hind_ha::pair::Role;
 use hind_model::id::PageId;
@@ -235,6 +236,9 @@ impl<D: Deployment> Hosts<D> {
         if matches!(event, Integrity::FilesUnavailable { .. }) {
             self.supply_lost_file(at);
         }
+        if matches!(event, Integrity::FilePassedOver(_)) {
+            self.give_up_files(at);
+        }
         let Machine { broker, damage, .. } = &self.machines[at];
         let has_spares = self.brokers_of(broker.node).count() > 2;
         let is_founded = match event {
@@ -263,13 +267,24 @@ impl<D: Deployment> Hosts<D> {
         }
     }
 
-    /// The operator restores a deleted file for which a broker waits, unless a replica must have it.
+    /// The operator restores a deleted file for which a broker waits, unless a replica must have it. After a split brain, none must.
     fn supply_lost_file(&mut self, at: usize) {
-        let is_alone = !self.is_replicated(at) || self.machines[at].damage.is_overruled;
+        let is_alone = !self.is_replicated(at) || self.may_fork(self.machines[at].broker.node);
         let Machine { disk, process, .. } = &mut self.machines[at];
         if let Some(process) = process.as_ref().filter(|_| is_alone) {
             let files = process.node().engine().state().files();
             (disk.bulk).return_lost_file(|name| files.iter().any(|it| Name::from(*it) == name));
+        }
+    }
+
+    /// In a set of three, a damaged file also waits for a broker id that was replaced. The operator gives it up once all brokers run.
+    fn give_up_files(&mut self, at: usize) {
+        let brokers = || self.brokers_of(self.machines[at].broker.node);
+        if brokers().count() > 2
+            && brokers().all(|it| it.process.is_some())
+            && !self.is_partitioned()
+        {
+            self.input_at(self.now, self.incarnation(at), Input::GiveUpFiles);
         }
     }
 

@@ -109,6 +109,8 @@ impl<D: Deployment> Hosts<D> {
                 machine.disk.armed.arm(fault);
                 machine.actions_left = Some((0, Crash::Kill));
             }
+            // Many of these, armed while the broker is down, would end each of its next processes.
+            Fault::FailedSync if machine.disk.armed.count(fault) >= 8 => {}
             _ => machine.disk.armed.arm(fault),
         }
     }

@@ -86,9 +86,10 @@ impl<D: Deployment> Hosts<D> {
             return;
         };
         let (node, storage) = (process.node(), process.node().storage());
-        // What is stored here may have to wait for the replica's disk, or for the budget of the next turn.
+        // What is stored here may have to wait for the replica's disk, for a lease, or for the budget of the next turn.
         let gate = node.engine().gate();
-        let waits = is_replicated && gate.waiting() > 0 || gate.lags() && !D::IS_OBSERVED;
+        let may_hold = is_replicated || !node.is_running_jobs();
+        let waits = may_hold && gate.waiting() > 0 || gate.lags() && !D::IS_OBSERVED;
         if !machine.disk.is_idle() || storage.stored() != storage.appended() || waits {
             return;
         }

@@ -60,13 +60,17 @@ pub fn count(hosts: &Hosts, node: usize, queue: &str) -> Option<u64> {
     Some(state.message_count(state.queues.named(queue)?.id()))
 }
 
-/// A node without one active broker and a backup in sync.
+/// A node without one active broker and a backup in sync, or with a broker that is about to restart.
 pub fn unhealthy(hosts: &Hosts) -> Option<Violation> {
     let unhealthy = nodes(hosts).find(|node| {
         let machines = || hosts.machines.iter().filter(|it| it.broker.node == *node);
         let pair = hosts.node(*node).and_then(|it| it.status().pair);
         hosts.is_partitioned()
-            || machines().any(|it| it.process.is_none())
+            || machines().any(|it| {
+                it.process
+                    .as_ref()
+                    .is_none_or(|it| it.node().awaits_restart())
+            })
             || machines().filter(|it| it.serves()).count() != 1
             || pair.is_some_and(|it| !matches!(it.replica, Backup::InSync | Backup::Waiting))
     });

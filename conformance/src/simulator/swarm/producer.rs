@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A producer. It sends a few messages at a time, changes its protocol with each connection, and repeats what has a duplicate id.
 
+use hind_engine::journal::Level;
+
 use super::Hosts;
 use super::connection::{Connection, draw_protocol};
 use super::faults::draw_clock_error;
@@ -97,8 +99,12 @@ impl Producer {
         };
         let commits = connection.unit == Unit::Single || hosts.random.chance(85);
         self.pending = std::mem::take(&mut self.repeats);
+        let level = hosts.node(self.node).map(|it| it.storage().level());
+        let precedes_level = hosts.layout.scenario.nodes[self.node].brokers > 1
+            && level.is_some_and(|it| it < Level::FIFTH);
         for uid in &self.pending {
             let sent = &mut oracle.sent[*uid];
+            sent.precedes_level |= precedes_level;
             if sent.repeated_on.is_none() || self.node != sent.node {
                 sent.repeated_on = Some(self.node);
             }
@@ -122,6 +128,7 @@ impl Producer {
                 outcome,
                 is_late: false,
                 repeated_on: None,
+                precedes_level,
             };
             oracle.send(&hosts.layout.scenario, sent);
             self.pending.push(uid);

@@ -407,7 +407,8 @@ impl Client {
         }
         session.next_incoming = session.next_incoming.wrapping_add(1);
         let is_short = room - 1 <= session.window / 2;
-        if session.window < 100 {
+        // A large message that is aborted later delays those behind it too.
+        if session.window < 100 || transfer.aborted {
             cx.model
                 .throttled(self.connection.expect("connected"), cx.now);
         }

@@ -236,6 +236,11 @@ impl Client {
     ) -> Result<(), Violation> {
         self.recovers = false;
         let found: Vec<u32> = found.iter().filter_map(|xid| self.name_of(xid)).collect();
+        // The PREPARE of an earlier connection can wait in the broker while a later connection recovers.
+        let late = self
+            .presumed_aborted
+            .extract_if(.., |it| found.contains(&it.name));
+        self.branches.extend(late);
         for name in &found {
             if self.branch_mut(*name).is_none() {
                 return broken(format!("branch {name} is prepared, although it is over"));
@@ -254,7 +259,9 @@ impl Client {
                 }
                 (Progress::Unknown, false) => {
                     cx.model.not_prepared(branch.number);
-                    self.over(branch.name);
+                    self.set(branch.name, Progress::RollsBack);
+                    let branch = self.over(branch.name);
+                    self.presumed_aborted.extend(branch);
                 }
                 (Progress::Prepared, false) => {
                     return broken(format!("{branch:?} was prepared and is gone"));

@@ -56,6 +56,8 @@ pub struct Client {
     pub last_sent: u64,
     /// Incomplete XA branches, including those of earlier connections.
     pub branches: Vec<Branch>,
+    /// Branches with an unanswered PREPARE that a recovery did not find.
+    pub(super) presumed_aborted: Vec<Branch>,
     pub(super) connection: Option<ConnectionNumber>,
     pub(super) input: BytesMut,
     pub(super) sessions: [Session; 3],
@@ -84,6 +86,7 @@ impl Client {
             link: None,
             last_sent: 0,
             branches: Vec::new(),
+            presumed_aborted: Vec::new(),
             connection: None,
             input: BytesMut::new(),
             sessions: Default::default(),

@@ -202,6 +202,15 @@ impl World {
     }
 
     fn check_at_rest(&mut self) -> Result<(), Violation> {
+        // A broker that has recovered MQTT's shared subscription waits 10 s for its members.
+        let limit = self.hosts.now + 11_000_000_000;
+        let drains = |it: &hind_ha::Node| {
+            let jobs = it.engine().state().queues.named("team.jobs.#");
+            jobs.is_some_and(|it| !it.is_empty())
+        };
+        while self.hosts.now < limit && self.hosts.node(NODE).is_some_and(drains) {
+            self.step()?;
+        }
         // A broker that has just become active may still be putting its files in order.
         while !self.view().open
             || !self.machine().disk.bulk.is_idle()

@@ -57,6 +57,8 @@ pub struct Sent {
     pub is_late: bool,
     /// A node to which it was sent again with its duplicate id: another than the first, if there was one.
     pub repeated_on: Option<usize>,
+    /// It was sent to a pair whose data had not risen to level 5, which stores the duplicate ids of queues.
+    pub precedes_level: bool,
 }
 
 /// One connection of a consumer.

@@ -92,6 +92,12 @@ impl Case<'_> {
             && incidents.during(0, until).any(is_disturbed)
     }
 
+    /// Whether the first delivery that a client saw was a redelivery.
+    fn was_delivered_unseen(self) -> bool {
+        let first = self.copy.deliveries.first();
+        (first.and_then(|it| it.headers.as_ref())).is_some_and(|it| *it.attempts.start() > 0)
+    }
+
     /// The reason for which later messages may have overtaken it by a time.
     pub fn excuse_overtaking(self, until: u64) -> Option<Excuse> {
         let (scenario, features, is_queue) = (
@@ -127,6 +133,10 @@ impl Case<'_> {
                 "excuse.overtaken.session_at_full_address",
             ),
             (is_retried, "excuse.overtaken.retry"),
+            (
+                is_queue && scenario.has(Suspend) && self.was_delivered_unseen(),
+                "excuse.overtaken.consumer_left_in_pause",
+            ),
             (
                 self.is_first() && self.has_undergone(Recreate, until),
                 "excuse.overtaken.deleted_queue",

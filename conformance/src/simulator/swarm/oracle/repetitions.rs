@@ -110,6 +110,7 @@ impl Case<'_> {
             && self.sent.repeated_on.is_some_and(|it| it != self.sent.node);
         let stays = || {
             matches!(self.place.kind, Kind::First | Kind::Second)
+                && !self.sent.precedes_level
                 && !self.is_linked()
                 && self.sent.message.expires.is_none()
                 && !self.passed().iter().any(|it| {
