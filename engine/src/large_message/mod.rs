@@ -15,6 +15,8 @@ mod upload;
 
 use std::collections::VecDeque;
 
+use std::collections::BTreeSet;
+
 use hind_model::id::LargeId;
 use hind_model::ordered::OrderedMap;
 
@@ -39,8 +41,9 @@ pub use crate::clients::session::transfer::{Download, Upload};
 pub(crate) struct LargeMessages {
     /// Uploads that have not been sent, by their file.
     uploading: OrderedMap<LargeId, UploadKey>,
-    /// Until the files are listed at the start: the bodies that a merge has begun to write.
-    merged_before_listing: Option<Vec<LargeId>>,
+    /// Until the files are listed at the start: the bodies that the journal had, whose release may not be synced yet, and those
+    /// that a merge has begun to write.
+    kept_from_listing: Option<BTreeSet<LargeId>>,
     /// Reads in progress, in the order of their requests.
     reads: VecDeque<Read>,
     stalls: Stalls,
@@ -92,10 +95,10 @@ impl LargeMessages {
     /// Deletes unreferenced files, which a crash has left behind.
     fn large_files_found(&mut self, state: &State, files: &[LargeId], turn: &mut Turn<'_>) {
         // The listing predates this run's files, and an id that the journal lost in a crash may be in use again.
-        let merged = self.merged_before_listing.take().unwrap_or_default();
+        let kept = self.kept_from_listing.take().unwrap_or_default();
         for file in files {
-            let is_written = self.uploading.contains_key(file) || merged.contains(file);
-            if state.large_count(*file) == 0 && !is_written {
+            let is_known = self.uploading.contains_key(file) || kept.contains(file);
+            if state.large_count(*file) == 0 && !is_known {
                 let delete = LargeRequest::Delete(*file);
                 turn.storage.ask(Request::Large(delete));
             }
@@ -105,14 +108,14 @@ impl LargeMessages {
     /// Requests the list of body files after replay, in order to delete the unreferenced ones.
     pub(crate) fn find_files(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         store.state_mut().take_unneeded_bodies();
-        self.merged_before_listing = Some(Vec::new());
+        self.kept_from_listing = Some(store.state().large_bodies());
         turn.storage.ask(Request::Large(LargeRequest::List));
     }
 
     /// A merge begins to write this body. Nothing refers to it until it is complete.
     pub(crate) fn note_merged(&mut self, body: LargeId) {
-        if let Some(merged) = &mut self.merged_before_listing {
-            merged.push(body);
+        if let Some(kept) = &mut self.kept_from_listing {
+            kept.insert(body);
         }
     }
 }

@@ -47,6 +47,8 @@ pub(crate) struct PageStore {
     blocked: OrderedSet<Arc<str>>,
     /// Files of an earlier run whose pages are to be written again.
     left_over: OrderedSet<PageId>,
+    /// Until the files are listed at the start: the pages whose files are deleted once the journal is synced.
+    deleted_before_listing: Option<OrderedSet<PageId>>,
     /// Bytes handed to the disk and not yet written.
     write_backlog: u64,
     pub appends: history::Appends,

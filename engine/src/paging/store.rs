@@ -44,6 +44,7 @@ impl PageStore {
     /// Resumes paging after replay.
     pub(crate) fn start_paging(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         turn.storage.ask(Request::Page(PageRequest::List));
+        self.deleted_before_listing = Some(OrderedSet::new());
         let pages = store.pages().iter();
         let pages: Vec<_> = pages
             .map(|(id, page)| (id, page.address, page.stage))
@@ -81,8 +82,10 @@ impl PageStore {
         turn: &mut Turn<'_>,
     ) {
         Self::report_missing(store, files, turn);
+        let deleted = self.deleted_before_listing.take().unwrap_or_default();
         for id in files {
             match store.page(*id) {
+                None if deleted.contains(id) => {}
                 None => turn.storage.ask(Request::Page(PageRequest::Delete(*id))),
                 Some(page) if page.stage < Stage::Sealed => {
                     self.left_over.insert(*id);
@@ -300,6 +303,10 @@ impl PageStore {
 
     fn delete_done(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         for (id, page) in store.take_done_pages() {
+            // Replay can finish the known part of a page before a later record restores the rest.
+            if store.page(id).is_some() {
+                continue;
+            }
             self.unwritten.remove(&id);
             self.closed.remove(&id);
             self.forget_file(id);
@@ -320,7 +327,10 @@ impl PageStore {
             if (store.address(page.address)).is_some_and(|it| it.queues.is_empty()) {
                 stop_paging_if_done(store, page.address, turn);
             }
-            if self.left_over.remove(&id) || page.written > 0 {
+            // Before the listing, it is unknown whether an earlier run has left a file.
+            let is_unlisted =
+                (self.deleted_before_listing.as_mut()).is_some_and(|it| it.insert(id));
+            if self.left_over.remove(&id) || page.written > 0 || is_unlisted {
                 let delete = Request::Page(PageRequest::Delete(id));
                 turn.storage.ask_when_synced(delete);
             }
