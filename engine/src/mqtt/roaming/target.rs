@@ -355,7 +355,7 @@ impl Queued {
             change.place_all(copy);
             return router.store.commit(&mut change, turn);
         };
-        let (session, is_logged) = (target.stored.session, message.durable);
+        let session = target.stored.session;
         let copy = Placement::onto(router.store, message, &[queue], turn).mirrored_as_moved();
         let flight = Flight {
             queue,
@@ -363,11 +363,7 @@ impl Queued {
             qos,
             place: None,
         };
-        let is_held = is_logged
-            && router
-                .store
-                .queue(queue)
-                .is_some_and(|it| is_reserved(it, flight));
+        let is_held = (router.store.queue(queue)).is_some_and(|it| is_reserved(it, flight));
         change.place(if is_held {
             copy.held()
         } else {
