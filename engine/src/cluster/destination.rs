@@ -8,7 +8,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
 use hind_model::message::properties::{ROUTE_TO, ROUTED_ANYCAST};
 use hind_model::message::{Message, Value};
-use hind_model::ordered::OrderedSet;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::Cluster;
 use super::notification::Announcement;
@@ -102,11 +102,13 @@ impl Cluster {
                     .member_of(binding)
                     .is_some_and(|it| it.queue == queue.id())
         });
-        Some(Destination::all(
-            message,
-            ids.len(),
-            named.map(|it| &it.announced),
-        ))
+        // A shared subscription that has ended at the member can live on at other nodes.
+        let member = self.members.values().find(|it| it.queue == queue.id());
+        let ended = member.into_iter().flat_map(|it| &it.ended);
+        let named = named.map(|it| &it.announced);
+        let known = named.chain(ended.filter(|it| ids.contains(&it.id)));
+        let known = OrderedMap::from_iter(known.map(|it| (it.id, it)));
+        Some(Destination::all(message, ids.len(), known.into_values()))
     }
 
     /// The queues that the copies of a dead or expired message name as their origin, one copy each. `None`: it is unknown.
