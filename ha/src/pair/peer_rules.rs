@@ -175,9 +175,10 @@ impl PeerRules<'_> {
         let is_latest = state.peer.as_ref() == Some(&candidate.address)
             && candidate.address != self.settings.address;
         // A broker that has given up its files knows only the epoch in which it did so.
+        let promise = state.promise.filter(|it| it.epoch == state.epoch);
         let is_unexplained = state.history.is_empty()
             && state.epoch > candidate.epoch
-            && state.promise.map(|it| it.candidate) != Some(candidate.broker);
+            && promise.map(|it| it.candidate) != Some(candidate.broker);
         let is_overtaken = is_unexplained || election.is_overtaken_in(&state.history);
         (is_latest || !is_overtaken) && !self.is_overtaken_elsewhere(election, candidate)
     }
