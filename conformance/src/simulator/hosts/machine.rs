@@ -275,6 +275,10 @@ impl<D: Deployment> Hosts<D> {
     pub(super) fn end_process(&mut self, at: usize, crash: Crash) {
         self.note(at, format_args!("ends: {crash:?}"));
         self.counters.hit("cluster.process_ended");
+        let node = self.machines[at].process.as_ref().map(Process::node);
+        if node.is_some_and(|it| it.activation().serves() && super::is_held_below_level(it)) {
+            self.counters.hit("cluster.ended_below_level");
+        }
         self.stop_serving(at);
         let ended = self.incarnation(at);
         let machine = &mut self.machines[at];

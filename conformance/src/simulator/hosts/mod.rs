@@ -347,6 +347,13 @@ impl<D: Deployment> Hosts<D> {
     }
 }
 
+/// Whether the active broker of a pair cannot raise its data to level 5, because it is not in sync.
+pub(super) fn is_held_below_level(node: &hind_ha::Node) -> bool {
+    use hind_engine::management::facts::Backup;
+    node.storage().level() < hind_engine::journal::Level::FIFTH
+        && (node.status().pair).is_some_and(|it| it.replica != Backup::InSync)
+}
+
 /// Whether this is the name of a store-and-forward queue.
 pub(super) fn is_forwarding(name: &str) -> bool {
     name.starts_with("$.artemis.internal.sf.")

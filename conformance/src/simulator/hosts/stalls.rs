@@ -35,6 +35,11 @@ impl<D: Deployment> Hosts<D> {
         }
     }
 
+    /// Whether any disk hangs, or would at its next operation.
+    pub fn has_stall(&self) -> bool {
+        self.machines.iter().any(|it| it.stall.until > self.now)
+    }
+
     /// If the disk hangs, notes that the process waits for it, and returns when it answers.
     pub(super) fn await_disk(&mut self, of: Incarnation) -> Option<u64> {
         let now = self.now;

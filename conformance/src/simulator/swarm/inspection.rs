@@ -66,6 +66,7 @@ pub fn unhealthy(hosts: &Hosts) -> Option<Violation> {
         let machines = || hosts.machines.iter().filter(|it| it.broker.node == *node);
         let pair = hosts.node(*node).and_then(|it| it.status().pair);
         hosts.is_partitioned()
+            || hosts.has_stall()
             || machines().any(|it| {
                 it.process
                     .as_ref()

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A producer. It sends a few messages at a time, changes its protocol with each connection, and repeats what has a duplicate id.
 
-use hind_engine::journal::Level;
-
 use super::Hosts;
 use super::connection::{Connection, draw_protocol};
 use super::faults::draw_clock_error;
@@ -13,6 +11,7 @@ use crate::simulator::check::Violation;
 use crate::simulator::clock::{self, MILLISECOND};
 use crate::simulator::feature::Feature::{self, *};
 use crate::simulator::hosts::acceptors::{GUEST, Protocol};
+use crate::simulator::hosts::is_held_below_level;
 use crate::simulator::settings::LARGE_FROM;
 
 #[derive(Debug, Default)]
@@ -99,9 +98,7 @@ impl Producer {
         };
         let commits = connection.unit == Unit::Single || hosts.random.chance(85);
         self.pending = std::mem::take(&mut self.repeats);
-        let level = hosts.node(self.node).map(|it| it.storage().level());
-        let precedes_level = hosts.layout.scenario.nodes[self.node].brokers > 1
-            && level.is_some_and(|it| it < Level::FIFTH);
+        let precedes_level = hosts.node(self.node).is_some_and(is_held_below_level);
         for uid in &self.pending {
             let sent = &mut oracle.sent[*uid];
             sent.precedes_level |= precedes_level;

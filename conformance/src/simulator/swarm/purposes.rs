@@ -107,6 +107,8 @@ pub fn unreplaced_value(world: &World) -> Option<Violation> {
             state
                 .queues
                 .named(&name)
+                // After a restart, messages wait behind those in pages.
+                .filter(|it| state.message_count(it.id()) == it.len() as u64)
                 .filter(|it| it.delivering.all.messages == 0)?;
             let mut keys = BTreeMap::new();
             let both = waiting(world, state, &name).find_map(|uid| {

@@ -16,6 +16,9 @@ use crate::simulator::disk::bulk::Name;
 use crate::simulator::hosts::Process;
 use crate::simulator::settings;
 
+/// The queues of the MQTT clients' shared subscriptions.
+pub const MQTT_SHARED: [&str; 2] = ["team.jobs.#", "crew.odds.*"];
+
 /// Checks that the ledgers match the messages in memory, and that those stay within the limits of the run.
 ///
 /// # Errors
@@ -164,14 +167,20 @@ const SEGMENTS_SPARE: u64 = 2;
 /// What the engine counts for a queue beside its name, in bytes.
 const QUEUE_WEIGHT: u64 = 1_024;
 
-/// Checks an idle broker, after every queue that certainly exists has been drained and every client has left.
+/// Checks an idle broker, after every queue that certainly exists has been drained and every client has left. `may_lack_marks`: a broker
+/// has ended while it could not store that a shared subscription ends with its members.
 ///
 /// # Errors
 /// Something is left, or the log takes more room than it may.
 ///
 /// # Panics
 /// If an invariant of the engine's own ledgers does not hold.
-pub fn at_rest(process: &Process, model: &Model, disk: &Disk) -> Result<(), Violation> {
+pub fn at_rest(
+    process: &Process,
+    model: &Model,
+    disk: &Disk,
+    may_lack_marks: bool,
+) -> Result<(), Violation> {
     fold::nothing_waits(process.node())?;
     let engine = process.node().engine();
     if engine.client_count() > 0 {
@@ -180,6 +189,7 @@ pub fn at_rest(process: &Process, model: &Model, disk: &Disk) -> Result<(), Viol
     let in_doubt = |name: &str| {
         let place = model.place_named(name).map(|place| &model.places[place.0]);
         place.is_some_and(|place| place.kind == Kind::Durable && !place.is_subscribed())
+            || may_lack_marks && MQTT_SHARED.contains(&name)
     };
     for queue in engine
         .state()
@@ -207,6 +217,14 @@ pub fn at_rest(process: &Process, model: &Model, disk: &Disk) -> Result<(), Viol
         return broken("the queue of a stream consumer is left".to_owned());
     }
     pages_at_rest(process, disk, in_doubt)?;
+    log_is_compact(process)
+}
+
+/// Checks that the journal takes little more than its live records.
+///
+/// # Errors
+/// It takes more.
+pub fn log_is_compact(process: &Process) -> Result<(), Violation> {
     let footprint = process.node().storage().footprint();
     let bound = 2 * footprint.live_bytes + SEGMENTS_SPARE * settings::SEGMENT as u64;
     if footprint.total_bytes > bound {

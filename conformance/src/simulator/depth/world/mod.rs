@@ -177,7 +177,8 @@ impl World {
             machines: &self.hosts.machines,
             // A spare behind a partition still redirects to the broker that was active before.
             is_settled: self.hosts.is_settled(NODE) && !self.hosts.is_partitioned(),
-            may_fork: self.hosts.may_fork(NODE),
+            // A broker whose disk hangs publishes its next epoch late.
+            may_fork: self.hosts.may_fork(NODE) || self.hosts.has_stall(),
             now: self.hosts.now,
         };
         self.hints.act(&brokers)

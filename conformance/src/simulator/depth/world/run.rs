@@ -12,7 +12,7 @@ use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
 use crate::simulator::feature::Feature::{DiskErrors, Kill, MinInSync};
 use crate::simulator::feature::Features;
-use crate::simulator::hosts::Machine;
+use crate::simulator::hosts::{Machine, Process};
 use crate::simulator::run::{self, Failure, Options, Report};
 
 /// Runs a seed with the features of a depth run.
@@ -205,10 +205,17 @@ impl World {
         // A broker that has recovered MQTT's shared subscription waits 10 s for its members.
         let limit = self.hosts.now + 11_000_000_000;
         let drains = |it: &hind_ha::Node| {
-            let jobs = it.engine().state().queues.named("team.jobs.#");
-            jobs.is_some_and(|it| !it.is_empty())
+            let shared = check::bounded_memory::MQTT_SHARED
+                .map(|name| it.engine().state().queues.named(name));
+            shared.iter().flatten().any(|it| !it.is_empty())
         };
         while self.hosts.now < limit && self.hosts.node(NODE).is_some_and(drains) {
+            self.step()?;
+        }
+        // A replica's copy holds back compaction.
+        let limit = self.hosts.now + 1_000_000_000;
+        let is_compact = |it: &Process| check::bounded_memory::log_is_compact(it).is_ok();
+        while self.hosts.now < limit && !self.machine().process.as_ref().is_none_or(is_compact) {
             self.step()?;
         }
         // A broker that has just become active may still be putting its files in order.
@@ -234,7 +241,8 @@ impl World {
             .process
             .as_ref()
             .expect("nothing ends it at rest");
-        check::bounded_memory::at_rest(process, &self.model, &self.machine().disk)?;
+        let may_lack_marks = self.hosts.counters.get("cluster.ended_below_level") > 0;
+        check::bounded_memory::at_rest(process, &self.model, &self.machine().disk, may_lack_marks)?;
         check::no_loss::at_rest(&self.model)?;
         check::transactions::at_rest(&self.model)?;
         let files = check::large_files::at_rest(process, &self.machine().disk)?;

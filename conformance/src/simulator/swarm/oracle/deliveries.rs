@@ -229,13 +229,17 @@ impl Case<'_> {
             .filter(|it| nodes[self.visit(it).node].index == nodes[node].index)
             .flat_map(|it| &it.headers)
             .any(|it| it.properties.contains_key(GAP));
-        // Another site's history can have the messages that a damaged one lacked.
+        // Another site's history can have the messages that a damaged one lacked, and a crash can undo a deletion.
         let is_filled = || {
             let mut older = self
                 .neighbours()
                 .filter(|it| it.uid < self.uid)
                 .flat_map(|it| it.copy.deliveries.first());
-            earlier.iter().all(|it| self.visit(it).node != node)
+            let is_undone = self
+                .oracle
+                .incidents
+                .has_failed(earlier[0].at, &[Failure::Restart]);
+            (is_undone || earlier.iter().all(|it| self.visit(it).node != node))
                 && older.any(|it| {
                     self.visit(it).node == node && (earlier[0].at..=own.at).contains(&it.at)
                 })

@@ -315,6 +315,7 @@ impl Case<'_> {
                     && it.sent.confirmed_at < by
                     && it.has_arrived()
                     && self.precedes(it)
+                    && !(it.sent.precedes_level && it.has_suffered(&[Failure::Restart], by))
             })
     }
 

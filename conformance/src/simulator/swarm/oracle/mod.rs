@@ -57,7 +57,7 @@ pub struct Sent {
     pub is_late: bool,
     /// A node to which it was sent again with its duplicate id: another than the first, if there was one.
     pub repeated_on: Option<usize>,
-    /// It was sent to a pair whose data had not risen to level 5, which stores the duplicate ids of queues.
+    /// It was sent to a pair that could not raise its data to level 5, which stores the duplicate ids of queues and replaced values.
     pub precedes_level: bool,
 }
 

@@ -61,8 +61,8 @@ impl Case<'_> {
         .then_some("excuse.overtaken.redistribution")
     }
 
-    /// A crash can undo its removal by a ring, a newer value, a purge or a move, unless the acknowledgement of a later message was
-    /// confirmed.
+    /// A crash can undo its removal by a ring, a newer value, a purge, a move, expiry or retention, unless the acknowledgement of a
+    /// later message was confirmed.
     pub fn excuse_return(self, later: Self, until: u64) -> Option<Excuse> {
         let discards = self.oracle.whereabouts.removals.iter();
         let discards = discards.filter(|it| self.may_be_in(it));
@@ -70,7 +70,8 @@ impl Case<'_> {
         let moves =
             moves.filter(|it| it.event == Event::Operation(Move, self.place) && it.count.is_none());
         let mut removals = (discards.map(|it| (it.at, it.location.node)))
-            .chain(moves.map(|it| (it.from, it.node)));
+            .chain(moves.map(|it| (it.from, it.node)))
+            .chain(self.implicit_removal(later));
         let is_undone = removals.any(|(at, node)| {
             self.oracle.incidents.during(at, until).any(|it| {
                 it.is(&[Failure::Restart])
@@ -81,12 +82,24 @@ impl Case<'_> {
         is_undone.then_some("excuse.overtaken.undone_removal")
     }
 
+    /// The time and node of a later message's first delivery, if this one can have expired, or left its history, by then.
+    fn implicit_removal(self, later: Self) -> Option<(u64, usize)> {
+        let delivery = later.copy.deliveries.first()?;
+        let is_gone = self.may_have_expired(delivery.at)
+            || self.place.kind == Kind::Stream
+                && (self.address.has(Retention) || self.has_met(Event::FullDisk, delivery.at));
+        is_gone.then(|| (delivery.at, later.visit(delivery).node))
+    }
+
     /// Whether a scale-down that has lost a link has left its MQTT client two sessions, and those were not merged before it was sent.
     fn has_session_from_scale_down(self, until: u64) -> bool {
         let incidents = &self.oracle.incidents;
         let is_disturbed = |it: &Incident| {
-            let mut all = incidents.during(it.settled, it.until);
-            it.is(&[Failure::ScaleDown]) && all.any(|it| it.event == Event::BrokenLink)
+            let ends_link = |other: &Incident| {
+                other.event == Event::BrokenLink
+                    || other.is(&[Failure::Restart]) && other.node != it.node
+            };
+            it.is(&[Failure::ScaleDown]) && incidents.during(it.settled, it.until).any(ends_link)
         };
         self.has_met(Event::TwoSessions(self.place), until)
             && incidents.during(0, until).any(is_disturbed)
