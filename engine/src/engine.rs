@@ -428,7 +428,7 @@ impl Engine {
                     self.consumers
                         .begin_flush(&mut self.store, &self.clients, key, ticket)
                 }
-                Held::LargeMessage(body) => delete_large(self.store.state(), body, turn),
+                Held::LargeMessage(body) => delete_large(&self.store, body, turn),
             }
         }
     }

@@ -131,7 +131,7 @@ pub(crate) fn delete_unreferenced(store: &mut Store, turn: &mut Turn<'_>) {
     let position = turn.storage.appended();
     for body in unneeded {
         if store.gate().is_open(position) {
-            delete_large(store.state(), body, turn);
+            delete_large(store, body, turn);
         } else {
             store.gate_mut().hold(position, Held::LargeMessage(body));
         }
@@ -139,10 +139,14 @@ pub(crate) fn delete_unreferenced(store: &mut Store, turn: &mut Turn<'_>) {
 }
 
 /// Deletes the file of a body that is durably unreferenced.
-pub(crate) fn delete_large(state: &State, body: LargeId, turn: &mut Turn<'_>) {
-    let needed = state.large_count(body) > 0;
+pub(crate) fn delete_large(store: &Store, body: LargeId, turn: &mut Turn<'_>) {
+    let needed = store.state().large_count(body) > 0;
     debug_assert!(!needed, "a released body is referenced again");
-    if !needed {
-        turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
+    let delete = Request::Large(LargeRequest::Delete(body));
+    match (needed, turn.storage.synced() >= store.gate().durable()) {
+        (true, _) => {}
+        (false, true) => turn.storage.ask(delete),
+        // A reader has kept the body beyond the turn of its last record, and that record needed no sync.
+        (false, false) => turn.storage.ask_when_synced(delete),
     }
 }

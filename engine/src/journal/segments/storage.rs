@@ -271,6 +271,11 @@ impl Storage {
         self.appended
     }
 
+    /// Every record up to here is synced.
+    pub(crate) fn synced(&self) -> Position {
+        self.synced
+    }
+
     /// Every record up to here is written, and synced if it required that.
     pub fn stored(&self) -> Position {
         self.stored
