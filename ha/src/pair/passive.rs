@@ -80,7 +80,11 @@ impl Pair {
             && active.electorate.version >= view.state.electorate.version;
         let may = is_other_node || is_above;
         let Some(node) = active.node.filter(|_| may) else {
-            // A5: the active broker first has to move above this broker's epoch and voter set.
+            // A5: the active broker first has to move above this broker's epoch and voter set. It waits for an idle partner.
+            let is_untold = |it: &LinkId| self.links[it].told_role != PeerRole::Idle;
+            if let Some(link) = self.partner.filter(is_untold) {
+                self.send_hello(link, view);
+            }
             let last = view.state.history.last();
             let is_ahead = last.is_some_and(|entry| entry.branch.epoch > active.epoch);
             // R5: it does so only for its partner. A spare that kept its mark would win the next election with old data.
