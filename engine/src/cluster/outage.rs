@@ -14,7 +14,7 @@ use super::mqtt::ADDRESS;
 use crate::settings::ClusteredSettings;
 
 /// The longest that messages are kept for the non-durable queues of a member whose link is down.
-const TTL_MAX: Duration = Duration::from_secs(600);
+pub(super) const TTL_MAX: Duration = Duration::from_secs(600);
 /// Marks the message by which a Hind member passes on an operator's `forgetNode`, and holds the node id.
 pub(super) const FORGOTTEN: &str = "_HIND_Forgotten";
 

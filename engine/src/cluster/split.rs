@@ -3,11 +3,20 @@
 //!
 //! The other nodes go on forwarding to the subscriptions that they know from that broker, and those messages are kept too. A merge
 //! gives each copy to the subscriptions that have missed it. FORMAT.md, "Kept publications".
+//!
+//! A node that has just started keeps copies too, until each member has listed the subscriptions that it got meanwhile.
+
+use std::sync::Arc;
 
 use hind_model::id::{PageId, QueueId};
 use hind_model::message::{Message, Value};
 use hind_model::time::Instant;
 
+use super::Cluster;
+use super::member::GRACE;
+use super::outage::TTL_MAX;
+use crate::journal::Level;
+use crate::journal::record::{Row, SubscriptionMark};
 use crate::notice::Notice;
 use crate::settings::store_and_forward::KEPT;
 use crate::store::Store;
@@ -25,6 +34,8 @@ pub(crate) struct Split {
     is_possible: Option<bool>,
     /// A merge has ended, and the copies are being given out.
     has_merged: bool,
+    /// Until when the first lists of the members are awaited after a start.
+    joins_until: Option<Instant>,
     messages: u64,
     bytes: u64,
     /// What the members were last told.
@@ -52,12 +63,37 @@ impl Split {
 
     #[inline]
     pub fn is_keeping(&self) -> bool {
-        self.is_possible() && self.messages < MESSAGES_MAX && self.bytes < BYTES_MAX
+        self.is_possible() && self.has_room()
+    }
+
+    /// Whether it keeps a producer's publication, for the peer or for a member.
+    #[inline]
+    pub fn keeps_publications(&self) -> bool {
+        (self.is_possible() || self.is_joining()) && self.has_room()
+    }
+
+    fn has_room(&self) -> bool {
+        self.messages < MESSAGES_MAX && self.bytes < BYTES_MAX
+    }
+
+    pub fn is_joining(&self) -> bool {
+        self.joins_until.is_some()
+    }
+
+    /// Awaits the first lists of the members until this time, or with `None` no longer.
+    pub fn join_until(&mut self, until: Option<Instant>) {
+        self.joins_until = until;
+    }
+
+    /// Ends that wait if its time is over.
+    pub fn expire_join(&mut self, now: Instant) {
+        self.joins_until.take_if(|it| *it <= now);
     }
 
     /// When the members must be told of a change, or the copies must be given out.
     pub fn deadline(&self, now: Instant) -> Option<Instant> {
         match self.is_announced == self.is_keeping() {
+            true if self.is_joining() => self.joins_until,
             true => self.due.filter(|_| !self.is_possible()),
             false => Some(now),
         }
@@ -71,13 +107,13 @@ impl Split {
 
     /// Counts a further copy; false if it is not to be kept.
     pub fn admit(&mut self, copy: &Message, turn: &mut Turn<'_>) -> bool {
-        if !self.is_keeping() {
+        if !self.keeps_publications() {
             return false;
         }
         self.messages += 1;
         self.bytes += copy.whole_size();
         self.due = Some(turn.now.monotonic);
-        if !self.is_keeping() {
+        if !self.keeps_publications() {
             turn.notices.push(Notice::KeptPublicationsFull {
                 messages: self.messages,
             });
@@ -103,6 +139,37 @@ impl Split {
         self.bytes = queue.held().whole_size() + pages.map(|(_, it)| it.bytes).sum::<u64>();
         (self.messages, self.due) = (store.message_count(id), Some(now));
         store.state_mut().reserve_for_broker(id);
+    }
+}
+
+/// Stores that the subscription of this name is to get the kept publications that it has missed, if any are kept.
+pub(crate) fn mark_missed(store: &mut Store, name: &Arc<str>, turn: &mut Turn<'_>) {
+    if store.queues().named(KEPT).is_some() {
+        let row = Row::Subscription(SubscriptionMark::Merged(Arc::clone(name)));
+        let record = store.row_record(row, 0, turn);
+        store.write_at(Level::FIFTH, None, record, turn);
+    }
+}
+
+impl Cluster {
+    /// After recovery: keeps publications until the members have listed their queues, for at most `connection-ttl`.
+    pub(crate) fn begin_join(&mut self, store: &Store, turn: &Turn<'_>) {
+        let connections = &store.settings().cluster.connections;
+        let ttl = (self.members.values())
+            .filter_map(|it| connections.get(it.connection))
+            .filter(|it| it.max_hops > 0)
+            .map(|it| it.connection_ttl.clamp(GRACE, TTL_MAX))
+            .max();
+        // Links between Hind brokers have raised the level. In a cluster of earlier releases, nothing else may do so.
+        let ttl = ttl.filter(|_| turn.storage.level() >= Level::FIFTH);
+        (self.split).join_until(ttl.map(|it| turn.now.monotonic.after(it)));
+    }
+
+    /// A member has listed its queues, or is gone.
+    pub(crate) fn review_join(&mut self) {
+        if self.members.values().all(|it| it.complete > 0) {
+            self.split.join_until(None);
+        }
     }
 }
 

@@ -16,12 +16,10 @@ use super::MergeTarget;
 use crate::bindings::{delete_address, delete_queue, ensure_address};
 use crate::cluster::destination::Destination;
 use crate::cluster::member::Member;
-use crate::cluster::split::Recipients;
+use crate::cluster::split::{Recipients, mark_missed};
 use crate::fate::Fate;
 use crate::journal::Level;
-use crate::journal::record::{
-    DrainedRecord, QueueRecord, Record, Row, RowKey, SubscriptionMark, Table,
-};
+use crate::journal::record::{DrainedRecord, QueueRecord, Record, RowKey, Table};
 use crate::keys::QueuedMessage;
 use crate::queue::Queue;
 use crate::routing::Router;
@@ -45,13 +43,8 @@ impl MergeTarget {
         name: &Arc<str>,
         turn: &mut Turn<'_>,
     ) {
-        if self.is_only_at_source(id) && !self.parks && store.queues().named(KEPT).is_some() {
-            let record = store.row_record(
-                Row::Subscription(SubscriptionMark::Merged(Arc::clone(name))),
-                0,
-                turn,
-            );
-            store.write_at(Level::FIFTH, None, record, turn);
+        if self.is_only_at_source(id) && !self.parks {
+            mark_missed(store, name, turn);
         }
     }
 
@@ -101,7 +94,8 @@ pub(crate) fn follow_split(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     if router.cluster.split.take_change() {
         router.cluster.repeat_list_ends(router.store, turn);
     }
-    if router.cluster.split.is_possible() {
+    router.cluster.split.expire_join(turn.now.monotonic);
+    if router.cluster.split.is_possible() || router.cluster.split.is_joining() {
         return;
     }
     let kept = router

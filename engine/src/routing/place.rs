@@ -232,9 +232,14 @@ impl Router<'_> {
             (placement.duplicate, placement.history) = (duplicate, history);
             placement.may_be_staged = true;
             change.place(placement);
-            // A session that has left its queue may have gone to the other broker.
-            if self.cluster.split.is_keeping()
-                && let Some(known) = self.known_subscriptions(hop, 0)
+            // In a split brain, a session that has left its queue may have gone to the other broker.
+            if self.cluster.split.keeps_publications()
+                && let least = if self.cluster.split.is_possible() {
+                    0
+                } else {
+                    i64::MIN
+                }
+                && let Some(known) = self.known_subscriptions(hop, least)
             {
                 change.place_all(self.keep(&hop.message, &Recipients::AllBut(known), turn));
             }

@@ -175,8 +175,8 @@ impl Announcer {
                 "Queue {queue} of cluster node {node_id} gets no messages from this broker: {why} (logged once per connection)"
             )),
             Notice::KeptPublicationsFull { messages: count } => peers::KEPT_PUBLICATIONS_FULL.line(format!(
-                "This broker has kept {count} publications for a merge with its peer, and keeps no more. A subscription that only \
-                 the peer has will miss further messages; start the peer, or replace it with a new backup"
+                "This broker has kept {count} publications for subscriptions that it may not know, and keeps no more. A subscription \
+                 that only its peer or an absent cluster node has will miss further messages; start that broker, or replace it"
             )),
             Notice::UnreadableSkipped { queue, count } => messages::UNREADABLE_SKIPPED.line(format!(
                 "A browser or management operation skipped {count} messages of queue {queue}, because their page file is damaged \

@@ -277,13 +277,16 @@ impl<D: Deployment> Hosts<D> {
         }
     }
 
-    /// In a set of three, a damaged file also waits for a broker id that was replaced. The operator gives it up once all brokers run.
+    /// A damaged file also waits for a broker id that was replaced before this start. The operator gives it up once all brokers run.
     fn give_up_files(&mut self, at: usize) {
         let brokers = || self.brokers_of(self.machines[at].broker.node);
-        if brokers().count() > 2
-            && brokers().all(|it| it.process.is_some())
-            && !self.is_partitioned()
-        {
+        let node = self.machines[at].process.as_ref().map(|it| it.node());
+        let history = node
+            .and_then(Node::identity)
+            .into_iter()
+            .flat_map(|it| &it.history);
+        let ids = std::collections::BTreeSet::from_iter(history.flat_map(|it| &it.in_sync));
+        if ids.len() > 2 && brokers().all(|it| it.process.is_some()) && !self.is_partitioned() {
             self.input_at(self.now, self.incarnation(at), Input::GiveUpFiles);
         }
     }

@@ -30,7 +30,13 @@ pub fn drain(world: &mut World) -> Result<(), Violation> {
         backlog(&it.hosts, |_, _| true).or_else(|| busy_consumer(it))
     })?;
     world.drained_at = Some(world.hosts.now);
-    world.expect("the consumers are announced", 5_000, |it| {
+    // The two brokers of a split brain can be taken for copies, and the second is admitted 10 s after the first has gone.
+    let limit = if world.scenario().has(Copies) {
+        15_000
+    } else {
+        5_000
+    };
+    world.expect("the consumers are announced", limit, |it| {
         purposes::wrong_binding(it).or_else(|| purposes::missing_notification(it))
     })?;
     let readings = world.devices.check_arrivals()?;

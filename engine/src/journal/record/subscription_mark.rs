@@ -13,7 +13,7 @@ use crate::journal::layout::{Reader, Sink};
 pub(crate) enum SubscriptionMark {
     /// A queue or remote binding ends with the last member of its shared subscription. `is_durable`: clients see it as durable.
     Shared { id: QueueId, is_durable: bool },
-    /// A merge has brought the subscription of this name, which has yet to get the publications that it has missed.
+    /// A merge or a first list has brought the subscription of this name, which has yet to get the publications that it has missed.
     Merged(Arc<str>),
 }
 

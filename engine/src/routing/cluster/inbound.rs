@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
 use hind_model::message::{Properties, Value};
 use hind_model::selector::Selector;
@@ -19,6 +20,7 @@ use crate::cluster::notification::{
     CONSUMER_CREATED, FILTER, LATEST_CLAIM, RESET, RESET_COMPLETE, TYPE,
 };
 use crate::cluster::outbound::is_announced;
+use crate::cluster::split::mark_missed;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::routing::Router;
@@ -56,6 +58,7 @@ impl Router<'_> {
                 if member.confirmed < member.bindings {
                     self.cluster.begin_review(false);
                 }
+                self.cluster.review_join();
             }
             _ => {}
         }
@@ -170,6 +173,11 @@ fn add_binding(
     };
     of.bindings += 1;
     of.confirmed += 1;
+    let is_subscription = announced.routing != Some(RoutingType::Anycast)
+        && (announced.is_shared || !announced.is_volatile());
+    if is_subscription && of.complete == 0 && router.cluster.split.is_joining() {
+        mark_missed(router.store, &announced.routing_name, turn);
+    }
     // A pair stores a shared subscription only once it knows of a cluster.
     let local = router.store.queues().named(&announced.routing_name);
     if let Some(queue) = local

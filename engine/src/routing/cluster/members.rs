@@ -66,6 +66,7 @@ impl Router<'_> {
         self.cluster
             .set_member_connected(self.store, connection, node_id, false, false, turn);
         let member = self.cluster.members.remove(&id?)?;
+        self.cluster.review_join();
         self.cluster.resend_retained(self.store);
         if member.bindings > 0 {
             self.cluster.begin_review(false);
@@ -137,6 +138,7 @@ impl Cluster {
         let before = members.len();
         members.retain(|_, member| member.is_connected || member.queue != deleted);
         if members.len() < before {
+            self.review_join();
             self.begin_review(false);
         }
     }
@@ -168,6 +170,7 @@ pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
         .cluster
         .split
         .restore(router.store, turn.now.monotonic);
+    router.cluster.begin_join(router.store, turn);
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.

@@ -33,18 +33,6 @@ pub(super) fn recognise(
         .find(|it| (it.signature)(oracle, scenario, finding))
 }
 
-/// Whether a publication was sent to a node that had just rejoined after a scale-down, while another node was down or split.
-fn is_sent_to_newcomer(oracle: &Oracle, finding: &Finding) -> bool {
-    finding.uid.is_some_and(|uid| {
-        let sent = &oracle.sent[uid];
-        let incidents = || oracle.incidents.during(sent.at, sent.at);
-        finding.violation.what.contains("for Session of")
-            && incidents().any(|it| it.is(&[Failure::ScaleDown]) && it.node == sent.node)
-            && incidents()
-                .any(|it| it.is(&[Failure::Restart, Failure::SplitBrain]) && it.node != sent.node)
-    })
-}
-
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
     KnownFault {
@@ -80,12 +68,5 @@ pub const KNOWN_FAULTS: &[KnownFault] = &[
                 && oracle.incidents.has(0, Event::SiteReturn)
                 && finding.violation.what.contains("*.filterId.federation.")
         },
-    },
-    KnownFault {
-        name: "new_node_lacks_subscription_of_absent_broker",
-        features: "Pair,Cluster,Amqp,Witness,Topic,Mqtt,Large,CoreBridge,Disable,Recreate,Resubscribe,Kill,Partition,ScaleDown",
-        seed: 113001580,
-        checks: &["no_loss"],
-        signature: |oracle, _, finding| is_sent_to_newcomer(oracle, finding),
     },
 ];
