@@ -136,7 +136,9 @@ impl Member {
         const ENDED_MAX: usize = 10_000;
         if !has_backlog {
             self.ended.clear();
-        } else if announced.is_shared || announced.is_volatile() && has_namesake {
+        } else if announced.is_shared
+            || (announced.is_volatile() || announced.is_retired()) && has_namesake
+        {
             self.ended.truncate(ENDED_MAX - 1);
             self.ended.push_front(announced.clone());
         }

@@ -139,6 +139,11 @@ impl Announcement {
         &self.cluster_name[self.queue_name().len()..]
     }
 
+    /// Whether it is durable, and its MQTT session or its last member has left it.
+    pub fn is_retired(&self) -> bool {
+        !self.is_volatile() && self.precedence < 0 && self.precedence != super::precedence::STAND_IN
+    }
+
     /// Whether the queue ends with its consumers or its broker. Artemis does not say, but generates the names of such queues.
     pub fn is_volatile(&self) -> bool {
         let name = self.queue_name();

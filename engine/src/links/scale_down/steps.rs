@@ -95,15 +95,20 @@ pub(super) fn queues_of(
         .filter(|it| with_shared || !it.is_shared)
         .filter_map(|it| {
             let is_at_target = || cluster.has_namesake(router.store, it, |node| node == target);
-            Some((it.id, replacement(it, is_at_target)?))
+            // The node's link can fail before it has passed on the last messages for a session that has left it.
+            let has_moved = it.is_retired()
+                && (is_at_target()
+                    || with_shared && cluster.has_namesake(router.store, it, |_| true));
+            Some((it.id, replacement(it, has_moved, is_at_target)?))
         })
         .collect()
 }
 
 /// The queue that replaces one of another node; `None` if that one has ended with its consumer or its node, and the target has none
-/// of its name.
+/// of its name. The replacement of one that `has_moved` with its MQTT session drains to that session.
 fn replacement(
     announced: &Announcement,
+    has_moved: bool,
     is_at_target: impl Fn() -> bool,
 ) -> Option<Arc<CreateQueue>> {
     let name = &announced.cluster_name;
@@ -116,16 +121,17 @@ fn replacement(
         None => !name.starts_with("nonDurable.") && !ends_with_uuid(name),
     };
     let routing = announced.routing.unwrap_or(RoutingType::Anycast);
-    (is_lasting || announced.is_shared || announced.is_volatile() && is_at_target()).then(|| {
+    let drains = announced.is_shared || has_moved;
+    (is_lasting || drains || announced.is_volatile() && is_at_target()).then(|| {
         Arc::new(CreateQueue {
             queue: name.into(),
             address: Arc::clone(&announced.address),
             routing: Some(routing),
             filter: announced.filter.to_string(),
-            durable: is_lasting,
+            durable: is_lasting || has_moved,
             temporary: false,
             auto_created: routing == RoutingType::Anycast,
-            shared: announced.is_shared && !is_lasting,
+            shared: drains && !is_lasting,
             options: QueueOptionsOverrides::default(),
         })
     })
