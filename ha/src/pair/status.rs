@@ -37,10 +37,17 @@ impl Pair {
                 // A spare may have taken the place of a broker that still serves.
                 Backup::InSync => {
                     (is_unsafe || state.history.last().is_some_and(|it| it.forced))
-                        && self.known.has_unaccounted(&self.links, &state.history)
+                        && self.misses_broker(state)
                 }
                 _ => is_unsafe || alone.any(|it| it.forced),
             }
+    }
+
+    /// Whether a broker of the set is absent or not merged. A restart forgets the addresses of absent ones, but each set has a primary.
+    fn misses_broker(&self, state: &NodeState) -> bool {
+        let mut hellos = self.links.values().filter_map(|it| it.hello.as_ref());
+        !self.settings.primary && !hellos.any(|it| it.primary)
+            || self.known.has_unaccounted(&self.links, &state.history)
     }
 
     /// Without an arbiter, nothing tells a restarted broker that another was forced meanwhile, until it has met them all.
@@ -49,11 +56,7 @@ impl Pair {
             false => {
                 self.isolation.is_some() && state.history.iter().any(|it| it.in_sync.len() > 1)
             }
-            true => {
-                self.has_returned
-                    && self.serves()
-                    && self.known.has_unaccounted(&self.links, &state.history)
-            }
+            true => self.has_returned && self.serves() && self.misses_broker(state),
         };
     }
 
