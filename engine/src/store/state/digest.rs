@@ -88,7 +88,8 @@ impl State {
             line.hash(&mut digest.0);
         }
         digest.add(format_args!("{:?} {:?}", self.made, self.merged));
-        self.owners.stored().for_each(|it| it.hash(&mut digest.0));
+        let owners = self.owners.stored().filter(|it| self.has_owned(it.0));
+        owners.for_each(|it| it.hash(&mut digest.0));
         for binding in self.remote_bindings.iter() {
             binding.hash(&mut digest.0);
         }

@@ -64,12 +64,15 @@ impl State {
             .insert(record.of, Arc::clone(&record.user));
     }
 
+    /// Whether the session or branch of an owner exists. A replica keeps an owner without one until it takes over.
+    pub(super) fn has_owned(&self, id: u64) -> bool {
+        self.client_sessions.get(ClientSessionId(id)).is_some()
+            || self.prepared.get(PreparedId(id)).is_some()
+    }
+
     /// After replay: removes the owners whose session or branch has ended, or was never written.
     pub(super) fn remove_orphan_owners(&mut self, live: &mut Liveness) {
-        let orphans = self.owners.stored.keys().filter(|id| {
-            self.client_sessions.get(ClientSessionId(*id)).is_none()
-                && self.prepared.get(PreparedId(*id)).is_none()
-        });
+        let orphans = self.owners.stored.keys().filter(|id| !self.has_owned(*id));
         for id in Vec::from_iter(orphans) {
             self.owners.remove(id, live);
         }

@@ -62,6 +62,8 @@ impl Bulk {
             return false;
         }
         let name = random.pick(&names);
+        // Only one file can be put back, so the previous one returns first.
+        self.return_lost_file(|_| true);
         self.lost = self.files.remove_entry(&name);
         true
     }
