@@ -84,7 +84,7 @@ pub enum Planted {
     DeadLettersLate,
     /// broker.xml limits an address to two messages. The same as `DROP` at an address that has space.
     DropsBeforeFull,
-    /// The writes of a broker that has lost the lock of its shared store count as stored. The same as a store without a fence.
+    /// The writes of a broker that has lost the lock of its shared store count as stored, and its lease goes on. The same as a store without a fence.
     ConfirmsWithoutLock,
     /// A confirmed message disappears just before its queue is disabled.
     LosesBeforeDisabling,

@@ -164,7 +164,7 @@ impl Repairs {
     pub fn on_peer_copy(
         &mut self,
         now: Instant,
-        copy: PeerCopy,
+        copy: &PeerCopy,
         state: &State,
         scrub: &mut Scrub,
         effects: &mut Effects,

@@ -120,7 +120,7 @@ impl Node {
                     offset,
                     bytes,
                 };
-                replication.on_peer_copy(now.monotonic, copy, state, &mut self.scrub, effects);
+                replication.on_peer_copy(now.monotonic, &copy, state, &mut self.scrub, effects);
             }
             PeerEvent::Said(message @ (Message::Records(_) | Message::File(..))) => {
                 match replication.on_body_piece(link, message, effects) {

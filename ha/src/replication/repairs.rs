@@ -30,13 +30,13 @@ impl Replication {
     pub fn on_peer_copy(
         &mut self,
         now: Instant,
-        copy: PeerCopy,
+        copy: &PeerCopy,
         state: &State,
         scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
         if self.followed() == Some(copy.link) {
-            self.stream.on_copy(&copy, effects);
+            self.stream.on_copy(copy, effects);
         }
         self.repairs.on_peer_copy(now, copy, state, scrub, effects);
     }

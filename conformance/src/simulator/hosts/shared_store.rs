@@ -16,6 +16,7 @@ use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::late::LateWrites;
+use crate::simulator::planted::Planted;
 
 /// How long the file server keeps the locks of a silent host.
 const LEASE: u64 = 600 * MILLISECOND;
@@ -164,6 +165,7 @@ impl<D: Deployment> Hosts<D> {
         let (at, now) = (of.machine, self.now);
         let (broker, clocks) = (self.machines[at].broker, self.clocks(at));
         let is_running = self.machines[at].is_running();
+        let lacks_fence = self.planted == Some(Planted::ConfirmsWithoutLock);
         let SharedStore { lock, clients, .. } = self.store(at).expect("it has joined");
         let client = clients.entry(at).or_default();
         let is_silent = client.is_fenced || now < client.cut_until.max(client.paused_until);
@@ -183,7 +185,7 @@ impl<D: Deployment> Hosts<D> {
                 (_, events) => (events, RETRY_PERIOD),
             },
         };
-        if !is_silent && is_running && lock.is_held_by(broker) {
+        if !is_silent && is_running && lock.is_held_by(broker) || lacks_fence && client.is_fenced {
             events.insert(0, StoreEvent::Leased(clocks.monotonic.after(HOLDER_LEASE)));
         }
         for event in events {
