@@ -263,9 +263,17 @@ fn listed(list: &str, step: usize) -> impl Iterator<Item = (Options, &str)> {
         .step_by(if is_long() { 1 } else { step })
 }
 
-/// So many seeds from that one on break no promise with these features.
+/// So many seeds from that one on break no promise with these features. A run of failing.txt is left to the test of that list.
 fn pass(first: u64, count: u64, features: &str) -> Counters {
-    pass_drawn(first, count, Some(features), Draw::default())
+    let (end, own) = (first + count, options(first, features).features);
+    let listed = listed(scenarios::FAILING, 1).map(|it| it.0);
+    let failing = listed.filter(|it| it.features == own && (first..end).contains(&it.seed));
+    let Some(seed) = failing.map(|it| it.seed).min() else {
+        return pass_drawn(first, count, Some(features), Draw::default());
+    };
+    let mut counters = pass_drawn(first, seed - first, Some(features), Draw::default());
+    counters.merge(&pass(seed + 1, end - seed - 1, features));
+    counters
 }
 
 /// The same with these features, or else with those that the seeds draw.
