@@ -59,9 +59,9 @@ subject! {
             there. It retries every 10 s.",
         action: "Mount the folder, and make it writable for the broker's user.";
     KEPT_PUBLICATIONS_FULL = HIND5113, Warn,
-        meaning: "A broker that may be in a split brain has reached the limit of the publications that it keeps for the merge. \
-            A subscription that only its peer has will miss further messages.",
-        action: "Start the peer, or replace it with a new backup.";
+        meaning: "A broker that may be in a split brain, or a cluster node that has just started, has reached the limit of the \
+            publications that it keeps. A subscription that only its peer or an absent node has will miss further messages.",
+        action: "Start that broker, or replace it.";
     COPY_REFUSED = HIND5120, Error,
         meaning: "A second broker has the node id of one that is linked to this broker and answers. This broker keeps the first and \
             refuses the second. The line repeats every 10 minutes.",
