@@ -35,6 +35,8 @@ pub(super) struct Passive {
     listens: bool,
     /// The last active broker that was known had this broker's address.
     shares_address: bool,
+    /// The acceptors have been adjusted at least once.
+    has_adjusted: bool,
     /// The names of the acceptors that could not be bound.
     unavailable: BTreeSet<String>,
     /// By acceptor, the lines that announce it. Those of a closed acceptor are logged only when it takes clients.
@@ -90,6 +92,7 @@ impl Acceptors {
             return Ok(Vec::new());
         }
         let listens = self.passive.listens && active != ActiveAt::OwnAddress;
+        let is_first = !std::mem::replace(&mut self.passive.has_adjusted, true);
         let mut changes = Changes::default();
         for acceptor in self.all.clone() {
             let name = &acceptor.options.name;
@@ -104,6 +107,13 @@ impl Acceptors {
                     self.passive.unlogged.remove(name);
                     acceptor.context.peers.redial();
                     changes.closed.push(name.clone());
+                }
+                // The replica can reach the active broker before it has tried to bind.
+                (false, false)
+                    if is_first && acceptor.options.while_passive() == WhilePassive::Redirect =>
+                {
+                    let text = format!("{name} (the active broker has the same address)");
+                    changes.unavailable.push(text);
                 }
                 _ => {}
             }
