@@ -16,7 +16,7 @@ pub(crate) mod settlements;
 use std::collections::VecDeque;
 
 use hind_model::event::{Block, Event};
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, ConsumerId, QueueId};
 use hind_model::management::Caller;
 use hind_model::ordered::OrderedMap;
 
@@ -39,6 +39,8 @@ use settlements::Settlements;
 pub(crate) struct Clients {
     pub federated: federated::Federated,
     pub doubts: doubts::Doubts,
+    /// The consumers of links that cannot name their messages until the pair allows format level 5, with their queues.
+    pub unnamed_links: OrderedMap<(ConnectionId, ConsumerId), QueueId>,
     /// Boxed, because the map moves its values.
     by_id: IndexedMap<ConnectionId, Box<Client>>,
     /// The counts of the closed consumers of each connection that this broker has made.

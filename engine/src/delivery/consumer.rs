@@ -270,12 +270,12 @@ impl Consumers {
         consumer.since = turn.wall().stamp();
         consumer.opened_at = turn.now.monotonic;
         consumer.stopped = stopped;
-        link_consumer::prepare(router, from, queue_id, &mut consumer, turn);
         let queue = router
             .store
             .queue_mut(queue_id)
             .expect("it was found above");
         queue.open_consumer((from, id), consumer, turn.now.monotonic);
+        link_consumer::prepare(router, (from, id), queue_id, turn);
         register(
             router.store,
             router.clients,
@@ -392,6 +392,7 @@ pub(crate) fn close_consumer(
         return;
     };
     router.store.spend(BINDING);
+    router.clients.unnamed_links.remove(&key);
     log_consumer(
         router.store,
         router.clients,

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{ConnectionId, QueueId};
+use hind_model::id::QueueId;
 use hind_model::site::mirror::is_mirror_queue;
 
 use crate::clients::doubts::{Doubt, TIMEOUT};
 use crate::clients::session::role::Role;
-use crate::queue::consumer::{Consumer, Settled};
+use crate::journal::Level;
+use crate::queue::consumer::{ConsumerKey, Settled};
 use crate::queue::group::group_of;
 use crate::queue::naming::{Naming, Passage};
 use crate::routing::Router;
@@ -20,19 +21,16 @@ use crate::turn::Turn;
 /// The most messages in doubt for one queue and site. The other site need not remember more.
 const IN_DOUBT_MAX: usize = 20_000;
 
-/// Prepares a new consumer, if it is that of such a link.
-pub(super) fn prepare(
-    router: &mut Router<'_>,
-    from: ConnectionId,
-    id: QueueId,
-    consumer: &mut Consumer,
-    turn: &mut Turn<'_>,
-) {
-    let (store, clients) = (&mut *router.store, &*router.clients);
+/// Lets a consumer name its messages, if it is that of such a link.
+pub(super) fn prepare(router: &mut Router<'_>, key: ConsumerKey, id: QueueId, turn: &mut Turn<'_>) {
+    let (store, clients, from) = (&mut *router.store, &*router.clients, key.0);
     let Some((node, queue)) = clients.naming_peer(from).zip(store.queue(id)) else {
         return;
     };
-    let role = clients.role_of(from, consumer.session);
+    let Some(session) = queue.consumers().get(&key).map(|it| it.session) else {
+        return;
+    };
+    let role = clients.role_of(from, session);
     if !role.is_link() || queue.is_stream() || is_mirror_queue(queue.name()) {
         return;
     }
@@ -45,16 +43,34 @@ pub(super) fn prepare(
     } else {
         Passage::Link
     };
-    consumer.naming = store.naming_for(id, passage, turn);
-    if let Some(naming) = &mut consumer.naming {
-        store.wait_for_everything(from, turn);
-        if clients.taker_of(from, consumer.session) == Taker::Demand {
-            let session = clients
-                .get(from)
-                .and_then(|it| it.sessions.get(&consumer.session));
-            naming.downstream = session.map(|it| (Arc::clone(node), Arc::clone(&it.identity.user)));
-            consumer.stalled = clients.doubts.get(&(id, Arc::clone(node))).is_some();
+    let Some(mut naming) = store.naming_for(id, passage, turn) else {
+        if !turn.storage.allows(Level::FIFTH) {
+            router.clients.unnamed_links.insert(key, id);
         }
+        return;
+    };
+    store.wait_for_everything(from, turn);
+    let mut is_stalled = false;
+    if clients.taker_of(from, session) == Taker::Demand {
+        let session = clients.get(from).and_then(|it| it.sessions.get(&session));
+        naming.downstream = session.map(|it| (Arc::clone(node), Arc::clone(&it.identity.user)));
+        is_stalled = clients.doubts.get(&(id, Arc::clone(node))).is_some();
+    }
+    let queue = store.queue_mut(id).expect("it was found above");
+    let consumer = queue.consumer_mut(key).expect("it was found above");
+    consumer.naming = Some(naming);
+    consumer.stalled |= is_stalled;
+    queue.consumer_changed(key);
+}
+
+/// Prepares the links that were opened before the pair allowed format level 5, as those of a new pair are.
+pub(crate) fn prepare_unnamed(router: &mut Router<'_>, turn: &mut Turn<'_>) {
+    while turn.storage.allows(Level::FIFTH)
+        && !router.store.is_exhausted()
+        && let Some((key, id)) = router.clients.unnamed_links.pop_first()
+    {
+        router.store.spend(1);
+        prepare(router, key, id, turn);
     }
 }
 

@@ -4,7 +4,7 @@
 mod browse;
 pub(crate) mod consumer;
 pub(crate) mod credit;
-mod link_consumer;
+pub(crate) mod link_consumer;
 pub(crate) mod mqtt_subscription;
 pub(crate) mod redelivery;
 mod retained_copies;

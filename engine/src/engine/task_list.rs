@@ -6,6 +6,7 @@ use hind_model::time::{Instant, Now};
 use super::Engine;
 use super::tasks::{Task, Timer, Turns};
 use crate::bindings::delete_queue;
+use crate::delivery::link_consumer::prepare_unnamed;
 use crate::large_message::delete_unreferenced;
 use crate::links::inquiry;
 use crate::merge::missed::follow_split;
@@ -323,6 +324,12 @@ pub(super) const TASKS: &[Task] = &[
             at_once(engine.store.state().owners().can_store_more(), now)
         }),
         step: |engine, turn| engine.store.store_owners(turn),
+    },
+    // Links that have waited for the pair's format level.
+    Task {
+        has_work: |engine| !engine.clients.unnamed_links.is_empty(),
+        turns: Turns::None,
+        step: |engine, turn| prepare_unnamed(&mut router!(engine), turn),
     },
     // Purges.
     Task {
