@@ -3,7 +3,8 @@
 
 use std::collections::VecDeque;
 
-use hind_model::command::{ClientSessionCommand, Command, UploadCommand};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{ClientSessionCommand, Command, ResourceCommand, UploadCommand};
 use hind_model::id::{ConnectionId, SessionId, Ticket};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::terminus::TerminusCommand;
@@ -11,6 +12,7 @@ use hind_model::terminus::TerminusCommand;
 use super::Engine;
 use super::pending_closes::{PendingCloses, Scope};
 use crate::clients::Clients;
+use crate::keys::SessionKey;
 use crate::store::Store;
 use crate::turn::Turn;
 
@@ -231,6 +233,16 @@ impl Engine {
         }
     }
 
+    /// Whether the command of a closed connection would delete a subscription that its client has resumed on a later connection.
+    fn is_overtaken_deletion(&mut self, client: ConnectionId, command: &Command) -> bool {
+        let Command::Resource(session, ResourceCommand::DeleteQueue { queue }, _) = command else {
+            return false;
+        };
+        let name = router!(self).resolve_queue(SessionKey::new(client, *session), queue);
+        let queue = self.store.queues().named(&name);
+        queue.is_some_and(|it| it.routing() == RoutingType::Multicast && it.was_used_after(client))
+    }
+
     fn continue_input_of(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         while let Some(backlog) = self.deferred.by_client.get_mut(&client)
             && !self.store.is_exhausted()
@@ -245,6 +257,9 @@ impl Engine {
             } else if let Some(session) = backlog.closing_session.take() {
                 self.close_session_for_client(client, session, turn);
             } else if let Some(command) = self.deferred.pop(client) {
+                if has_disconnected && self.is_overtaken_deletion(client, &command) {
+                    continue;
+                }
                 self.execute(client, command, turn);
                 if has_disconnected && self.store.mirrors().is_on() {
                     self.clients

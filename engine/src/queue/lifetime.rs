@@ -73,6 +73,12 @@ impl Queue {
         self.add_consumer(key, consumer);
         self.start_dispatch_delay(now);
         self.usage = Usage::default();
+        self.newest_user = self.newest_user.max(key.0);
+    }
+
+    /// Whether a connection that is newer than this one has had a consumer.
+    pub(crate) fn was_used_after(&self, connection: ConnectionId) -> bool {
+        self.newest_user > connection
     }
 
     /// Adds a browser.

@@ -159,6 +159,8 @@ with_released_fields! {
         rescheduling: Option<Box<(MessageId, MessageId)>>,
         incidents: Incidents,
         usage: Usage,
+        /// The newest connection that has had a consumer.
+        newest_user: ConnectionId,
         /// Created by its first sample or listing.
         message_counter: Option<Box<message_counter::MessageCounter>>,
         /// When the queue's timer for scheduled messages fires, ms since 1970.
@@ -227,6 +229,7 @@ impl Queue {
             filter_broken,
             unused_since: None,
             usage: Usage::default(),
+            newest_user: ConnectionId::default(),
             no_local_of: None,
             excludes: None,
             counters: Counters::default(),

@@ -98,7 +98,7 @@ impl Router<'_> {
     }
 
     /// The name of the queue that a client means by a name without an address.
-    pub(super) fn resolve_queue(&self, caller: SessionKey, name: &Arc<str>) -> Arc<str> {
+    pub(crate) fn resolve_queue(&self, caller: SessionKey, name: &Arc<str>) -> Arc<str> {
         Arc::clone(self.scoped_queue(caller, name).map_or(name, Queue::name))
     }
 
