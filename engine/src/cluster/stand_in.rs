@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The queue that holds the messages for a subscription of a forgotten node, or for an MQTT session that a mirror has not brought.
+//! The queue that holds the messages for a subscription of a forgotten node, or for an MQTT session that is on another node.
 //!
 //! A stand-in has no subscriber, so it [drains](super::draining) as soon as another node has the subscription, as when the forgotten
 //! one returns. A stand-in is deleted only when it is empty. If the subscriber comes to this node first, it becomes an ordinary queue.

@@ -193,6 +193,9 @@ impl Call<'_, '_> {
         // A scale-down brings messages for a shared subscription that has no member on this node.
         if config.is_draining && id.0 > before.0 {
             self.router.cluster.drain_recovered(id, self.turn.now);
+        } else if id.0 > before.0 && self.is_for_departed_session(id) {
+            (self.router.cluster).begin_stand_in(self.router.store, id, self.turn);
+            self.router.store.note(Fact::QueueChanged(id));
         }
         let state = self.router.store.state();
         let queue = state.queues().get(id);
@@ -200,6 +203,17 @@ impl Call<'_, '_> {
             config.may_create_address(&self.router.store.settings_for(&config.address()));
         let shown = queue.map(|queue| to_json(state, queue, creates_address, config.is_fqqn));
         Ok(shown.map(|it| it.to_string()).into())
+    }
+
+    /// Whether a node that scales down has created the queue of an MQTT session that has already moved on from this node.
+    fn is_for_departed_session(&self, id: QueueId) -> bool {
+        let client = self.router.clients.get(self.from);
+        let session = client.and_then(|it| it.sessions.get(&self.session));
+        let (state, queue) = (self.router.store.state(), self.router.store.queue(id));
+        session.is_some_and(|it| it.identity.is_member)
+            && queue.is_some_and(|it| {
+                it.routing() == RoutingType::Multicast && state.drained().has_name(it.name())
+            })
     }
 
     /// Creates a queue. As in Artemis, the `manage` permission suffices: no permission on the address is checked.

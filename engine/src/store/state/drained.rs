@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The queues of shared subscriptions that were drained and deleted. FORMAT.md, "Drained queues".
 
+use std::sync::Arc;
+
 use hind_model::id::{QueueId, SettingId};
 use hind_model::ordered::OrderedMap;
 
@@ -16,6 +18,7 @@ pub(crate) struct DrainedQueues {
     by_id: OrderedMap<SettingId, DrainedRecord>,
     /// A queue has two records if a crash prevented its first deletion.
     newest: OrderedMap<QueueId, SettingId>,
+    newest_by_name: OrderedMap<Arc<str>, SettingId>,
 }
 
 impl DrainedQueues {
@@ -29,6 +32,9 @@ impl DrainedQueues {
     fn insert(&mut self, record: DrainedRecord) -> Option<SettingId> {
         let newest = self.newest.entry(record.queue).or_insert(record.id);
         *newest = record.id.max(*newest);
+        let named = self.newest_by_name.entry(Arc::clone(&record.name));
+        let named = named.or_insert(record.id);
+        *named = record.id.max(*named);
         self.by_id.insert(record.id, record);
         if self.by_id.len() <= DRAINED_MAX {
             return None;
@@ -37,7 +43,14 @@ impl DrainedQueues {
         if self.newest.get(&oldest.queue) == Some(&id) {
             self.newest.remove(&oldest.queue);
         }
+        if self.newest_by_name.get(&oldest.name) == Some(&id) {
+            self.newest_by_name.remove(&oldest.name);
+        }
         Some(id)
+    }
+
+    pub fn has_name(&self, name: &str) -> bool {
+        self.newest_by_name.contains_key(name)
     }
 
     pub(super) fn get(&self, id: SettingId) -> Option<&DrainedRecord> {
