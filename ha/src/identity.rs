@@ -94,7 +94,7 @@ pub struct HistoryEntry {
     pub branch: Branch,
     /// The position of its first record.
     pub first: Position,
-    /// No earlier record has a higher id.
+    /// No earlier record has a higher id. 0: no earlier message counts as one that both brokers have.
     pub highest_id: u64,
     /// The in-sync set of the epoch.
     pub in_sync: Vec<BrokerId>,
@@ -292,7 +292,12 @@ impl NodeState {
         self.epoch = branch.epoch;
         self.mark = Mark::Sole;
         self.stop = StopMark::Running;
-        // An epoch that never got a record has no place in the history.
+        // An epoch that never got a record has no place in the history. If it was forced on a partial copy, this one is too.
+        let is_partial = |it: &HistoryEntry| it.first == first && it.forced && it.highest_id == 0;
+        let highest_id = match self.history.last().is_some_and(is_partial) {
+            true => 0,
+            false => highest_id,
+        };
         self.history.retain(|entry| entry.first < first);
         self.history.push(HistoryEntry {
             branch,
@@ -302,6 +307,12 @@ impl NodeState {
             forced: false,
         });
         branch
+    }
+
+    /// The epochs of the history, ascending.
+    #[doc(hidden)]
+    pub fn epochs(&self) -> impl Iterator<Item = u64> {
+        self.history.iter().map(|it| it.branch.epoch)
     }
 
     /// The history entry of the epoch that this broker has [entered](Self::enter_alone).

@@ -105,6 +105,8 @@ enum Writer {
     Mark,
     /// The store rises to a higher format level.
     Level,
+    /// The file is restored from its copy in the manifest.
+    Repair,
 }
 
 impl Node {

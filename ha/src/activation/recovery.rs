@@ -79,7 +79,8 @@ impl Recovery<'_> {
             return self.found_damage(&damage, effects);
         }
         let total = segments.len() as u64;
-        let replay = Box::new(Replay::new(segments));
+        let epochs = self.identity.iter().flat_map(NodeState::epochs);
+        let replay = Box::new(Replay::new(segments).with_epochs(epochs));
         let first = replay.next_segment();
         *self.stage = Stage::Replaying {
             replay,

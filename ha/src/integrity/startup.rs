@@ -29,6 +29,8 @@ pub(crate) struct Startup {
     state: Option<Bytes>,
     /// The content of `journal.manifest`, likewise.
     manifest: Option<Bytes>,
+    /// The manifest's copy of `node.state`, as long as it is the only good one.
+    sole_copy: Option<Bytes>,
     segments: Vec<Segment>,
     /// There was no `node.state`: the history is rebuilt from the journal.
     lacks_state: bool,
@@ -137,6 +139,7 @@ impl Startup {
         let copy = Manifest::state_copy(&file).and_then(|it| NodeState::decode(it).ok());
         let mut restored = |why: &str, copy| {
             Integrity::StateRestored(why.to_owned()).log(effects);
+            self.sole_copy = Manifest::state_copy(&file).map(|it| file.slice_ref(it));
             (Some(copy), manifest)
         };
         let (state, manifest) = match (state, copy) {
@@ -166,6 +169,11 @@ impl Startup {
         }
         self.lacks_state = state.is_none();
         Ok((state, Checkpoint::new(manifest.unwrap_or_default(), level)))
+    }
+
+    /// What `node.state` must get before the manifest's copy is overwritten, which a crash can tear.
+    pub fn take_sole_copy(&mut self) -> Option<Bytes> {
+        self.sole_copy.take()
     }
 
     /// Recovery has found damage. A broker of a pair goes on to salvage whatever is intact.

@@ -75,7 +75,7 @@ impl Node {
                         }
                     }
                     Writer::Mark => self.end(true, effects),
-                    Writer::Level => {}
+                    Writer::Level | Writer::Repair => {}
                 }
             }
             Completion::Page(_) | Completion::Large(_) => {
@@ -120,6 +120,10 @@ impl Node {
     fn write_state_with(&mut self, manifest: Manifest, writer: Writer, effects: &mut Effects) {
         let identity = self.identity.as_ref().expect(IDENTIFIED);
         let state = identity.encode_at(self.checkpoint.level());
+        if let Some(copy) = self.startup.take_sole_copy() {
+            self.writers.push_back(Writer::Repair);
+            effects.disk.push(Request::WriteState(copy));
+        }
         self.checkpoint.write(manifest, Some(&state), effects);
         self.writers.push_back(writer);
         effects.disk.push(Request::WriteState(state));

@@ -59,10 +59,12 @@ fn may_have_successor(other: &Hello, is_arbitrated: bool, view: &View<'_>) -> bo
 /// been restored to a time before that, and would never send them.
 pub(super) fn must_copy_again(oldest: Position, state: &NodeState, active: &Hello) -> bool {
     let last = |history: &[HistoryEntry]| history.last().map(|entry| entry.branch);
-    oldest > Position(1)
-        && !state.is_new()
-        && !was_in_sync(state.broker_id, &state.history)
-        && last(&state.history) != last(&active.history)
+    has_partial_copy(oldest, state) && last(&state.history) != last(&active.history)
+}
+
+/// D9: whether the log, which begins at `oldest`, is an unfinished first copy that lacks older messages.
+pub(super) fn has_partial_copy(oldest: Position, state: &NodeState) -> bool {
+    oldest > Position(1) && !state.is_new() && !was_in_sync(state.broker_id, &state.history)
 }
 
 fn log(event: Integrity, view: &mut View<'_>) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use hind_engine::journal::{Branch, Position};
 use hind_engine::merge::Tail;
 
-use super::data_loss::must_copy_again;
+use super::data_loss::{has_partial_copy, must_copy_again};
 use super::order::{Order, View};
 use super::{Active, AfterWrite, HaEvent, Pair, Peer, Role, send};
 use crate::event::Integrity;
@@ -44,9 +44,12 @@ impl Pair {
             self.damage.is_none(),
             "D3: a broker with a damaged journal never claims"
         );
-        let branch = view
-            .state
-            .enter_alone(view.end.next(), view.highest_id, seen);
+        // D9: a merge must not take the messages that this broker lacks for common ones.
+        let common_ids = match has_partial_copy(self.oldest, view.state) {
+            true => 0,
+            false => view.highest_id,
+        };
+        let branch = view.state.enter_alone(view.end.next(), common_ids, seen);
         self.role = Role::Claiming;
         self.write(AfterWrite::Serve(branch), view);
     }
@@ -389,13 +392,13 @@ fn tail_after(after: Position, state: &NodeState, active: &Hello) -> Tail {
     if !state.broker_id.has_entered(branch) {
         branch.holder ^= state.broker_id.holder();
     }
-    let mut begun = ours
+    let begun = ours
         .iter()
         .chain(&active.history)
         .filter(|it| it.first == first);
     Tail {
         branch,
         after,
-        highest_id: begun.next().map_or(0, |entry| entry.highest_id),
+        highest_id: begun.map(|entry| entry.highest_id).min().unwrap_or(0),
     }
 }

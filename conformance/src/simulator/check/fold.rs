@@ -114,7 +114,9 @@ fn lines(state: &State, with_ids: bool, attempts_max: u32) -> Vec<String> {
 fn fold(disk: &mut Disk, times: u32, settings: &ClusteredSettings) -> Result<Engine, Violation> {
     let (base, cluster) = (settings.engine.clone(), settings.cluster.clone());
     let mut engine = Engine::clustered(Clustered { base, cluster }, 0);
-    let mut replay = Replay::new(disk.files().map(|(segment, _)| segment).collect());
+    let identity = disk.node_state();
+    let mut replay = Replay::new(disk.files().map(|(segment, _)| segment).collect())
+        .with_epochs(identity.iter().flat_map(|it| it.epochs()));
     while let Some(segment) = replay.next_segment() {
         for completion in disk.serve(Request::ReadSegment(segment)) {
             let Completion::Segment(segment, content) = completion else {

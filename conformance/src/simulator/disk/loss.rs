@@ -121,7 +121,7 @@ impl Disk {
         };
     }
 
-    fn node_state(&self) -> Option<NodeState> {
+    pub fn node_state(&self) -> Option<NodeState> {
         NodeState::decode(self.state.as_ref()?).ok()
     }
 

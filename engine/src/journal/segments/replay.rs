@@ -37,6 +37,8 @@ pub struct Replay {
     late: Vec<LateTail>,
     /// A segment number after the last segment that belongs to the log has no file.
     number_skipped: bool,
+    /// The epochs that have records, ascending, as far as they are known.
+    epochs: Vec<u64>,
     gap: Option<Gap>,
     /// Segments that no record was read from.
     stale: Vec<(Segment, u64)>,
@@ -107,6 +109,7 @@ impl Replay {
             held: HeldUnits::default(),
             late: Vec::new(),
             number_skipped: false,
+            epochs: Vec::new(),
             gap: None,
             stale: Vec::new(),
             whole_from: Position(0),
@@ -116,6 +119,14 @@ impl Replay {
             highest_epoch: 0,
             level: Level::FIRST,
         }
+    }
+
+    /// Names the epochs that have records, ascending. They tell a run that has written nothing from one whose file is missing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_epochs(self, epochs: impl IntoIterator<Item = u64>) -> Self {
+        let epochs = epochs.into_iter().collect();
+        Self { epochs, ..self }
     }
 
     /// The segment to be read next; `None` when it is time to [`finish`](Self::finish).
@@ -242,8 +253,9 @@ impl Replay {
         let Some(branch) = self.branch else { return };
         let begins_run = header.synced.0 == header.first.0 - 1;
         // The run that ended the old epoch may be missing. Late records would then take the place of its records.
-        let run_missing =
-            self.number_skipped && header.branch.epoch > branch.epoch.saturating_add(1);
+        let run_missing = self.number_skipped
+            && header.branch.epoch > branch.epoch.saturating_add(1)
+            && !(self.epochs.windows(2)).any(|it| it == [branch.epoch, header.branch.epoch]);
         if !begins_run || run_missing || header.branch.epoch <= branch.epoch {
             return;
         }

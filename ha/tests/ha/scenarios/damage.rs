@@ -459,6 +459,29 @@ fn d9_an_interrupted_first_copy_never_serves_and_is_not_continued_from_a_restore
     }
 }
 
+#[test]
+fn d9_a_merge_with_a_broker_that_was_forced_during_its_first_copy_keeps_every_message() {
+    for parts in 1.. {
+        let mut pair = pair();
+        pair.kill(BACKUP);
+        pair.pass(2_000);
+        Copy::default().restore(&mut pair.brokers[BACKUP]);
+        fill(&mut pair.brokers[PRIMARY], 0, 30);
+        copy_before_compaction(&mut pair.brokers[PRIMARY]);
+        if !interrupt_copy(&mut pair, parts) {
+            assert!(parts > 2, "the journal has several parts");
+            break;
+        }
+        pair.kill(PRIMARY);
+        pair.force(BACKUP);
+        let twice = numbers(&pair.brokers[BACKUP]);
+        pair.start_alone(PRIMARY);
+        let mut expected = Vec::from_iter((0..30).chain(twice));
+        expected.sort_unstable();
+        heals(&mut pair, expected);
+    }
+}
+
 /// The backup was forced while the primary, now alone, is writing `node.state`.
 fn split_while_the_primary_writes() -> Pair {
     let mut pair = pair();

@@ -135,6 +135,7 @@ fn read_journal(
         archive.description.segments.clone(),
         manifest(&archive.description),
     );
+    let identity = archive.description.identity.clone();
     let mut take = |segment: Segment| {
         if archive
             .next_entry()?
@@ -156,7 +157,8 @@ fn read_journal(
         taken += 1;
         Ok(Content::of(segment, take(segment)?.into()))
     };
-    let damage = journal::replay(&mut read, &segments, &manifest, &mut state, &mut storage)?;
+    let described = (Some(&identity), &manifest);
+    let damage = journal::replay(&mut read, &segments, described, &mut state, &mut storage)?;
     // `data recover` can use what follows the damage.
     segments[taken..]
         .iter()

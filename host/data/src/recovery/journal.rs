@@ -73,12 +73,13 @@ pub(crate) fn decode_state(
 pub(crate) fn replay(
     read: &mut dyn FnMut(Segment) -> io::Result<Content>,
     segments: &[Segment],
-    manifest: &Manifest,
+    (identity, manifest): (Option<&NodeState>, &Manifest),
     state: &mut State,
     storage: &mut Storage,
 ) -> io::Result<Option<String>> {
     let mut outcome = manifest.check_files(segments);
-    let mut replay = Replay::new(segments.to_vec());
+    let epochs = identity.into_iter().flat_map(NodeState::epochs);
+    let mut replay = Replay::new(segments.to_vec()).with_epochs(epochs);
     while let (Ok(()), Some(segment)) = (&outcome, replay.next_segment()) {
         let content = read(segment)?;
         let length = manifest.check_length(segment, content.len());
@@ -155,14 +156,14 @@ impl Journal {
     pub fn replay(
         &mut self,
         segments: &[Segment],
-        manifest: &Manifest,
+        described: (Option<&NodeState>, &Manifest),
         state: &mut State,
         mut storage: Storage,
     ) -> io::Result<Option<String>> {
         replay(
             &mut |it| self.read(it),
             segments,
-            manifest,
+            described,
             state,
             &mut storage,
         )

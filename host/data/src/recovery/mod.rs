@@ -44,7 +44,12 @@ pub fn recover(settings: &Settings, instance: &Path) -> io::Result<Report> {
     let mut restored = State::new(node.engine.clone().into());
     let storage = Storage::new(node.journal.clone());
     let mut report = Report {
-        damage: old.replay(&segments, &manifest, &mut restored, storage)?,
+        damage: old.replay(
+            &segments,
+            (state.as_ref(), &manifest),
+            &mut restored,
+            storage,
+        )?,
         ..Report::default()
     };
     if !is_state_intact {

@@ -126,7 +126,8 @@ impl StoredData {
             content.map_err(|error| unreadable(&file, &error))
         };
         let segments = segments(path)?;
-        if let Some(why) = journal::replay(read, &segments, &manifest, &mut state, &mut storage)? {
+        let described = (Some(&identity), &manifest);
+        if let Some(why) = journal::replay(read, &segments, described, &mut state, &mut storage)? {
             return Err(damaged(&why));
         }
         storage.raise_level(level);
