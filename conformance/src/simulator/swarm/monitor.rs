@@ -24,6 +24,8 @@ pub struct Monitor {
     pub operations: BTreeMap<Ticket, usize>,
     /// The machines whose acceptors are open.
     serving: BTreeSet<usize>,
+    /// The nodes whose scale-down has begun, and has logged no end.
+    scaling_down: BTreeSet<usize>,
     merges: u64,
     tracker: Tracker,
     /// A node has logged that the target of a scale-down takes no message until the operator enables a queue.
@@ -77,9 +79,16 @@ impl Monitor {
                         .until = now
                 }
                 Logged::Notice(Notice::ScaleDown(ScaleDownEvent::Began)) => {
+                    if !self.scaling_down.insert(node) {
+                        incidents.begin(now, node, Event::ResumedScaleDown).until = now;
+                    }
                     incidents.begin(now, node, Event::Failure(Failure::ScaleDown));
                 }
+                Logged::Notice(Notice::ScaleDown(
+                    ScaleDownEvent::Done { .. } | ScaleDownEvent::HistoriesKept { .. },
+                )) => _ = self.scaling_down.remove(&node),
                 Logged::Notice(Notice::ScaleDown(ScaleDownEvent::Failed { .. })) => {
+                    self.scaling_down.remove(&node);
                     incidents.begin(now, node, Event::FailedScaleDown).until = now
                 }
                 Logged::Notice(Notice::ScaleDown(ScaleDownEvent::RedirectDelayed {

@@ -22,6 +22,8 @@ pub enum Event {
     BrokenLink,
     /// A scale-down has ended without having moved all messages.
     FailedScaleDown,
+    /// A scale-down begins again, because its process has ended in the middle.
+    ResumedScaleDown,
     FullDisk,
     /// A broker has logged that a file of a history is lost.
     DamagedHistory,

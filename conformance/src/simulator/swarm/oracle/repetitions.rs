@@ -75,12 +75,16 @@ impl Case<'_> {
             })
     }
 
-    /// Whether a scale-down that fails has lost its link before, and its node may still have had the message.
+    /// Whether a scale-down that fails has lost its link or its process before, and its node may still have had the message.
     fn may_be_half_moved(self, failure: &Incident) -> bool {
         let mut earlier = self.oracle.incidents.during(failure.settled, failure.from);
+        let is_interrupted = |it: &Incident| {
+            it.event == Event::BrokenLink
+                || it.event == Event::ResumedScaleDown && it.node == failure.node
+        };
         self.place.kind != Kind::Stream
             && self.may_pass(failure.node)
-            && earlier.any(|it| it.event == Event::BrokenLink && self.sent.at <= it.from)
+            && earlier.any(|it| is_interrupted(it) && self.sent.at <= it.from)
             && (self.copy.deliveries.iter()).any(|it| it.at >= failure.from)
     }
 
