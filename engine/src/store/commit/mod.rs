@@ -4,6 +4,7 @@
 //! The functions that make the records of messages, enqueue messages, count their fates and tell mirrors are private to this module.
 
 pub(crate) mod fan_out;
+mod mirror_change;
 pub(crate) mod mirror_command;
 mod mirror_removal;
 pub(crate) mod mirror_send;
@@ -17,6 +18,7 @@ use smallvec::SmallVec;
 
 use super::Store;
 use super::causes::Cause;
+use super::mirrors::moves::MoveId;
 use crate::fate::Fate;
 use crate::journal::record::{Flight, Record};
 use crate::keys::QueuedMessage;
@@ -103,6 +105,13 @@ impl<'a> Change<'a> {
     pub fn placements(&self) -> &[Placement] {
         &self.placements
     }
+
+    #[inline]
+    fn add_trailer(&mut self) {
+        if !self.trailer.is_empty() {
+            self.unit.append(&mut self.trailer);
+        }
+    }
 }
 
 impl Store {
@@ -110,75 +119,51 @@ impl Store {
     ///
     /// The change is borrowed, because a move would copy about a kilobyte for each message.
     pub(crate) fn commit(&mut self, change: &mut Change<'_>, turn: &mut Turn<'_>) {
-        let Change {
-            cause,
-            is_synced,
-            unit,
-            placements,
-            removals,
-            trailer,
-            is_transaction,
-            is_committed,
-        } = change;
         assert!(
-            !std::mem::replace(is_committed, true),
+            !std::mem::replace(&mut change.is_committed, true),
             "a change is committed once"
         );
         if self.mirrors.is_on() || self.mirrors_record().is_some() {
-            self.rank(placements, cause, turn);
+            return mirror_change::commit(self, change, turn);
         }
-        let (mut awaited_move, before) = (None, self.last_id());
-        if self.mirrors.is_on() {
-            let is_indivisible =
-                mirror_transaction::is_indivisible(*is_transaction, placements, removals);
-            mirror_send::add_events(self, placements, cause, turn);
-            self.mirrors.transactions.is_short = is_indivisible;
-            mirror_transaction::number_sends(self, placements, cause, turn);
-            awaited_move = mirror_removal::awaited_move(
-                self,
-                placements,
-                !removals.is_empty(),
-                *is_transaction,
-                cause,
-            );
-        }
-        for placement in placements.iter_mut() {
+        self.add_message_records(change, None, turn);
+        change.add_trailer();
+        self.apply(change, turn);
+    }
+
+    /// Adds the records of the placements and removals to the change's unit.
+    #[inline]
+    fn add_message_records(
+        &mut self,
+        change: &mut Change<'_>,
+        awaited_move: Option<MoveId>,
+        turn: &mut Turn<'_>,
+    ) {
+        for placement in change.placements.iter_mut() {
             placement.reserve(self, turn);
-            placement.add_records(unit);
+            placement.add_records(&mut change.unit);
         }
         let mut remover = Remover {
             overtaken: Vec::new(),
             store: self,
-            cause,
+            cause: &change.cause,
             awaited_move,
-            unit,
+            unit: &mut change.unit,
         };
-        for removal in removals.iter() {
+        for removal in &change.removals {
             remover.remove(removal, turn);
         }
         for (queue, below) in remover.overtaken {
-            self.record_replaced(queue, below, unit, turn);
+            self.record_replaced(queue, below, &mut change.unit, turn);
         }
-        if !self.mirrors.consumed.is_empty() {
-            self.add_consumed_rows(unit, turn);
-        }
-        if !trailer.is_empty() {
-            unit.append(trailer);
-        }
-        if self.mirrors.transactions.is_short {
-            mirror_transaction::end_short(self, cause, unit, turn);
-        }
-        self.append(cause, unit, *is_synced, turn);
-        for placement in placements.iter_mut() {
-            placement.enqueue(self, cause.client, turn);
-        }
-        if self.mirrors.is_on()
-            && let Some(client) = cause.client
-            && self.awaits_event_after(client, before)
-        {
-            // An event gets a later id when it moves into a page, and the number of its transaction may be later too.
-            mirror_command::release_staged(self, turn);
-            self.await_last_id(client);
+    }
+
+    /// Appends and applies the change's unit, and enqueues its messages.
+    #[inline]
+    fn apply(&mut self, change: &mut Change<'_>, turn: &mut Turn<'_>) {
+        self.append(&change.cause, &change.unit, change.is_synced, turn);
+        for placement in change.placements.iter_mut() {
+            placement.enqueue(self, change.cause.client, turn);
         }
     }
 
