@@ -29,6 +29,17 @@ pub(crate) struct Destination {
 }
 
 impl Destination {
+    /// A durable subscription without a filter.
+    pub fn subscription(address: &Arc<str>, queue: &Arc<str>) -> Self {
+        Self {
+            queue: Arc::clone(queue),
+            address: Arc::clone(address),
+            routing: RoutingType::Multicast,
+            filter: Arc::default(),
+            is_volatile: false,
+        }
+    }
+
     /// The destinations of a message that names `count` queues, of which these are `known`.
     pub fn all<'a>(
         message: &Message,

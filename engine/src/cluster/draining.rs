@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{QueueId, SettingId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
@@ -251,13 +250,7 @@ impl Cluster {
             .drained()
             .of(id)
             .filter(|_| state.queues().get(id).is_none())?;
-        let subscription = Destination {
-            queue: drained.name.clone(),
-            address: drained.address.clone(),
-            routing: RoutingType::Multicast,
-            filter: Default::default(),
-            is_volatile: false,
-        };
+        let subscription = Destination::subscription(&drained.address, &drained.name);
         self.substitute(state, &subscription, message)
     }
 

@@ -10,11 +10,9 @@ use std::time::Duration;
 use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::id::{QueueId, SettingId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedMap;
 
 use super::MergeTarget;
 use crate::bindings::{delete_address, delete_queue, ensure_address};
-use crate::cluster::destination::Destination;
 use crate::cluster::member::Member;
 use crate::cluster::split::{Recipients, mark_missed};
 use crate::fate::Fate;
@@ -23,11 +21,11 @@ use crate::journal::record::{DrainedRecord, QueueRecord, Record, RowKey, Table};
 use crate::keys::QueuedMessage;
 use crate::queue::Queue;
 use crate::routing::Router;
+use crate::routing::missed::Candidate;
 use crate::settings::store_and_forward::KEPT;
 use crate::store::Store;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
-use crate::store::mirrors::origin_hash;
 use crate::turn::Turn;
 use crate::work;
 
@@ -79,9 +77,9 @@ impl MergeTarget {
         change: &mut Change<'_>,
         turn: &mut Turn<'_>,
     ) {
-        let may_be_older = |store: &Store, name: &str, is_remote: bool| {
-            let local = store.queues().named(name);
-            is_remote || local.is_some_and(|it| it.id().0 <= self.own_highest_id)
+        let may_be_older = |_: &Store, candidate: Candidate<'_>| match candidate {
+            Candidate::Local(queue) => queue.id().0 <= self.own_highest_id,
+            Candidate::Remote(..) => true,
         };
         if !self.parks {
             give(router, copy, may_be_older, change, turn);
@@ -137,8 +135,9 @@ pub(crate) fn follow_split(router: &mut Router<'_>, turn: &mut Turn<'_>) {
 }
 
 fn give_portion(router: &mut Router<'_>, queue: QueueId, turn: &mut Turn<'_>) {
-    let is_merged =
-        |store: &Store, name: &str, _| store.cluster_entries().row(RowKey::Merged(name)).is_some();
+    let is_merged = |store: &Store, it: Candidate<'_>| {
+        (store.cluster_entries().row(RowKey::Merged(it.names().1))).is_some()
+    };
     if let Some(queue) = router
         .store
         .queue_mut(queue)
@@ -160,12 +159,11 @@ fn give_portion(router: &mut Router<'_>, queue: QueueId, turn: &mut Turn<'_>) {
     router.store.mark_to_depage(queue);
 }
 
-/// Adds a placement for each subscription that has missed the message of a copy, among those that `counts` selects by their name
-/// and by whether another node has them.
+/// Adds a placement for each subscription that has missed the message of a copy, among those that `counts` selects.
 fn give(
     router: &mut Router<'_>,
     copy: &Message,
-    counts: impl Fn(&Store, &str, bool) -> bool,
+    counts: impl Fn(&Store, Candidate<'_>) -> bool,
     change: &mut Change<'_>,
     turn: &mut Turn<'_>,
 ) {
@@ -174,23 +172,13 @@ fn give(
     };
     let queues = match recipients {
         Recipients::AllBut(known) => {
-            let all = subscriptions_of(router, &message.address, turn);
-            let missed = all.into_iter().filter(|((_, name), is_remote)| {
-                known.binary_search(&origin_hash(name)).is_err()
-                    && counts(router.store, name, *is_remote)
-            });
-            let missed = missed.map(|((address, queue), _)| Destination {
-                queue,
-                address,
-                routing: Multicast,
-                filter: Arc::default(),
-                is_volatile: false,
-            });
-            Vec::from_iter(missed.filter_map(|it| {
-                router
-                    .cluster
-                    .substitute(router.store.state(), &it, &message)
-            }))
+            // Only an existing address finds the wildcard subscriptions.
+            let (store, name) = (&mut *router.store, &message.address);
+            let address = (store.addresses().id(name))
+                .unwrap_or_else(|| ensure_address(store, None, name, &[Multicast], true, turn));
+            router.missed_subscriptions(address, &message, &known, |router, it| {
+                is_lasting(it) && counts(router.store, it)
+            })
         }
         Recipients::Queues(ids) => Vec::from_iter(ids.into_iter().filter_map(|id| {
             let local = router
@@ -210,37 +198,14 @@ fn give(
     }
 }
 
-/// The address and the name of each durable or shared subscription that a publication reaches, and whether another node has it.
-fn subscriptions_of(
-    router: &mut Router<'_>,
-    address: &Arc<str>,
-    turn: &mut Turn<'_>,
-) -> OrderedMap<(Arc<str>, Arc<str>), bool> {
-    // Only an existing address finds the wildcard subscriptions.
-    let id = router.store.addresses().id(address);
-    let id =
-        id.unwrap_or_else(|| ensure_address(router.store, None, address, &[Multicast], true, turn));
-    let reach = router.store.addresses_mut().reach(id);
-    let local = reach
-        .iter()
-        .filter_map(|id| router.store.queue(*id))
-        .filter(|it| {
+/// Whether a queue is that of a durable or shared subscription.
+fn is_lasting(candidate: Candidate<'_>) -> bool {
+    match candidate {
+        Candidate::Local(it) => {
             it.is_open()
                 && !it.is_unroutable()
                 && (it.is_durable() || it.is_temporary() && it.is_shared())
-        })
-        .map(|it| (Arc::clone(it.address_name()), Arc::clone(it.name())));
-    let bindings = &router.cluster.bindings;
-    let remote = bindings
-        .reach(address)
-        .filter(|(_, all)| {
-            bindings
-                .of(all)
-                .any(|it| it.announced.is_shared || !it.announced.is_volatile())
-        })
-        .map(|(key, _)| (key.clone(), true));
-    let mut all = OrderedMap::from_iter(local.map(|key| (key, false)));
-    all.extend(remote);
-    router.store.spend_each(reach.len() + all.len());
-    all
+        }
+        Candidate::Remote(_, it) => it.is_shared || !it.is_volatile(),
+    }
 }

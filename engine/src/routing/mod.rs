@@ -14,6 +14,7 @@ mod divert;
 pub(crate) mod fan_out;
 pub(crate) mod forwarded;
 pub(crate) mod link_id;
+pub(crate) mod missed;
 pub(crate) mod named;
 pub(crate) mod notification;
 mod on_behalf;

@@ -9,13 +9,12 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedSet;
-use hind_model::site::mirror::{MirrorEvent, Traits};
+use hind_model::site::mirror::{MirrorEvent, Traits, filter_selects};
 
 use super::Applied;
 use crate::bindings::ensure_address;
-use crate::cluster::destination::Destination;
 use crate::routing::Target;
+use crate::routing::missed::Candidate;
 use crate::routing::origin::Origin;
 use crate::routing::plan::choose::takes;
 use crate::routing::plan::{Arrival, Given};
@@ -59,7 +58,7 @@ impl Applied<'_> {
         let Some(address) = store.addresses().id(&name) else {
             return;
         };
-        let queues = self.missed_queues(event.via, (address, &name), message, &known);
+        let queues = self.missed_queues(event.via, address, message, &known);
         if queues.is_empty() {
             return;
         }
@@ -82,13 +81,11 @@ impl Applied<'_> {
     fn missed_queues(
         &mut self,
         source: &str,
-        (id, address): (AddressId, &Arc<str>),
+        address: AddressId,
         message: &Message,
         known: &KnownSubscriptions,
     ) -> Vec<QueueId> {
-        let reach = self.router.store.addresses_mut().reach(id);
-        self.router.store.spend_each(reach.len());
-        let (store, cluster) = (&*self.router.store, &*self.router.cluster);
+        let store = &*self.router.store;
         // The mirror may not have reached the new node id of an empty source yet.
         let is_dual = |it: &&Source| {
             it.target
@@ -110,43 +107,21 @@ impl Applied<'_> {
         let is_missed = |id: QueueId, is_from_mirror: bool| {
             known.has_lost_data || id.0 > known.received && !is_from_mirror
         };
-        let local = reach.iter().filter_map(|id| store.queue(*id)).filter(|it| {
-            it.is_durable()
-                && store.is_mirrored(it)
-                && is_missed(it.id(), it.is_from_mirror())
-                && takes(
-                    self.router.clients,
-                    it,
-                    message,
-                    Some(RoutingType::Multicast),
-                    None,
-                )
-        });
-        let remote = cluster
-            .bindings
-            .reach(address)
-            .flat_map(|(_, it)| cluster.bindings.of(it))
-            .filter(|it| {
-                !it.announced.is_volatile() && is_missed(it.id, it.announced.is_from_mirror)
-            });
-        let all = local
-            .map(|it| (it.address_name(), it.name()))
-            .chain(remote.map(|it| (&it.announced.address, &it.announced.routing_name)));
-        let missed = OrderedSet::from_iter(
-            all.filter(|(address, name)| !known.contains(name) && back.settings.selects(address)),
+        let (filter, multicast) = (
+            back.settings.address_filter.clone(),
+            Some(RoutingType::Multicast),
         );
-        missed
-            .into_iter()
-            .filter_map(|(address, name)| {
-                let subscription = Destination {
-                    queue: Arc::clone(name),
-                    address: Arc::clone(address),
-                    routing: RoutingType::Multicast,
-                    filter: Arc::default(),
-                    is_volatile: false,
-                };
-                cluster.substitute(store.state(), &subscription, message)
-            })
-            .collect()
+        (self.router).missed_subscriptions(address, message, &known.names, |router, candidate| {
+            let counts = match candidate {
+                Candidate::Local(it) => {
+                    it.is_durable()
+                        && router.store.is_mirrored(it)
+                        && is_missed(it.id(), it.is_from_mirror())
+                        && takes(router.clients, it, message, multicast, None)
+                }
+                Candidate::Remote(id, it) => !it.is_volatile() && is_missed(id, it.is_from_mirror),
+            };
+            counts && filter_selects(&filter, candidate.names().0)
+        })
     }
 }

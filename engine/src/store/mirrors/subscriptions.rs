@@ -55,8 +55,4 @@ impl KnownSubscriptions {
         self.names.iter().for_each(|it| out.u64(*it));
         Part::Subscriptions.write(&out, addendum);
     }
-
-    pub fn contains(&self, queue: &str) -> bool {
-        self.names.binary_search(&super::origin_hash(queue)).is_ok()
-    }
 }
