@@ -4,7 +4,7 @@
 //! Messages that were in flight to the client are delivered again under new packet ids.
 
 use hind_model::client_session::SessionExpiry;
-use hind_model::id::{ClientSessionId, SubscriptionId};
+use hind_model::id::ClientSessionId;
 
 use super::Item;
 use super::target::MergeTarget;
@@ -100,19 +100,13 @@ impl MergeTarget {
         let Some(session) = self.sessions.get(&record.session).copied() else {
             return;
         };
-        let filter = &record.subscription.filter;
-        let sessions = store.client_sessions();
-        let is_here = sessions.subscription(session, filter).is_some();
-        if is_here || queue.is_some_and(|queue| self.queue_to_merge(store, queue, turn).is_none()) {
+        let Some(record) = store.gained_subscription(session, &record, turn) else {
+            return;
+        };
+        if queue.is_some_and(|queue| self.queue_to_merge(store, queue, turn).is_none()) {
             return;
         }
         let is_no_local = record.subscription.no_local;
-        let record = SubscriptionRecord {
-            id: SubscriptionId(store.new_id(turn)),
-            session,
-            owed: None,
-            ..record
-        };
         let unit = [Record::Subscription(record)];
         store.write(None, &unit, true, turn);
         if is_no_local {

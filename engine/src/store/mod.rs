@@ -23,6 +23,7 @@ pub(crate) mod receipts;
 pub(crate) mod received_sends;
 mod replaced_values;
 mod schedule;
+mod session_copies;
 pub mod state;
 
 use std::collections::VecDeque;

@@ -183,7 +183,7 @@ impl Applied<'_> {
                 if is_behind
                     || is_doubtful && (state.connected_at > 0 || peer.is_some_and(|it| !it.is_dual))
                 {
-                    self.merge_subscriptions(own, state.subscriptions, turn);
+                    self.merge_subscriptions(own, &state.subscriptions, turn);
                 }
                 return Ok(true);
             }
@@ -317,25 +317,19 @@ impl Applied<'_> {
     fn merge_subscriptions(
         &mut self,
         session: ClientSessionId,
-        mut offered: Vec<SubscriptionRecord>,
+        offered: &[SubscriptionRecord],
         turn: &mut Turn<'_>,
     ) {
         let store = &mut *self.router.store;
-        offered.retain(|it| {
-            store
-                .client_sessions()
-                .subscription(session, &it.subscription.filter)
-                .is_none()
-        });
-        let Some(connection) = store
-            .client_sessions()
-            .get(session)
-            .filter(|it| it.kept && !offered.is_empty())
-            .map(|it| it.connection)
-        else {
+        let kept = store.client_sessions().get(session).filter(|it| it.kept);
+        let Some(connection) = kept.map(|it| it.connection) else {
             return;
         };
-        let unit = subscription_records(store, session, offered, turn);
+        let gained = (offered.iter()).filter_map(|it| store.gained_subscription(session, it, turn));
+        let unit = Unit::from_iter(gained.map(Record::Subscription));
+        if unit.is_empty() {
+            return;
+        }
         store.write(self.cause, &unit, true, turn);
         if let Some(client) = connection {
             for event in [

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId, SubscriptionId};
+use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Qos;
 use hind_model::time::Instant;
 
@@ -117,36 +117,13 @@ impl<'a> Offer<'a> {
         exchange: &mut Exchange<'_, '_>,
     ) -> bool {
         let mut has_added = false;
-        for (record, _) in &self.subscriptions {
-            if exchange
-                .router
-                .store
-                .client_sessions()
-                .subscription(session, &record.subscription.filter)
-                .is_none()
-            {
-                let record = SubscriptionRecord {
-                    id: SubscriptionId(exchange.router.store.new_id(exchange.turn)),
-                    session,
-                    owed: None,
-                    ..SubscriptionRecord::clone(record)
-                };
-                let left = Some(self.session.left)
-                    .filter(|it| *it > 0)
-                    .unwrap_or(exchange.turn.wall().stamp());
-                begin_after_move(
-                    exchange.router.store,
-                    exchange.router.pages,
-                    &record,
-                    left,
-                    exchange.turn,
-                );
-                exchange.router.store.write(
-                    None,
-                    &[Record::Subscription(record)],
-                    true,
-                    exchange.turn,
-                );
+        let (router, turn) = (&mut exchange.router, &mut *exchange.turn);
+        let left = Some(self.session.left).filter(|it| *it > 0);
+        let left = left.unwrap_or(turn.wall().stamp());
+        for (other, _) in &self.subscriptions {
+            if let Some(record) = router.store.gained_subscription(session, other, turn) {
+                begin_after_move(router.store, router.pages, &record, left, turn);
+                (router.store).write(None, &[Record::Subscription(record)], true, turn);
                 has_added = true;
             }
         }
