@@ -49,7 +49,7 @@ use crate::routing::Router;
 use crate::routing::address_stamps::prepare_will;
 use crate::store::Store;
 use crate::store::commit::removal::{Removal, purge_returned};
-use crate::store::mirrors::peers::OwnMessages;
+use crate::store::mirrors::relation::OwnMessages;
 use crate::turn::Turn;
 use crate::wall_time::WallTime;
 

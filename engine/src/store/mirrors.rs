@@ -16,6 +16,7 @@ pub(crate) mod offsets;
 pub(crate) mod peers;
 pub(crate) mod ranks;
 pub(crate) mod record;
+pub(crate) mod relation;
 pub(crate) mod sent_to;
 pub(crate) mod spans;
 pub(crate) mod status;

@@ -12,7 +12,8 @@ use crate::links::mirror::site::switch::SwitchRefusal;
 use crate::store::Store;
 use crate::store::mirrors::Source;
 use crate::store::mirrors::figures::MirrorFigures;
-use crate::store::mirrors::peers::{Contact, OwnMessages};
+use crate::store::mirrors::peers::Contact;
+use crate::store::mirrors::relation::OwnMessages;
 use crate::wall_time::WallTime;
 
 /// The events of a mirror that are examined for its figures.
@@ -99,11 +100,12 @@ pub(super) fn status(store: &Store, now: Now) -> Json {
 
 /// How far a planned switch has got with one peer, and what it waits for.
 fn progress(peer: &PeerSite, contact: &Contact, now: Instant) -> Option<(Phase, String)> {
-    let (request, until) = contact.request?;
-    let status = contact.timed_out.as_ref().or(contact.status.as_ref())?;
+    let switch = contact.switch.as_ref()?;
+    let (request, until) = (switch.request, switch.until);
+    let status = switch.timed_out.as_ref().or(contact.status.as_ref())?;
     let differences = status.report.mirror.as_ref().map_or(0, |it| it.differences);
     let (phase, detail) = if peer.term == request.term {
-        if contact.is_ready(peer) || contact.has_switched {
+        if contact.is_ready(peer) || switch.has_succeeded {
             return Some((Phase::Done, String::new()));
         }
         (
@@ -111,7 +113,7 @@ fn progress(peer: &PeerSite, contact: &Contact, now: Instant) -> Option<(Phase, 
             "The other site has handed over, and its last events have not arrived.".into(),
         )
     } else if peer.term.number >= request.term.number {
-        return (!contact.has_switched)
+        return (!switch.has_succeeded)
             .then(|| (Phase::Failed, "Another switch has come first.".into()));
     } else if !contact.is_connected {
         (Phase::Draining, "The other site is not connected.".into())

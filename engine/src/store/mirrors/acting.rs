@@ -9,10 +9,11 @@ use hind_model::ordered::OrderedSet;
 use hind_model::site::mirror::filter_selects;
 use hind_model::time::Instant;
 
-use super::peers::{Contact, OwnMessages};
+use super::peers::Contact;
+use super::relation::{OwnMessages, Relation};
 use crate::address::pages::Page;
 use crate::journal::record::Standing;
-use crate::journal::record::sites::ActiveSite;
+use crate::journal::record::sites::{ActiveSite, PeerSite};
 use crate::queue::standby::Standby;
 use crate::store::Store;
 use crate::wall_time::WallTime;
@@ -50,6 +51,19 @@ pub(crate) enum LinkedQueue {
     /// It may from then on, unless the other site reports a taker first.
     HeldUntil(Instant),
     Free,
+}
+
+/// What one peer contributes to [`Acting`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct PeerEffect {
+    /// This site acts on the messages of the peer and of its former node ids.
+    takes_theirs: bool,
+    /// It acts on those of its own former node ids.
+    takes_former: bool,
+    limit: OwnMessages,
+    is_paused: bool,
+    /// The number of this site's and the peer's former node ids.
+    formers: [usize; 2],
 }
 
 impl Acting {
@@ -170,6 +184,31 @@ impl Store {
         }
     }
 
+    /// The peer's record need not be stored yet.
+    pub(crate) fn effect_of(&self, peer: &PeerSite) -> PeerEffect {
+        let unknown = Contact::default();
+        let contact = self.mirrors.contacts.get(&peer.node).unwrap_or(&unknown);
+        let is_taken = self.standing(&peer.node) == Some(Standing::TakenOver);
+        let mirror = self.mirrors.back_to(&peer.node).filter(|_| !is_taken);
+        // Under a lock coordinator, the lock decides which site is in use.
+        let waits =
+            peer.is_dual && mirror.is_some_and(|it| !self.mirrors.coordinated.contains(&it.name));
+        let is_standby = mirror.is_some() && peer.term.active == ActiveSite::There;
+        let is_excluded = contact.is_handing_over || contact.relation == Relation::Excluded;
+        PeerEffect {
+            takes_theirs: is_taken
+                || peer.term.active == ActiveSite::Here
+                    && (contact.is_ready(peer) || !waits && contact.status.is_none()),
+            takes_former: is_taken || contact.relation == Relation::Active,
+            limit: match waits || is_standby {
+                true => contact.relation.own_messages(),
+                false => OwnMessages::All,
+            },
+            is_paused: mirror.is_some() && is_excluded || is_standby && peer.term.is_exclusive,
+            formers: [peer.formers.len(), peer.their_formers.len()],
+        }
+    }
+
     fn acting(&self) -> Acting {
         let sources = self.mirrors_record().map_or(&[][..], |it| &it.sources);
         let mut theirs = OrderedSet::from_iter(
@@ -179,49 +218,25 @@ impl Store {
                 .map(|it| &it.0),
         );
         let mut ours = OrderedSet::from_iter([&self.node_id]);
-        let (mut acting, mut own, unknown) =
-            (Acting::default(), OwnMessages::All, Contact::default());
-        let mut has_former = false;
+        let (mut acting, mut own, mut has_former) = (Acting::default(), OwnMessages::All, false);
         for peer in self.peer_sites() {
-            let contact = self.mirrors.contacts.get(&peer.node).unwrap_or(&unknown);
-            let is_taken = self.standing(&peer.node) == Some(Standing::TakenOver);
-            let mirror = self.mirrors.back_to(&peer.node).filter(|_| !is_taken);
-            // Under a lock coordinator, the lock decides which site is in use.
-            let waits = peer.is_dual
-                && mirror.is_some_and(|it| !self.mirrors.coordinated.contains(&it.name));
-            if is_taken
-                || peer.term.active == ActiveSite::Here
-                    && (contact.is_ready(peer) || !waits && contact.status.is_none())
-            {
-                theirs.extend(
-                    peer.their_formers
-                        .iter()
-                        .map(|it| &it.node)
-                        .chain([&peer.node]),
-                );
+            let effect = self.effect_of(peer);
+            if effect.takes_theirs {
+                let formers = peer.their_formers.iter().map(|it| &it.node);
+                theirs.extend(formers.chain([&peer.node]));
             } else {
                 has_former |= !peer.their_formers.is_empty();
             }
-            if is_taken || contact.own == OwnMessages::All {
+            if effect.takes_former {
                 ours.extend(peer.formers.iter().map(|it| &it.node));
             }
-            let Some(mirror) = mirror else { continue };
-            let is_standby = peer.term.active == ActiveSite::There;
-            let limit = if waits || is_standby {
-                contact.own
-            } else {
-                OwnMessages::All
-            };
-            let is_paused = contact.is_handing_over
-                || contact.is_excluded
-                || is_standby && peer.term.is_exclusive;
-            if is_paused || limit < OwnMessages::All {
-                acting
-                    .filters
-                    .push(mirror.settings.address_filter.to_string());
+            if effect.is_paused || effect.limit < OwnMessages::All {
+                let mirror = self.mirrors.back_to(&peer.node);
+                let mirror = mirror.expect("only the target of a mirror limits this site");
+                (acting.filters).push(mirror.settings.address_filter.to_string());
             }
-            acting.is_paused |= is_paused;
-            own = own.min(limit);
+            acting.is_paused |= effect.is_paused;
+            own = own.min(effect.limit);
         }
         acting.filters.sort();
         let standby = |origins: &OrderedSet<&Arc<str>>, own_from| {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hind_model::site::mirror::MirrorEvent;
 use hind_model::time::Instant;
 
+use super::relation::Relation;
 use super::status::{SiteClaim, SiteStatus, SwitchRequest};
 use crate::journal::record::sites::{FormerNode, PeerSite};
 use crate::journal::record::{Row, RowKey, Table};
@@ -24,30 +25,24 @@ pub(crate) struct Contact {
     pub is_connected: bool,
     /// See [`SiteClaim::run`]; 0 before the first meeting.
     pub run: u64,
-    pub own: OwnMessages,
-    /// This site delivers nothing until the peer has confirmed its claim: the peer was exclusive.
-    pub is_excluded: bool,
+    pub relation: Relation,
     /// This site delivers nothing, because it is handing over to the peer.
     pub is_handing_over: bool,
     /// A comparison of the peer's present run has found no message that the peer has lost.
     pub has_lost_nothing: bool,
-    /// The planned switch that this site has last asked the peer for, and when it times out.
-    pub request: Option<(SwitchRequest, Instant)>,
-    /// That switch has succeeded.
-    pub has_switched: bool,
-    /// The peer's status at the timeout.
-    pub timed_out: Option<Arc<SiteStatus>>,
+    /// The planned switch that this site has last asked the peer for.
+    pub switch: Option<PlannedSwitch>,
 }
 
-/// Which of its own messages a site acts on.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub(crate) enum OwnMessages {
-    /// The other site is active.
-    None,
-    /// Those that the site has accepted since its start. The other site may have taken over the older ones.
-    #[default]
-    New,
-    All,
+/// A request that the peer hands over.
+#[derive(Debug)]
+pub(crate) struct PlannedSwitch {
+    pub request: SwitchRequest,
+    /// When it times out.
+    pub until: Instant,
+    pub has_succeeded: bool,
+    /// The peer's status at the timeout.
+    pub timed_out: Option<Arc<SiteStatus>>,
 }
 
 impl Contact {

@@ -10,7 +10,7 @@ use crate::queue::Queue;
 use crate::routing::Router;
 use crate::store::mirrors::acting::{LINKED_MAX, LinkedQueue};
 use crate::store::mirrors::origin_hash;
-use crate::store::mirrors::peers::OwnMessages;
+use crate::store::mirrors::relation::OwnMessages;
 
 /// How long a new taker waits for the other site to report one too.
 const FIRST_HOLD: Duration = Duration::from_secs(1);

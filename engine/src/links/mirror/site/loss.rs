@@ -9,7 +9,7 @@ use crate::links::mirror::log;
 use crate::notice::site::MirrorNotice;
 use crate::store::Store;
 use crate::store::mirrors::highest_received;
-use crate::store::mirrors::peers::OwnMessages;
+use crate::store::mirrors::relation::Transition;
 use crate::store::mirrors::status::SiteStatus;
 use crate::turn::Turn;
 
@@ -61,8 +61,7 @@ fn fall_behind(store: &mut Store, peer: &mut PeerSite, turn: &mut Turn<'_>) {
     peer.restored_until = stored
         .and_then(|id| store.runs().into_iter().find(|it| id <= it.1))
         .map_or(0, |it| it.1);
-    let contact = store.contact_mut(&peer.node);
-    contact.own = contact.own.min(OwnMessages::New);
+    (store.contact_mut(&peer.node).relation).apply(Transition::FellBehind);
     if peer.checkpoint > 0 {
         log(&peer.node, MirrorNotice::Behind, turn);
     }
@@ -162,7 +161,7 @@ pub(super) fn replace_peer(store: &mut Store, old: &Arc<str>, new: &Arc<str>, tu
     if peer.formers.is_empty() {
         peer.formers = before.formers;
     }
-    store.contact_mut(new).own = store.contact_mut(old).own;
+    store.contact_mut(new).relation = store.contact_mut(old).relation;
     store.put_peer_site(&peer, turn);
     lost.iter().for_each(|it| retire(store, &it.node, turn));
 }

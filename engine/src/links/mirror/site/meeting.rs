@@ -24,10 +24,8 @@ use crate::routing::Router;
 use crate::store::Store;
 use crate::store::mirrors::Source;
 use crate::store::mirrors::figures::MirrorFigures;
-use crate::store::mirrors::peers::OwnMessages;
-use crate::store::mirrors::status::{
-    MeetingStage, MirrorsBack, SiteClaim, SiteReport, SiteStatus, SwitchRequest,
-};
+use crate::store::mirrors::relation::{Relation, Transition};
+use crate::store::mirrors::status::{MeetingStage, MirrorsBack, SiteClaim, SiteReport, SiteStatus};
 use crate::turn::Turn;
 use crate::wall_time::WallTime;
 
@@ -85,7 +83,7 @@ impl Meeting {
     ) -> bool {
         let store = &mut *router.store;
         let mut peer = peer_or_new(store, node);
-        let before = role(store, &peer);
+        let before = store.effect_of(&peer);
         self.began.get_or_insert(turn.now.monotonic);
         let is_new = self.check_links(store, &mut peer, turn);
         let heard = self
@@ -110,7 +108,7 @@ impl Meeting {
         if is_new || latest.is_some() {
             store.put_peer_site(&peer, turn);
         }
-        if is_new || role(store, &peer) != before {
+        if is_new || store.effect_of(&peer) != before {
             store.refresh_standby();
         }
         if let Some(status) = &latest {
@@ -175,53 +173,8 @@ impl Meeting {
         status: &Arc<SiteStatus>,
         turn: &mut Turn<'_>,
     ) {
-        let is_dual = status.mirrors_back == MirrorsBack::Yes
-            && store.mirrors().back_to(&peer.node).is_some();
-        let contact = store.contact_mut(&peer.node);
-        let before = contact.status.replace(Arc::clone(status));
-        contact.has_lost_nothing &= before
-            .as_ref()
-            .is_some_and(|it| it.claim.run == status.claim.run);
-        contact.has_lost_nothing |= is_dual
-            && status
-                .report
-                .mirror
-                .as_ref()
-                .is_some_and(|it| it.is_compared && it.differences == 0);
-        if !peer.is_dual && !peer.is_behind() && peer.term.number == 0 {
-            contact.own = OwnMessages::All;
-        }
-        // When one link closes, the earlier status of the other is no sign of life.
-        if before.is_none_or(|it| it.claim.run != status.claim.run || it.serial < status.serial) {
-            contact.heard_at = Some(turn.now.monotonic);
-            if store.mirrors().has_merged {
-                store.skip_known_ids(status.report.your_last_id, turn);
-            }
-        }
-        // In a split brain, the other broker of this pair makes checkpoints too.
-        peer.checkpoint = peer.checkpoint.max(status.your_checkpoint);
-        peer.their_checkpoint = peer.their_checkpoint.max(status.checkpoint);
-        peer.their_last_id = peer.their_last_id.max(status.last_id);
-        peer.is_dual = is_dual || peer.is_dual && status.mirrors_back == MirrorsBack::Perhaps;
-        // The peer's deletions while it was behind are undone.
-        if std::mem::replace(&mut peer.their_trusted_from, status.claim.trusted_from)
-            != status.claim.trusted_from
-        {
-            compare_with(store, &peer.node);
-            if status.claim.trusted_from != BEHIND && !peer.is_dual {
-                self.replay = Some(DeletionReplay::default());
-            }
-        }
-        if status.claim.trusted_from != BEHIND
-            && let Some(index) = store.mirrors().index_back_to(&peer.node)
-            && std::mem::take(&mut store.mirrors_mut().sources[index].owes_deletions)
-            && !peer.is_dual
-        {
-            self.replay = Some(DeletionReplay::default());
-        }
-        self.replay
-            .take_if(|it| it.advance(store, &peer.node, turn));
-        store.mirrors_mut().has_news |= self.replay.is_some();
+        note_status(store, peer, status, turn);
+        self.repeat_deletions(store, peer, status.claim.trusted_from, turn);
         learn_formers(store, peer, status, turn);
         let term = peer
             .term
@@ -232,6 +185,32 @@ impl Meeting {
             self.catch_up(store, peer, status, turn);
         }
         take_role(store, peer, status, turn);
+    }
+
+    /// Undoes what the peer deleted while it was behind, and sends a one-way peer the deletions that it has missed.
+    fn repeat_deletions(
+        &mut self,
+        store: &mut Store,
+        peer: &mut PeerSite,
+        trusted_from: u64,
+        turn: &mut Turn<'_>,
+    ) {
+        let has_changed =
+            std::mem::replace(&mut peer.their_trusted_from, trusted_from) != trusted_from;
+        if has_changed {
+            compare_with(store, &peer.node);
+        }
+        if trusted_from != BEHIND {
+            let is_owed = store.mirrors().index_back_to(&peer.node).is_some_and(|it| {
+                std::mem::take(&mut store.mirrors_mut().sources[it].owes_deletions)
+            });
+            if (has_changed || is_owed) && !peer.is_dual {
+                self.replay = Some(DeletionReplay::default());
+            }
+        }
+        self.replay
+            .take_if(|it| it.advance(store, &peer.node, turn));
+        store.mirrors_mut().has_news |= self.replay.is_some();
     }
 
     /// Ends the time in which this site is behind, after a comparison in each direction. A one-way source has nothing to wait for.
@@ -309,13 +288,13 @@ impl Meeting {
     ) -> SiteStatus {
         let contact = store.contact_mut(&peer.node);
         let (claim, is_ready) = (contact.claim(peer), contact.is_ready(peer));
-        let is_open = |it: &SwitchRequest| {
-            contact.timed_out.is_none()
+        let open = contact.switch.as_ref().filter(|it| {
+            it.timed_out.is_none()
                 && !peer.is_behind()
-                && (it.term.number > peer.term.number
-                    || it.term == peer.term && !contact.has_switched)
-        };
-        let request = contact.request.map(|it| it.0).filter(is_open);
+                && (it.request.term.number > peer.term.number
+                    || it.request.term == peer.term && !it.has_succeeded)
+        });
+        let request = open.map(|it| it.request);
         let mirror = store
             .mirrors()
             .sources
@@ -405,38 +384,62 @@ impl Meeting {
 /// Stops acting on this site's messages, or begins to, as the term and the peer's confirmation say.
 fn take_role(store: &mut Store, peer: &PeerSite, status: &Arc<SiteStatus>, turn: &mut Turn<'_>) {
     let contact = store.contact_mut(&peer.node);
-    if contact.request.is_some_and(|it| it.1 <= turn.now.monotonic) {
-        contact.timed_out.get_or_insert_with(|| Arc::clone(status));
+    if let Some(switch) = contact
+        .switch
+        .as_mut()
+        .filter(|it| it.until <= turn.now.monotonic)
+    {
+        switch.timed_out.get_or_insert_with(|| Arc::clone(status));
     }
     if peer.term.active == ActiveSite::There {
-        (contact.own, contact.is_excluded) = (OwnMessages::None, peer.term.is_exclusive);
+        let is_exclusive = peer.term.is_exclusive;
+        contact
+            .relation
+            .apply(Transition::PeerIsActive { is_exclusive });
     } else if contact.is_ready(peer) {
-        if contact.own == OwnMessages::New && peer.is_dual {
+        if contact.relation == Relation::CatchingUp && peer.is_dual {
             log(&peer.node, MirrorNotice::CaughtUp, turn);
         }
-        (contact.own, contact.is_excluded) = (OwnMessages::All, false);
-        contact.has_switched |= contact.request.is_some_and(|it| it.0.term == peer.term);
+        contact.relation.apply(Transition::Confirmed);
+        if let Some(switch) = &mut contact.switch {
+            switch.has_succeeded |= switch.request.term == peer.term;
+        }
         if peer.term.active == ActiveSite::Here && peer.is_dual {
             store.end_takeover(&peer.node, turn);
         }
     }
 }
 
-/// What a peer contributes to [`Acting`](crate::store::mirrors::acting::Acting), which takes a look at all peers.
-fn role(store: &mut Store, peer: &PeerSite) -> (SiteClaim, OwnMessages, usize, [bool; 5]) {
-    let it = store.contact_mut(&peer.node);
-    (
-        it.claim(peer),
-        it.own,
-        peer.formers.len() + peer.their_formers.len(),
-        [
-            peer.is_dual,
-            it.is_ready(peer),
-            it.status.is_some(),
-            it.is_excluded,
-            it.is_handing_over,
-        ],
-    )
+/// Updates what this run knows of the peer, and the checkpoints in the peer's record.
+fn note_status(
+    store: &mut Store,
+    peer: &mut PeerSite,
+    status: &Arc<SiteStatus>,
+    turn: &mut Turn<'_>,
+) {
+    let is_dual =
+        status.mirrors_back == MirrorsBack::Yes && store.mirrors().back_to(&peer.node).is_some();
+    let contact = store.contact_mut(&peer.node);
+    let before = contact.status.replace(Arc::clone(status));
+    let before = before.filter(|it| it.claim.run == status.claim.run);
+    let is_equal =
+        (status.report.mirror.as_ref()).is_some_and(|it| it.is_compared && it.differences == 0);
+    contact.has_lost_nothing = contact.has_lost_nothing && before.is_some() || is_dual && is_equal;
+    if !peer.is_dual && !peer.is_behind() && peer.term.number == 0 {
+        contact.relation.apply(Transition::Unopposed);
+    }
+    // When one link closes, the earlier status of the other is no sign of life.
+    if before.is_none_or(|it| it.serial < status.serial) {
+        contact.heard_at = Some(turn.now.monotonic);
+        if store.mirrors().has_merged {
+            store.skip_known_ids(status.report.your_last_id, turn);
+        }
+    }
+    // In a split brain, the other broker of this pair makes checkpoints too.
+    peer.checkpoint = peer.checkpoint.max(status.your_checkpoint);
+    peer.their_checkpoint = peer.their_checkpoint.max(status.checkpoint);
+    peer.their_last_id = peer.their_last_id.max(status.last_id);
+    peer.is_dual = is_dual || peer.is_dual && status.mirrors_back == MirrorsBack::Perhaps;
 }
 
 fn compare_with(store: &mut Store, node: &str) {

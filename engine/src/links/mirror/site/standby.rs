@@ -17,7 +17,7 @@ use crate::queue::Queue;
 use crate::routing::Router;
 use crate::store::Store;
 use crate::store::mirrors::acting::{Following, Taker};
-use crate::store::mirrors::peers::OwnMessages;
+use crate::store::mirrors::relation::Transition;
 use crate::turn::Turn;
 
 /// Notes the source of a link. In a dual mirror a takeover ends with the source's return.
@@ -72,7 +72,7 @@ pub(crate) fn take_over(store: &mut Store, is_taken: bool, turn: &mut Turn<'_>) 
     }
     for mut peer in Vec::from_iter(store.peer_sites().cloned()) {
         if is_taken && peer.term.active != ActiveSite::There {
-            store.contact_mut(&peer.node).own = OwnMessages::All;
+            (store.contact_mut(&peer.node).relation).apply(Transition::Unopposed);
         } else if !is_taken && peer.term.active == ActiveSite::Here {
             let term = peer.term.next(ActiveSite::Origin, false);
             enter_term(store, &mut peer, term, turn);

@@ -13,6 +13,7 @@ use crate::journal::record::{RowKey, Standing};
 use crate::links::mirror::log;
 use crate::notice::site::MirrorNotice;
 use crate::store::Store;
+use crate::store::mirrors::peers::PlannedSwitch;
 use crate::store::mirrors::status::SwitchRequest;
 use crate::turn::Turn;
 
@@ -38,10 +39,7 @@ fn rivals(store: &Store) -> Vec<PeerSite> {
 
 fn forget_switch(store: &mut Store, is_forced: bool) {
     let watch = store.mirrors_mut();
-    watch
-        .contacts
-        .values_mut()
-        .for_each(|it| (it.request, it.timed_out, it.has_switched) = (None, None, false));
+    watch.contacts.values_mut().for_each(|it| it.switch = None);
     (watch.has_forced, watch.has_news) = (is_forced, true);
 }
 
@@ -80,14 +78,16 @@ pub(crate) fn request_switch(
     );
     for peer in peers {
         let term = peer.term.next(ActiveSite::Here, is_exclusive);
-        store.contact_mut(&peer.node).request = Some((
-            SwitchRequest {
+        store.contact_mut(&peer.node).switch = Some(PlannedSwitch {
+            request: SwitchRequest {
                 id,
                 term,
                 timeout_ms,
             },
             until,
-        ));
+            has_succeeded: false,
+            timed_out: None,
+        });
     }
     Ok(())
 }
@@ -106,8 +106,7 @@ pub(crate) fn force_switch(
         let term = peer.term.next(ActiveSite::Here, is_exclusive);
         enter_term(store, &mut peer, term, turn);
         store.put_peer_site(&peer, turn);
-        let contact = store.contact_mut(&peer.node);
-        (contact.is_excluded, contact.is_handing_over) = (false, false);
+        store.contact_mut(&peer.node).is_handing_over = false;
     }
     take_over(store, true, turn);
     for index in 0..store.mirrors().sources.len() {
