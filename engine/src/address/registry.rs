@@ -359,7 +359,7 @@ impl Addresses {
     }
 
     /// The queues a message to this address may reach: its own, then those of each matching wildcard address.
-    pub(crate) fn reach(&mut self, id: AddressId) -> Arc<[QueueId]> {
+    pub(crate) fn matching_queues(&mut self, id: AddressId) -> Arc<[QueueId]> {
         let Some(address) = self.by_id.get(id) else {
             return Arc::from([]);
         };

@@ -105,7 +105,7 @@ impl Cluster {
         let address = Arc::from(split_fqqn(&message.address).0);
         let bindings = self
             .bindings
-            .reach(&address)
+            .matching_queues(&address)
             .flat_map(|(_, it)| self.bindings.of(it));
         let named = bindings.filter(|binding| {
             ids.contains(&binding.announced.id)
@@ -224,7 +224,7 @@ impl Cluster {
     pub(crate) fn remote_queue(&self, address: &Arc<str>, queue: &str) -> Option<QueueId> {
         let bindings = self
             .bindings
-            .reach(address)
+            .matching_queues(address)
             .flat_map(|(_, it)| self.bindings.of(it));
         let named = bindings
             .filter(|it| it.announced.queue_name() == queue && self.member_of(it).is_some());

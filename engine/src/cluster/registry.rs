@@ -131,7 +131,7 @@ impl RemoteBindings {
     }
 
     /// The remote queues that a message to this address may reach: its own, then those of matching wildcard addresses.
-    pub fn reach<'a>(
+    pub fn matching_queues<'a>(
         &'a self,
         address: &'a Arc<str>,
     ) -> impl Iterator<Item = (&'a RoutingKey, &'a Namesakes)> {

@@ -272,12 +272,12 @@ fn reaches_others(router: &Router<'_>, origin: &Queue, routing: Option<RoutingTy
         !shares && routing.is_none_or(|it| it == kind)
     };
     let (reach, bindings) = (
-        router.view().reach(origin.address_id()),
+        router.view().matching_queues(origin.address_id()),
         &router.cluster.bindings,
     );
     let mut local = reach.iter().filter_map(|id| router.store.queue(*id));
     let remote = bindings
-        .reach(origin.address_name())
+        .matching_queues(origin.address_name())
         .flat_map(|(_, it)| bindings.of(it));
     local.any(|it| is_other(it.address_name(), it.name(), it.routing()))
         || remote.map(|it| &it.announced).any(|it| {

@@ -168,7 +168,7 @@ impl Consumer {
     ) -> bool {
         let is_own = self.no_local && origin == connection;
         !is_own
-            && !self.standby.as_ref().is_some_and(|it| it.covers(message))
+            && !self.standby.as_ref().is_some_and(|it| it.includes(message))
             && !self.declined.contains(&message.id)
             && self.selector.as_ref().is_none_or(|s| s.matches(message))
     }

@@ -18,7 +18,7 @@ impl Queue {
         sessions: &ClientSessions,
         standby: Option<&Standby>,
     ) -> Vec<MessageId> {
-        if standby.is_some_and(|it| it.covers_expiring(self)) {
+        if standby.is_some_and(|it| it.includes_expiring(self)) {
             return Vec::new();
         }
         let due = self.expiring.range(..=(wall.stamp(), MessageId(u64::MAX)));
@@ -26,7 +26,7 @@ impl Queue {
             let entry = self.entries.get(*id);
             entry.is_some_and(|entry| {
                 entry.place != Place::Delivering
-                    && !standby.is_some_and(|it| it.covers(&entry.message))
+                    && !standby.is_some_and(|it| it.includes(&entry.message))
             }) && !sessions.is_away(self.id(), *id)
         });
         idle.map(|(_, id)| *id).take(limit).collect()

@@ -217,10 +217,10 @@ impl Queue {
             let is_ranked = Rank::of(&entry.message.properties).is_some();
             let is_kept = !(is_ranked && serves_clients)
                 && standby.is_some_and(|it| {
-                    it.covers(&entry.message)
+                    it.includes(&entry.message)
                         && self
                             .last_value_of(&entry.message)
-                            .is_none_or(|newest| it.covers(newest))
+                            .is_none_or(|newest| it.includes(newest))
                 });
             match (entry.place, &mut self.values) {
                 (Place::Delivering, Some(values)) => _ = values.delivering.insert(id),

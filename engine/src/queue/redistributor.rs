@@ -196,7 +196,7 @@ impl Queue {
             .redistributor
             .as_ref()
             .and_then(|it| it.standby.as_ref());
-        !standby.is_some_and(|it| it.covers(message))
+        !standby.is_some_and(|it| it.includes(message))
             && demands.any(|demand| demand.includes(message))
             && !self.any_consumer(message, selects)
     }

@@ -56,7 +56,7 @@ impl Queue {
                 .as_ref()
                 .filter(|_| key_of(&last.message).is_some());
             let newest = ranks.and_then(|it| self.entries.get(it.newest()?));
-            if standby.covers(&newest.unwrap_or(last).message) {
+            if standby.includes(&newest.unwrap_or(last).message) {
                 // The surplus goes when the standby ends.
                 let allowed = newest.map_or(usize::MAX, |_| self.ring_len);
                 self.ring_len = self.ready.len().min(allowed);

@@ -11,7 +11,7 @@ use hind_model::site::mirror::MirrorId;
 use super::Queue;
 use super::consumer::ConsumerKey;
 
-/// Covers the mirrored messages of all origins but some, and perhaps this site's own older messages.
+/// Includes the mirrored messages of all origins but some, and perhaps this site's own older messages.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Standby {
     /// The origins on whose messages this site acts.
@@ -33,33 +33,33 @@ impl Standby {
         }
     }
 
-    pub fn covers(&self, message: &Message) -> bool {
-        MirrorId::of(message).map_or(self.covers_own(message.id), |it| {
-            self.covers_origin(it.origin)
+    pub fn includes(&self, message: &Message) -> bool {
+        MirrorId::of(message).map_or(self.includes_own(message.id), |it| {
+            self.includes_origin(it.origin)
         })
     }
 
-    pub fn covers_origin(&self, origin: &str) -> bool {
+    pub fn includes_origin(&self, origin: &str) -> bool {
         self.others.iter().all(|it| **it != *origin)
     }
 
-    pub fn covers_own(&self, message: MessageId) -> bool {
+    pub fn includes_own(&self, message: MessageId) -> bool {
         message < self.own_from
     }
 
     /// Whether expiry can skip a queue without a look at each message. An adopted message may then wait until the other site has removed
     /// those that expire earlier.
-    pub fn covers_expiring(&self, queue: &Queue) -> bool {
+    pub fn includes_expiring(&self, queue: &Queue) -> bool {
         let first = queue
             .expiring
             .first()
             .and_then(|(_, id)| queue.entries.get(*id));
-        first.is_some_and(|it| self.covers(&it.message))
+        first.is_some_and(|it| self.includes(&it.message))
             && (!queue.has_unmirrored()
                 || queue
                     .entries
                     .last()
-                    .is_some_and(|it| self.covers_own(it.message.id)))
+                    .is_some_and(|it| self.includes_own(it.message.id)))
     }
 }
 
@@ -78,14 +78,14 @@ impl Queue {
     }
 
     /// Whether a link still holds a message that this site now leaves to another.
-    pub(crate) fn has_covered_in_flight(&self) -> bool {
+    pub(crate) fn has_standby_in_flight(&self) -> bool {
         self.consumers.values().any(|consumer| {
             consumer.standby.as_ref().is_some_and(|standby| {
                 consumer
                     .unsettled
                     .iter()
                     .filter_map(|id| self.entries.get(id))
-                    .any(|it| standby.covers(&it.message))
+                    .any(|it| standby.includes(&it.message))
             })
         })
     }

@@ -23,7 +23,7 @@ pub(crate) fn trim_ring_pages(store: &mut Store, address: AddressId, turn: &mut 
         if let Some(size) = queue.options().ring_size
             && !store
                 .standby_of(id)
-                .is_some_and(|it| queue.has_had_mirrored() || it.covers_own(store.last_id()))
+                .is_some_and(|it| queue.has_had_mirrored() || it.includes_own(store.last_id()))
             && let Some(before) = first_needed(store.state(), address, id, size)
         {
             // The queue itself displaces the messages that are already depaged.

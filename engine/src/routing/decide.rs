@@ -322,7 +322,9 @@ impl Router<'_> {
 /// Lets the next plans for these addresses find their queues at once.
 #[cold]
 fn cache_reach(store: &mut Store, hop: &Hop) {
-    store.addresses_mut().reach(hop.arrival.target.address);
+    store
+        .addresses_mut()
+        .matching_queues(hop.arrival.target.address);
     for copy in hop.next_hops() {
         cache_reach(store, copy);
     }

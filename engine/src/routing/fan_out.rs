@@ -152,7 +152,7 @@ pub(crate) fn wide_reach(
         .map(|(_, id)| *id)
         .or_else(|| store.addresses().id(name))
     {
-        Some(address) => store.addresses_mut().reach(address),
+        Some(address) => store.addresses_mut().matching_queues(address),
         None if split_fqqn(name).1.is_some() => return None,
         // The send will create its address.
         None => {

@@ -381,7 +381,10 @@ fn routing_of(
 fn bindings_of_third_node(cluster: &Cluster, message: &Message, ids: &[QueueId]) -> (Named, bool) {
     let (bindings, address) = (&cluster.bindings, split_fqqn(&message.address).0.into());
     let mut found = OrderedMap::new();
-    for binding in bindings.reach(&address).flat_map(|(_, it)| bindings.of(it)) {
+    for binding in bindings
+        .matching_queues(&address)
+        .flat_map(|(_, it)| bindings.of(it))
+    {
         let theirs = QueueId(binding.announced.id);
         if ids.binary_search(&theirs).is_ok() {
             found.entry(theirs).or_insert(binding.id);

@@ -44,13 +44,15 @@ impl Router<'_> {
         known: &[u64],
         may_have_missed: impl Fn(&Router<'_>, Candidate<'_>) -> bool,
     ) -> Vec<QueueId> {
-        let ids = self.store.addresses_mut().reach(address);
+        let ids = self.store.addresses_mut().matching_queues(address);
         let (store, bindings) = (&*self.store, &self.cluster.bindings);
         let Some(name) = store.address(address).map(|it| &it.record.name) else {
             return Vec::new();
         };
         let local = ids.iter().filter_map(|id| store.queue(*id));
-        let remote = bindings.reach(name).flat_map(|(_, it)| bindings.of(it));
+        let remote = bindings
+            .matching_queues(name)
+            .flat_map(|(_, it)| bindings.of(it));
         let remote = remote.map(|it| Candidate::Remote(it.id, &it.announced));
         let all = Vec::from_iter(local.map(Candidate::Local).chain(remote));
         let missed = all.iter().filter(|it| {

@@ -29,7 +29,7 @@ pub(crate) enum Origin {
     /// The same, for a message that no history is to get: the source's has not, or the target's has had it.
     MirrorCopy,
     /// This site's own copy of a mirrored publication, for subscriptions that the source did not know.
-    Supplement,
+    Missed,
     /// The other broker of the pair, after a split brain.
     Merge,
 }
@@ -102,7 +102,7 @@ impl Origin {
             Self::Client | Self::Bridge | Self::Federation | Self::Diverted | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
             Self::Broker => !is_fqqn,
-            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => false,
+            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Missed | Self::Merge => false,
         }
     }
 
@@ -121,7 +121,7 @@ impl Origin {
             | Self::Moved
             | Self::Mirror
             | Self::MirrorCopy
-            | Self::Supplement
+            | Self::Missed
             | Self::Merge => self,
         }
     }
@@ -131,7 +131,7 @@ impl Origin {
             Self::Client | Self::Bridge | Self::Federation | Self::Diverted | Self::Replay => {
                 WhenFull::Policy
             }
-            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Supplement => WhenFull::Page,
+            Self::Node | Self::Mirror | Self::MirrorCopy | Self::Missed => WhenFull::Page,
             Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Merge => {
                 WhenFull::Take
             }
@@ -148,9 +148,7 @@ impl Origin {
             | Self::Diverted
             | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
-            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => {
-                false
-            }
+            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Missed | Self::Merge => false,
         }
     }
 
@@ -168,7 +166,7 @@ impl Origin {
             | Self::Retry
             | Self::Broker
             | Self::MirrorCopy
-            | Self::Supplement => Recorded::Never,
+            | Self::Missed => Recorded::Never,
         }
     }
 
@@ -178,16 +176,14 @@ impl Origin {
         match self {
             Self::Client | Self::Bridge | Self::Federation | Self::Node | Self::Diverted => true,
             Self::Replay | Self::DeadLetter | Self::Moved | Self::Retry => false,
-            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => {
-                false
-            }
+            Self::Broker | Self::Mirror | Self::MirrorCopy | Self::Missed | Self::Merge => false,
         }
     }
 
     /// Whether another broker has routed it already, so that it keeps its expiry and its headers.
     pub const fn is_replica(self) -> bool {
         match self {
-            Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => true,
+            Self::Mirror | Self::MirrorCopy | Self::Missed | Self::Merge => true,
             Self::Client
             | Self::Bridge
             | Self::Federation
@@ -201,9 +197,7 @@ impl Origin {
     /// Whether its duplicate id enters the cache of its address.
     pub const fn leaves_duplicate_id(self) -> bool {
         match self {
-            Self::Diverted | Self::Mirror | Self::MirrorCopy | Self::Supplement | Self::Merge => {
-                false
-            }
+            Self::Diverted | Self::Mirror | Self::MirrorCopy | Self::Missed | Self::Merge => false,
             Self::Client
             | Self::Bridge
             | Self::Federation
@@ -230,7 +224,7 @@ impl Origin {
             | Self::Broker
             | Self::Mirror
             | Self::MirrorCopy
-            | Self::Supplement => true,
+            | Self::Missed => true,
         }
     }
 }

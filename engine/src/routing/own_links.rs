@@ -85,7 +85,7 @@ impl Router<'_> {
         if is_marked {
             let bindings = &self.cluster.bindings;
             let fed = bindings
-                .reach(&hop.message.address)
+                .matching_queues(&hop.message.address)
                 .filter(|(key, _)| is_fed(&key.1));
             hop.nodes.remove(fed.flat_map(|(_, it)| bindings.of(it)));
             plan.advances.namesakes.retain(|(key, _)| !is_fed(&key.1));

@@ -152,10 +152,10 @@ impl Router<'_> {
             return None;
         }
         let bindings = &self.cluster.bindings;
-        let remote = (bindings.reach(&address.name))
+        let remote = (bindings.matching_queues(&address.name))
             .filter(|(_, all)| bindings.of(all).any(|it| it.announced.precedence >= least));
         let mut names = Vec::from_iter(remote.map(|(key, _)| origin_hash(&key.1)));
-        let local = self.store.addresses_mut().reach(target.address);
+        let local = self.store.addresses_mut().matching_queues(target.address);
         let local = (local.iter().filter_map(|id| self.store.queue(*id)))
             .filter(|it| self.cluster.precedence_of(it.record()) >= least);
         names.extend(local.map(|it| origin_hash(it.name())));
@@ -278,7 +278,7 @@ fn mirrored(store: &Store, hop: &Hop, is_recorded: bool) -> MirroredSend {
         is_exact: hop.is_exact,
         is_original: origin == Origin::Client,
         is_diverted: origin == Origin::Diverted,
-        is_supplement: origin == Origin::Supplement,
+        is_missed_copy: origin == Origin::Missed,
         is_for_history: hop.history == InHistory::Stream
             || is_recorded && is_read_as_stream(store, split_fqqn(&hop.message.address).0),
         traits: Traits::default()

@@ -244,7 +244,7 @@ impl Source {
     }
 
     /// Whether its events wait for the first exchange of the sites' status on its link.
-    pub fn is_meeting(&self, state: &State) -> bool {
+    pub fn awaits_handshake(&self, state: &State) -> bool {
         state
             .queues
             .get(self.queue)

@@ -503,7 +503,9 @@ fn weight(store: &mut Store, operation: &Operation) -> usize {
         Operation::Settle { messages, .. } => messages.len(),
         Operation::Send(send) => {
             let address = store.addresses().id(&send.message.address);
-            let queues = address.map_or(1, |id| store.addresses_mut().reach(id).len().max(1));
+            let queues = address.map_or(1, |id| {
+                store.addresses_mut().matching_queues(id).len().max(1)
+            });
             queues + usize::try_from(send.message.size() / BYTES).unwrap_or(0)
         }
     }

@@ -18,7 +18,7 @@ use hind_model::topology::{Member, Topology};
 
 use super::links::{Links, Remote};
 use super::plan::Plan;
-use super::runs::{Claim, Runs};
+use super::runs::{Runs, StatedRun};
 use super::{MEMBER_BYTES_MAX, Members, has_left, text_bytes};
 use crate::discovery::{Search, searches};
 use crate::effect::{Effects, HostCommand};
@@ -174,7 +174,7 @@ impl Membership {
         let remote = own.engine.remote_address(link).into();
         match report {
             RunReport::States(run, user) => {
-                self.runs.stated(link, Claim { run, user, remote }, now)
+                self.runs.stated(link, StatedRun { run, user, remote }, now)
             }
             RunReport::Answers => self.runs.answered(link, now, effects),
             RunReport::Refused => self.runs.refused(remote, now, effects),

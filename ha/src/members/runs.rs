@@ -32,7 +32,7 @@ const COPIES_MAX: usize = 64;
 /// *Invariant*: no admitted link is a [rival](Runs::rivals) of one that was admitted after it.
 #[derive(Debug, Default)]
 pub(super) struct Runs {
-    admitted: OrderedMap<ConnectionId, Claim>,
+    admitted: OrderedMap<ConnectionId, StatedRun>,
     waiting: OrderedMap<ConnectionId, Waiting>,
     /// When each admitted link was asked, until it answers. A broker that dials again does not restart that time.
     asked_at: OrderedMap<ConnectionId, Instant>,
@@ -44,7 +44,7 @@ pub(super) struct Runs {
 
 /// What the other end of a link has stated.
 #[derive(Clone, Debug)]
-pub(super) struct Claim {
+pub(super) struct StatedRun {
     pub run: Run,
     /// As in [`RunReport::States`](hind_model::run::RunReport::States).
     pub user: Option<Arc<str>>,
@@ -52,7 +52,7 @@ pub(super) struct Claim {
     pub remote: Arc<str>,
 }
 
-impl Claim {
+impl StatedRun {
     /// Whether this link may keep the other one out. Any user can state any node id, so that counts only against the same user.
     fn covers(&self, other: &Self) -> bool {
         self.run.node_id == other.run.node_id && (self.user.is_none() || self.user == other.user)
@@ -61,7 +61,7 @@ impl Claim {
 
 #[derive(Debug)]
 struct Waiting {
-    claim: Claim,
+    stated: StatedRun,
     /// The rivals that have been asked.
     asked: Vec<ConnectionId>,
     until: Instant,
@@ -70,15 +70,15 @@ struct Waiting {
 /// A run that has been refused.
 #[derive(Debug)]
 struct Refusal {
-    copy: Claim,
+    copy: StatedRun,
     original: Run,
     answered_at: Instant,
     logged_at: Instant,
 }
 
 impl Refusal {
-    fn is_of(&self, claim: &Claim) -> bool {
-        self.copy.run.number == claim.run.number && self.copy.covers(claim)
+    fn is_of(&self, stated: &StatedRun) -> bool {
+        self.copy.run.number == stated.run.number && self.copy.covers(stated)
     }
 }
 
@@ -126,28 +126,28 @@ impl Runs {
         members.filter(move |it| *it.original.node_id == *node_id)
     }
 
-    fn refusal_of(&self, claim: &Claim) -> Option<&Refusal> {
-        self.copies.iter().find(|it| it.is_of(claim))
+    fn refusal_of(&self, stated: &StatedRun) -> Option<&Refusal> {
+        self.copies.iter().find(|it| it.is_of(stated))
     }
 
     /// The admitted links beside which this one may not be admitted. A known copy has no partner, though a cloned disk names one.
-    fn rivals(&self, claim: &Claim) -> Vec<ConnectionId> {
-        let is_rival = |it: &Claim| {
-            let is_copy = |it: &Claim| self.refusal_of(it).is_some();
-            it.covers(claim)
-                && it.run.number != claim.run.number
-                && (!it.run.is_partner_of(&claim.run) || is_copy(it) || is_copy(claim))
+    fn rivals(&self, stated: &StatedRun) -> Vec<ConnectionId> {
+        let is_rival = |it: &StatedRun| {
+            let is_copy = |it: &StatedRun| self.refusal_of(it).is_some();
+            it.covers(stated)
+                && it.run.number != stated.run.number
+                && (!it.run.is_partner_of(&stated.run) || is_copy(it) || is_copy(stated))
         };
         let rivals = self.admitted.iter().filter(|(_, it)| is_rival(it));
         rivals.map(|(link, _)| *link).collect()
     }
 
     /// The other end of a link has stated its run. [`Runs::review`] must follow.
-    pub fn stated(&mut self, link: ConnectionId, claim: Claim, now: Instant) {
-        let until = (self.refusal_of(&claim)).map_or(now, |it| it.answered_at.after(GRACE));
+    pub fn stated(&mut self, link: ConnectionId, stated: StatedRun, now: Instant) {
+        let until = (self.refusal_of(&stated)).map_or(now, |it| it.answered_at.after(GRACE));
         let asked = Vec::new();
         let waiting = Waiting {
-            claim,
+            stated,
             asked,
             until,
         };
@@ -165,12 +165,18 @@ impl Runs {
         for link in Vec::from_iter(refused.map(|(link, _)| *link)) {
             if let Some(waiting) = self.waiting.remove(&link) {
                 order(link, RunOrder::Refuse, effects);
-                self.remember(waiting.claim, &original, now, effects);
+                self.remember(waiting.stated, &original, now, effects);
             }
         }
     }
 
-    fn remember(&mut self, copy: Claim, original: &Claim, now: Instant, effects: &mut Effects) {
+    fn remember(
+        &mut self,
+        copy: StatedRun,
+        original: &StatedRun,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
         let known = self.copies.iter().position(|it| it.is_of(&copy));
         let known = known.and_then(|index| self.copies.remove(index));
         let logged_at = known.as_ref().map(|it| it.logged_at);
@@ -214,12 +220,12 @@ impl Runs {
         for link in Vec::from_iter(self.waiting.keys().copied()) {
             let mut waiting = self.waiting.remove(&link).expect("it is listed");
             // Such a link finds a copy of this broker, and the cluster logs that.
-            if *waiting.claim.run.node_id == own.node_id.to_string() {
+            if *waiting.stated.run.node_id == own.node_id.to_string() {
                 order(link, RunOrder::Admit(own.stated_run()), effects);
                 continue;
             }
-            let mut rivals = self.rivals(&waiting.claim);
-            rivals.retain(|it| !self.yields(*it, &waiting.claim));
+            let mut rivals = self.rivals(&waiting.stated);
+            rivals.retain(|it| !self.yields(*it, &waiting.stated));
             for rival in &rivals {
                 if !waiting.asked.contains(rival) {
                     waiting.asked.push(*rival);
@@ -228,23 +234,23 @@ impl Runs {
                     order(*rival, RunOrder::Ask, effects);
                 }
             }
-            let is_free = rivals.is_empty() && self.refusal_of(&waiting.claim).is_none();
+            let is_free = rivals.is_empty() && self.refusal_of(&waiting.stated).is_none();
             if !is_free && now < waiting.until {
                 self.waiting.insert(link, waiting);
                 continue;
             }
-            for rival in self.rivals(&waiting.claim) {
+            for rival in self.rivals(&waiting.stated) {
                 self.admitted.remove(&rival);
                 self.asked_at.remove(&rival);
                 order(rival, RunOrder::Drop, effects);
             }
-            self.admitted.insert(link, waiting.claim);
+            self.admitted.insert(link, waiting.stated);
             order(link, RunOrder::Admit(own.stated_run()), effects);
         }
     }
 
     /// Whether an admitted link is that of a copy, which has got in before its original's partner took over.
-    fn yields(&self, link: ConnectionId, to: &Claim) -> bool {
+    fn yields(&self, link: ConnectionId, to: &StatedRun) -> bool {
         let admitted = &self.admitted[&link];
         let refusal = self.refusal_of(admitted).filter(|_| to.covers(admitted));
         self.refusal_of(to).is_none()

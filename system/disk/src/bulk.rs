@@ -22,7 +22,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::activity::{Place, Tracker};
 use super::folder::{FIND_VOLUME, Folder};
-use super::space::{Account, Claim};
+use super::space::{Account, ReserveUse};
 use super::{Fault, foreign};
 use crate::options::Directories;
 
@@ -125,7 +125,9 @@ impl Bulk {
             Request::Large(request) => self.retry(&self.body_account.clone(), |bulk| {
                 Ok(bulk.large(request.clone())?.map(Completion::Large))
             }),
-            Request::File(request) => Account::default().retry(Claim::Data, || self.file(request)),
+            Request::File(request) => {
+                Account::default().retry(ReserveUse::Data, || self.file(request))
+            }
             other => unreachable!("the journal's disk was to be asked: {other:?}"),
         };
         answer.unwrap_or_else(|fault| Some(self.fail(&fault)))
@@ -138,7 +140,7 @@ impl Bulk {
         operation: impl Fn(&mut Self) -> Result<Option<Completion>, Fault>,
     ) -> Result<Option<Completion>, Fault> {
         let mut waited = Duration::ZERO;
-        let answer = account.retry(Claim::Data, || {
+        let answer = account.retry(ReserveUse::Data, || {
             loop {
                 match operation(self) {
                     Err(fault) if fault.operation == FIND_VOLUME => {

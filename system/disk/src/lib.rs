@@ -77,7 +77,7 @@ use crate::options::{Directories, JournalOptions};
 use aside::Aside;
 use file_pool::FilePool;
 use read_ahead::ReadAhead;
-use space::Claim;
+use space::ReserveUse;
 
 /// Executes storage requests on the journal directory.
 ///
@@ -219,7 +219,7 @@ impl Disk {
                 continue;
             }
             self.store(gathered.take(), done)?;
-            self.retry(Claim::of(&request), |disk| {
+            self.retry(ReserveUse::of(&request), |disk| {
                 disk.try_one(request.clone(), done)
             })?;
         }
@@ -272,7 +272,7 @@ impl Disk {
                     follows
                 })
                 .count();
-            self.retry(Claim::Data, |disk| disk.write(&writes[..contiguous]))?;
+            self.retry(ReserveUse::Data, |disk| disk.write(&writes[..contiguous]))?;
             let bytes = writes[..contiguous].iter().map(Write::len).sum();
             self.pool.account().wrote(bytes);
             writes = &writes[contiguous..];

@@ -208,7 +208,7 @@ fn join_other_addresses(
         .addresses()
         .id(split_fqqn(&message.address).0)
         .filter(|_| !queues.is_empty());
-    let Some(reach) = own.map(|it| store.addresses_mut().reach(it)) else {
+    let Some(reach) = own.map(|it| store.addresses_mut().matching_queues(it)) else {
         return;
     };
     let source = &store.mirrors().sources[index];
@@ -276,7 +276,7 @@ fn has_history(store: &Store, address: &str) -> bool {
 /// Whether the backlog pauses at an address until the target is known. Its queued messages would otherwise enter the target's history
 /// ahead of the consumed ones.
 fn awaits_link(store: &Store, source: &Source, address: AddressId) -> bool {
-    (source.target.is_none() || source.is_meeting(store.state()))
+    (source.target.is_none() || source.awaits_handshake(store.state()))
         && store.address(address).is_some_and(|it| {
             !it.queues.is_empty()
                 && source.settings.selects(&it.record.name)

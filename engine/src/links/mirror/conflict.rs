@@ -23,7 +23,7 @@ use crate::store::chosen::Chosen;
 use crate::store::commit::Change;
 use crate::store::commit::removal::Removal;
 use crate::store::duplicate_id::duplicate_id;
-use crate::store::mirrors::claims::Claim;
+use crate::store::mirrors::claims::ClaimPart;
 use crate::turn::Turn;
 
 /// What becomes of an arriving message, and of this broker's message with the same duplicate id.
@@ -44,8 +44,8 @@ struct Own {
 
 impl Own {
     fn against(store: &Store, event: &MirrorEvent<'_>, message: &Message) -> Option<Self> {
-        let theirs =
-            Claim::of(event).filter(|_| event.origin == event.via && !event.has(Traits::MOVED))?;
+        let theirs = ClaimPart::of(event)
+            .filter(|_| event.origin == event.via && !event.has(Traits::MOVED))?;
         let (own, routes) = store.claim(theirs.address, &duplicate_id(message)?, event.origin)?;
         let wins = (own.time, &**store.node_id()) > (theirs.time, event.origin);
         // A site that had received the other message has forgotten its id, and rightly accepted it again.

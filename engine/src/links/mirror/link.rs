@@ -50,9 +50,14 @@ impl Link {
         self.deletion.complete(read);
     }
 
-    pub fn may_meet(&self, store: &mut Store, clients: &mut Clients, from: ConnectionId) -> bool {
+    pub fn may_exchange(
+        &self,
+        store: &mut Store,
+        clients: &mut Clients,
+        from: ConnectionId,
+    ) -> bool {
         self.grant
-            .may_meet(store, clients, SessionKey::new(from, self.session))
+            .may_exchange(store, clients, SessionKey::new(from, self.session))
     }
 
     /// Whether [`Link::advance`] would make progress.

@@ -13,6 +13,7 @@ mod duplicates;
 pub(crate) mod held;
 mod link;
 mod locator;
+mod missed;
 mod mqtt;
 mod permissions;
 mod purge;
@@ -23,7 +24,6 @@ mod seen;
 mod session;
 pub(crate) mod site;
 mod source;
-mod supplement;
 mod target;
 
 use std::sync::Arc;
@@ -54,7 +54,7 @@ use held::HeldEvents;
 use link::Link;
 use purge::Purge;
 use removal::Removals;
-use site::Meetings;
+use site::StatusExchanges;
 use site::completeness::review_completeness;
 use source::Jobs;
 
@@ -77,7 +77,7 @@ pub(crate) struct Mirrors {
     pub held: HeldEvents,
     links: OrderedMap<ConnectionId, Link>,
     verified: Verified,
-    meetings: Meetings,
+    exchanges: StatusExchanges,
 
     /// The connections that wait for a page.
     reading: Vec<ConnectionId>,
@@ -125,9 +125,9 @@ fn log(name: &Arc<str>, notice: MirrorNotice, turn: &mut Turn<'_>) {
 }
 
 impl Mirrors {
-    /// See [`Meetings::make_checkpoint`].
+    /// See [`StatusExchanges::make_checkpoint`].
     pub(crate) fn make_checkpoint(&mut self) {
-        self.meetings.make_checkpoint();
+        self.exchanges.make_checkpoint();
     }
 
     /// After recovery.
@@ -226,7 +226,7 @@ impl Mirrors {
                 self.held.abandon(former, turn.now.monotonic);
             }
             self.jobs[index].attached(store, index, connection, target, dialect, turn);
-            self.meetings.attached(store, index, former.as_ref(), turn);
+            self.exchanges.attached(store, index, former.as_ref(), turn);
             self.held.abandon_replaced(store, turn.now.monotonic);
         }
     }
@@ -240,13 +240,13 @@ impl Mirrors {
         status: &[u8],
         turn: &mut Turn<'_>,
     ) {
-        let may_meet = router.clients.role(from).is_outgoing()
+        let may_exchange = router.clients.role(from).is_outgoing()
             || self
                 .links
                 .get(&from)
-                .is_some_and(|it| it.may_meet(router.store, router.clients, from));
-        self.meetings
-            .received(router, from, node, status, may_meet, turn);
+                .is_some_and(|it| it.may_exchange(router.store, router.clients, from));
+        self.exchanges
+            .received(router, from, node, status, may_exchange, turn);
         self.held.abandon_replaced(router.store, turn.now.monotonic);
     }
 
@@ -322,7 +322,7 @@ impl Mirrors {
                     .deadline(source::transit_timeout(store), now.monotonic),
             )
             .chain(source::sync_deadline(store, clients))
-            .chain(self.meetings.deadline(store, now.monotonic))
+            .chain(self.exchanges.deadline(store, now.monotonic))
             .min()
     }
 
@@ -346,7 +346,7 @@ impl Mirrors {
         }
         self.add_postponed(router.store, router.clients, turn);
         router.store.release_moves(turn);
-        self.meetings.advance(router, turn);
+        self.exchanges.advance(router, turn);
         review_completeness(router.store, router.cluster, turn);
         if self.removals.has_held() {
             self.removals.retry_held(router, turn);
@@ -435,7 +435,7 @@ impl Mirrors {
     pub(crate) fn closed(&mut self, store: &mut Store, connection: ConnectionId) {
         self.links.remove(&connection);
         store.mirrors_mut().incoming.remove(&connection);
-        self.meetings.closed(store, connection);
+        self.exchanges.closed(store, connection);
         self.held.closed(connection);
         for source in &mut store.mirrors_mut().sources {
             source.connection.take_if(|it| *it == connection);

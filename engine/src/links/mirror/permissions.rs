@@ -63,7 +63,12 @@ impl Grant {
     }
 
     /// Whether the user may pause this broker, and decide which site is active.
-    pub fn may_meet(&self, store: &mut Store, clients: &mut Clients, caller: SessionKey) -> bool {
+    pub fn may_exchange(
+        &self,
+        store: &mut Store,
+        clients: &mut Clients,
+        caller: SessionKey,
+    ) -> bool {
         self.covers_events || clients.passes(store, caller, |it| it.is_administrator())
     }
 

@@ -154,8 +154,8 @@ impl Applied<'_> {
         let is_moved = event.has(Traits::MOVED);
         let has_created = !is_moved && self.provide_queues(from, event, turn)?;
         let address = self.address_for(name, turn)?;
-        let is_supplement = event.is_only_for_missed_subscriptions();
-        if event.is_only_for_history() && event.extension.is_some() && !is_supplement {
+        let is_missed_copy = event.is_only_for_missed_subscriptions();
+        if event.is_only_for_history() && event.extension.is_some() && !is_missed_copy {
             self.check_history(name, address)?;
         }
         let Copies {
@@ -172,8 +172,8 @@ impl Applied<'_> {
             (is_moved || !holders.is_empty()) && named.as_ref().is_none_or(|it| it.is_empty());
         let mut change = Change::new(self.cause.awaited_by(from), message.durable);
         change.write_first(unit);
-        self.supplement(event, &message, &mut change, turn);
-        let Some(address) = address.filter(|_| !is_needless && !is_supplement) else {
+        self.give_to_missed(event, &message, &mut change, turn);
+        let Some(address) = address.filter(|_| !is_needless && !is_missed_copy) else {
             self.router.store.commit(&mut change, turn);
             self.router.store.wait_for_everything(from, turn);
             return Ok(has_created);

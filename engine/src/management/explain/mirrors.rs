@@ -201,9 +201,9 @@ fn check_pause(of: Subject<'_>, report: &mut Report) -> bool {
 fn check_standby(of: Subject<'_>, report: &mut Report) -> bool {
     let (store, id) = (of.store, of.queue.id());
     let oldest = of.queue.entries().next().map(|(_, it)| &it.message);
-    let is_standby = store
-        .standby_of(id)
-        .is_some_and(|standby| oldest.map_or(store.is_mirrored(of.queue), |it| standby.covers(it)));
+    let is_standby = store.standby_of(id).is_some_and(|standby| {
+        oldest.map_or(store.is_mirrored(of.queue), |it| standby.includes(it))
+    });
     if !is_standby || of.consumers().any(|(_, it)| it.standby.is_none()) {
         return false;
     }

@@ -58,12 +58,16 @@ impl DryRun<'_> {
         let queues = match hop.arrival.target.queue {
             Some(_) => Vec::from_iter(view.queues_on(address).take(EXAMINED_MAX + 1)),
             None => Vec::from_iter(
-                view.reach(address.record.id)
+                view.matching_queues(address.record.id)
                     .iter()
                     .filter_map(|id| view.queue(*id)),
             ),
         };
-        let namesakes = view.cluster.bindings.reach(name).filter(|_| !hop.is_taken);
+        let namesakes = view
+            .cluster
+            .bindings
+            .matching_queues(name)
+            .filter(|_| !hop.is_taken);
         let mut remote = namesakes
             .flat_map(|(_, it)| view.cluster.bindings.of(it))
             .peekable();

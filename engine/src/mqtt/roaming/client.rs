@@ -27,7 +27,7 @@ use crate::mqtt::takeover::{CLOSE_TIMEOUT, WaitingConnect};
 
 /// The client has connected to another node. That is void if it connects here afterwards.
 #[derive(Debug)]
-struct Claim {
+struct RemoteConnect {
     /// The node that gets the session; `None` after a clean start.
     node: Option<Arc<str>>,
     /// The user who gets the session with it.
@@ -47,7 +47,7 @@ pub(super) struct Client {
     /// In the order of their arrival.
     pub checks: VecDeque<(WaitingConnect, Check)>,
     lookup: Option<Lookup>,
-    claim: Option<Claim>,
+    claim: Option<RemoteConnect>,
     fences: Vec<Fence>,
     /// Its place among the timers.
     pub due: Option<Instant>,
@@ -112,7 +112,7 @@ impl Client {
         time: u64,
         now: Instant,
     ) {
-        let claim = self.claim.get_or_insert_with(|| Claim {
+        let claim = self.claim.get_or_insert_with(|| RemoteConnect {
             node: node.clone(),
             user: None,
             time,

@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 
 use super::cover::Cover;
 use super::{
-    ATTACH_TIMEOUT, CLAIM_TIMEOUT, Carriers, Claim, Link, MESSAGES_MAX, REVIEW, STALL_TIMEOUT,
+    ATTACH_TIMEOUT, CLAIM_TIMEOUT, Carriers, InFlight, Link, MESSAGES_MAX, REVIEW, STALL_TIMEOUT,
     has_copy, remove_copy,
 };
 use crate::clients::Clients;
@@ -360,7 +360,7 @@ impl Carriers {
             let paged = store.queue(queue).and_then(|it| it.entry(id)?.paged);
             self.claims.insert(
                 (id, queue),
-                Claim {
+                InFlight {
                     node,
                     cover,
                     paged,
@@ -368,7 +368,7 @@ impl Carriers {
                 },
             );
             // A message that has expired or was purged leaves its claim behind.
-            let is_over = |(&(id, queue), it): (&(MessageId, QueueId), &Claim)| {
+            let is_over = |(&(id, queue), it): (&(MessageId, QueueId), &InFlight)| {
                 !has_copy(store, queue, id, it.paged)
             };
             if self.claims.len() > MESSAGES_MAX

@@ -56,7 +56,7 @@ pub(crate) struct Carriers {
     departed: OrderedMap<Arc<str>, Reach>,
     links: OrderedMap<ConsumerKey, Link>,
     paths: OrderedMap<QueueId, Path>,
-    claims: OrderedMap<(MessageId, QueueId), Claim>,
+    claims: OrderedMap<(MessageId, QueueId), InFlight>,
     /// Acknowledged messages whose copy on this queue was not found, because it may be in the pages of another address.
     carried: OrderedSet<(MessageId, QueueId)>,
     /// The queues that wait for another link, or hold claimed messages back; with the time of their review, in that order.
@@ -105,7 +105,7 @@ struct Link {
 
 /// A message that a node was sent, and has not acknowledged.
 #[derive(Debug)]
-struct Claim {
+struct InFlight {
     node: Arc<str>,
     cover: Arc<Cover>,
     paged: Option<PagePlace>,

@@ -40,7 +40,12 @@ pub(crate) fn has_remote_queues(cluster: &Cluster, address: &Arc<str>) -> bool {
 
 /// Whether a message to this address may reach a remote queue, also through a wildcard.
 pub(crate) fn reaches_remote_queues(cluster: &Cluster, address: &str) -> bool {
-    !cluster.bindings.is_empty() && cluster.bindings.reach(&address.into()).next().is_some()
+    !cluster.bindings.is_empty()
+        && cluster
+            .bindings
+            .matching_queues(&address.into())
+            .next()
+            .is_some()
 }
 
 /// Whether an anycast message to this address may be routed to a remote queue.
@@ -50,7 +55,7 @@ pub(crate) fn reaches_remote_anycast(cluster: &Cluster, address: &Arc<str>) -> b
     }
     let namesakes = cluster
         .bindings
-        .reach(address)
+        .matching_queues(address)
         .filter(|(key, _)| key.0 == key.1);
     let mut bindings = namesakes.flat_map(|(_, it)| cluster.bindings.of(it));
     bindings.any(|binding| {

@@ -67,7 +67,7 @@ impl Planner<'_> {
         if let Some(queue) = sent.target.queue {
             return self.choose_among(&[queue], sent, chosen);
         }
-        let reach = self.view.reach(sent.target.address);
+        let reach = self.view.matching_queues(sent.target.address);
         // The queues of the full address come first.
         let full = sent
             .overflows

@@ -87,7 +87,7 @@ impl Planner<'_> {
         let (cluster, mut positions) = (view.cluster, Positions::new(&mut self.advances.namesakes));
         let reach = match &sent.target.queue {
             Some(queue) => Cow::Borrowed(std::slice::from_ref(queue)),
-            None => view.reach(sent.target.address),
+            None => view.matching_queues(sent.target.address),
         };
         let (group, mut choices) = (group_of(sent.message).unwrap_or_default(), Vec::new());
         let key = |routing_name: &str| Arc::from([&*group, ".", routing_name].concat());

@@ -284,7 +284,7 @@ impl View<'_> {
         if !is_anycast || reaches_remote_anycast(self.cluster, &address.record.name) {
             return false;
         }
-        let reach = self.reach(target.address);
+        let reach = self.matching_queues(target.address);
         let mut queues = reach.iter().filter_map(|id| self.queue(*id));
         !queues.any(|queue| routing.is_none_or(|routing| routing == queue.routing()))
     }

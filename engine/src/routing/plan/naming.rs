@@ -38,7 +38,7 @@ pub(crate) struct Requested<'a> {
 }
 
 /// A request of a session to which the rules of ownership apply.
-struct Claim<'a> {
+struct QueueRequest<'a> {
     store: &'a Store,
     session: &'a Session,
     is_mqtt: bool,
@@ -72,7 +72,7 @@ impl View<'_> {
         self.claim(requested).is_some_and(|it| it.needs_scope())
     }
 
-    fn claim<'s>(&'s self, requested: Requested<'s>) -> Option<Claim<'s>> {
+    fn claim<'s>(&'s self, requested: Requested<'s>) -> Option<QueueRequest<'s>> {
         let (session, is_mqtt) = match self.requester? {
             Requester::Connected(it) => (
                 self.clients.claiming_session(self.store, it)?,
@@ -83,7 +83,7 @@ impl View<'_> {
             }
             Requester::Assumed(session) => (session, false),
         };
-        Some(Claim {
+        Some(QueueRequest {
             store: self.store,
             session,
             is_mqtt,
@@ -94,7 +94,7 @@ impl View<'_> {
     }
 }
 
-impl Claim<'_> {
+impl QueueRequest<'_> {
     fn needs_scope(&self) -> bool {
         !self.is_own_name() && !self.is_permitted() && (self.is_strict() || !self.is_ordinary())
     }

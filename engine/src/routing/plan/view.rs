@@ -196,7 +196,7 @@ impl<'a> View<'a> {
 
     /// The queues that a message to this address may reach: its own, then those of each matching wildcard address.
     #[inline]
-    pub fn reach(&self, id: AddressId) -> Cow<'a, [QueueId]> {
+    pub fn matching_queues(&self, id: AddressId) -> Cow<'a, [QueueId]> {
         match self
             .store
             .addresses()

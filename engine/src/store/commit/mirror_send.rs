@@ -40,7 +40,7 @@ pub(crate) struct MirroredSend {
     /// The message is a divert's copy. Its original is the last undiverted message before it in the change.
     pub is_diverted: bool,
     /// The message is this site's own, although a mirror's event has caused it.
-    pub is_supplement: bool,
+    pub is_missed_copy: bool,
     /// A history that is read as a stream gets the message.
     pub is_for_history: bool,
     pub traits: Traits,
@@ -53,7 +53,7 @@ impl MirroredSend {
             is_exact: true,
             is_original: false,
             is_diverted: false,
-            is_supplement: false,
+            is_missed_copy: false,
             is_for_history: false,
             traits: Traits::UNRECORDED.with(Traits::DUPLICATE_ID, true),
         }
@@ -229,7 +229,7 @@ pub(super) fn add_events(
             && store.is_mirrored_address(send.address)
         {
             release_events(store, turn);
-            let cause = if send.is_supplement {
+            let cause = if send.is_missed_copy {
                 &Cause::default()
             } else {
                 cause
@@ -252,7 +252,7 @@ fn mirror_message(
     let message = &*placement.message;
     let name = split_fqqn(&message.address).0;
     // Which of several anycast queues gets a message depends on the site.
-    let reach = store.addresses_mut().reach(send.address);
+    let reach = store.addresses_mut().matching_queues(send.address);
     let routing = |id: &QueueId| Some(store.queue(*id)?.routing());
     let is_exact = send.is_exact
         || cause.expired_at.is_some()
@@ -279,7 +279,7 @@ fn mirror_message(
         let (queues, has_queues) = queues_to_mirror(store, index, placement);
         let mut known = known_subscriptions(store, index, placement);
         if let Some(known) = known.take_if(|_| queues.is_empty()) {
-            let event = supplement_request(store, index, message, &known, traits, turn);
+            let event = unrouted_event(store, index, message, &known, traits, turn);
             events.extend(place_event(store, index, event, cause, turn));
         }
         if placement.queues.is_empty() && !send.is_for_history {
@@ -372,7 +372,7 @@ fn known_subscriptions(
 }
 
 /// The event for a publication that reaches no mirrored queue of this node.
-fn supplement_request(
+fn unrouted_event(
     store: &mut Store,
     index: usize,
     message: &Message,

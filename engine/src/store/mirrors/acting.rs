@@ -84,7 +84,8 @@ impl Store {
 
     /// Whether this site leaves a message to another.
     pub(crate) fn stands_by(&self, queue: QueueId, message: &Message) -> bool {
-        self.standby_of(queue).is_some_and(|it| it.covers(message))
+        self.standby_of(queue)
+            .is_some_and(|it| it.includes(message))
     }
 
     /// Whether a queue has a copy at a site that limits what this site does.
@@ -113,13 +114,13 @@ impl Store {
         self.standby_of(queue).is_some_and(|standby| {
             let is_overdue = page.expires.saturating_add(OVERDUE) < wall.stamp()
                 && self.mirrors.contacts.values().any(|it| it.is_connected);
-            standby.covers_own(page.first)
+            standby.includes_own(page.first)
                 || !is_overdue
                     && self
                         .mirrors
                         .spans
                         .origins(id)
-                        .any(|it| standby.covers_origin(it))
+                        .any(|it| standby.includes_origin(it))
         })
     }
 
@@ -155,7 +156,7 @@ impl Store {
             .map(|it| it.0)
             .into_iter()
             .chain(first_paged)
-            .any(|it| standby.covers_own(it));
+            .any(|it| standby.includes_own(it));
         Some(if has_old && !is_free {
             Arc::new(Standby::ALL)
         } else {

@@ -26,7 +26,7 @@ const COPIES_MAX: u64 = 30;
 
 /// The part of a claim that the message's events carry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Claim<'a> {
+pub(crate) struct ClaimPart<'a> {
     /// When the site accepted the message, ms since 1970.
     pub time: u64,
     /// The highest id that it had received from the other site by then.
@@ -35,7 +35,7 @@ pub(crate) struct Claim<'a> {
     pub address: &'a str,
 }
 
-impl<'a> Claim<'a> {
+impl<'a> ClaimPart<'a> {
     #[inline]
     pub fn of(event: &MirrorEvent<'a>) -> Option<Self> {
         let mut from = Reader(event.addendum.get(Part::Claim)?);

@@ -23,7 +23,7 @@ pub(crate) struct Contact {
     pub status: Option<Arc<SiteStatus>>,
     pub heard_at: Option<Instant>,
     pub is_connected: bool,
-    /// See [`SiteClaim::run`]; 0 before the first meeting.
+    /// See [`SiteClaim::run`]; 0 before the first handshake.
     pub run: u64,
     pub relation: Relation,
     /// This site delivers nothing, because it is handing over to the peer.

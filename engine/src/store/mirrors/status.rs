@@ -17,9 +17,9 @@ pub(crate) const DECLINED: &[u8] = &[u8::MAX];
 /// Ids and checkpoints from another site are below this, so that no sum overflows.
 const NUMBER_MAX: u64 = 1 << 62;
 
-/// How far one end of a link has got with a meeting. The numbers are sent.
+/// How far one end of a link has got with the handshake. The numbers are sent.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub(crate) enum MeetingStage {
+pub(crate) enum HandshakeStage {
     /// The end does not know yet whether it is behind.
     #[default]
     Greeting = 0,
@@ -60,7 +60,7 @@ pub(crate) struct SwitchRequest {
 /// The status of a site. A change of anything but `serial` and `report` is sent at once.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct SiteStatus {
-    pub stage: MeetingStage,
+    pub stage: HandshakeStage,
     /// Orders the statuses of one run, which the two links of a dual mirror may deliver out of order.
     pub serial: u64,
     pub name: Arc<str>,
@@ -163,10 +163,10 @@ impl SiteStatus {
 
     /// `None` if the bytes are malformed, or [`DECLINED`].
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        const STAGES: [MeetingStage; 3] = [
-            MeetingStage::Greeting,
-            MeetingStage::Checked,
-            MeetingStage::Informed,
+        const STAGES: [HandshakeStage; 3] = [
+            HandshakeStage::Greeting,
+            HandshakeStage::Checked,
+            HandshakeStage::Informed,
         ];
         const WAYS: [MirrorsBack; 3] = [MirrorsBack::No, MirrorsBack::Perhaps, MirrorsBack::Yes];
         let from = &mut Reader(bytes);
@@ -229,7 +229,7 @@ mod tests {
             }]
         };
         SiteStatus {
-            stage: MeetingStage::Informed,
+            stage: HandshakeStage::Informed,
             serial: 1,
             name: "main".into(),
             checkpoint: 2,

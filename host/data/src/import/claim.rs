@@ -22,7 +22,7 @@ const SKEW_MAX: u64 = 5_000;
 
 /// The traces in one broker's files.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Claim {
+pub(super) struct Traces {
     /// The node id in `server.lock`. A replica moves the file away when it starts, and writes it when it takes over or stops.
     pub node: Option<NodeId>,
     /// `server.activation.sequence`, which only a pair with a lock manager has; otherwise 0.
@@ -36,7 +36,7 @@ pub(super) struct Claim {
     pub written: u64,
 }
 
-impl Claim {
+impl Traces {
     pub fn read(directories: &Directories) -> io::Result<Self> {
         let locks = directories.lock.as_ref().unwrap_or(&directories.journal);
         let lock = locks.join(LockFile::NAME);

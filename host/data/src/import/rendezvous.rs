@@ -34,7 +34,7 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::claim::Claim;
+use super::claim::Traces;
 use super::{CHOOSE, Decision};
 
 /// As long as the answer to a greeting.
@@ -56,7 +56,7 @@ struct Member {
     address: String,
     /// The address of its peer, if the configuration names only one other broker.
     peer: Option<String>,
-    claim: Claim,
+    claim: Traces,
 }
 
 impl Member {
@@ -81,7 +81,7 @@ impl Member {
             group: json["group"].as_str()?.to_owned(),
             address: json["address"].as_str()?.to_owned(),
             peer: json["peer"].as_str().map(str::to_owned),
-            claim: Claim::from_json(&json["claim"])?,
+            claim: Traces::from_json(&json["claim"])?,
         })
     }
 
@@ -288,7 +288,7 @@ pub(super) async fn ask_peer(
     settings: &Settings,
     options: &BrokerOptions,
     pair: &PairSettings,
-    claim: Claim,
+    claim: Traces,
 ) -> io::Result<Decision> {
     let peers = options.peers.as_ref();
     let listed = options.cluster.iter().flat_map(|it| &it.dial);

@@ -26,7 +26,7 @@ use hind_system::signals::Signals;
 use tokio::runtime;
 use tokio_util::sync::CancellationToken;
 
-use super::claim::Claim;
+use super::claim::Traces;
 use super::output::{self, Output};
 use super::plan::Pending;
 use super::space::{Sizes, Space};
@@ -141,7 +141,7 @@ async fn prepare(
                 )));
             }
             // In this order, because SMB does not let a locked `server.lock` be read.
-            None => match Claim::read(directories).and_then(|it| Ok((it, lock(directories)?))) {
+            None => match Traces::read(directories).and_then(|it| Ok((it, lock(directories)?))) {
                 Ok(locked) => break locked,
                 Err(error)
                     if error.kind() == io::ErrorKind::PermissionDenied

@@ -13,7 +13,7 @@ use hind_migration::{Progress, Summary};
 use hind_startup::assembly;
 use hind_startup::options::Directories;
 
-use super::claim::Claim;
+use super::claim::Traces;
 use super::plan::Pending;
 use super::writer::Pass;
 use super::{Decision, ImportOptions, Space, running};
@@ -63,7 +63,7 @@ pub fn survey(
     progress: &mut dyn FnMut(Progress),
 ) -> io::Result<Survey> {
     let directories = &assembly::directories(settings, instance);
-    let node = Claim::read(directories)?.node;
+    let node = Traces::read(directories)?.node;
     let mut survey = Survey {
         running: running::any_broker(instance, directories),
         node_id: node.map(|it| it.to_string()),

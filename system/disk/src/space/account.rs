@@ -19,7 +19,7 @@ const DESCRIPTOR_POLL: Duration = Duration::from_millis(20);
 
 /// How much of the reserve an operation may use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Claim {
+pub(crate) enum ReserveUse {
     /// A copy that is set aside: none.
     Copy,
     /// Records, pages and large bodies: all but what the next start needs.
@@ -28,7 +28,7 @@ pub(crate) enum Claim {
     State,
 }
 
-impl Claim {
+impl ReserveUse {
     /// The claim of a request to the journal's disk.
     pub fn of(request: &Request) -> Self {
         match request {
@@ -77,7 +77,7 @@ impl Account {
     /// safe to repeat after such a failure.
     pub fn retry<T>(
         &self,
-        claim: Claim,
+        claim: ReserveUse,
         mut operation: impl FnMut() -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         let (mut waited, mut releases) = (Duration::ZERO, 0);
@@ -136,7 +136,7 @@ impl Disk {
     /// [`Account::retry`] on the journal's volume.
     pub(crate) fn retry<T>(
         &mut self,
-        claim: Claim,
+        claim: ReserveUse,
         mut operation: impl FnMut(&mut Self) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         self.pool.account().retry(claim, || operation(self))

@@ -27,7 +27,7 @@ use super::bulk::{Bulk, BulkQueue};
 use super::file_pool::FilePool;
 use super::usage::FreeSpaceLimit;
 use crate::options::Directories;
-pub(super) use account::{Account, Claim};
+pub(super) use account::{Account, ReserveUse};
 use reserve_file::ReserveFile;
 use spare_inodes::SpareInodes;
 use volume::{Shared, Volume};

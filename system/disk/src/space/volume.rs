@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Standby;
-use super::account::{Claim, is_out_of_space};
+use super::account::{ReserveUse, is_out_of_space};
 use super::merged_copy;
 use super::reserve_file::ReserveFile;
 use super::spare_inodes::SpareInodes;
@@ -199,20 +199,20 @@ disks::RESERVE_NOT_ALLOCATED.line(format!(
     }
 
     /// Frees some space after a write has failed for the lack of it. `false` if none is left for this claim.
-    pub fn release(&self, claim: Claim) -> bool {
+    pub fn release(&self, claim: ReserveUse) -> bool {
         self.ask_for_measurement();
         if self.discard_idle_segment() || self.empty_merged_copy() {
             return true;
         }
         if self.inodes.lock().is_exhausted() {
-            return !matches!(claim, Claim::Copy) && self.inodes.lock().release();
+            return !matches!(claim, ReserveUse::Copy) && self.inodes.lock().release();
         }
         let floor = match claim {
-            Claim::State => 0,
+            ReserveUse::State => 0,
             // A backup must still be able to take over and be drained.
-            Claim::Data if self.shared.standby.get() => (self.target / 2).max(STATE),
-            Claim::Data => self.restart.max(STATE),
-            Claim::Copy => return false,
+            ReserveUse::Data if self.shared.standby.get() => (self.target / 2).max(STATE),
+            ReserveUse::Data => self.restart.max(STATE),
+            ReserveUse::Copy => return false,
         };
         let mut reserve = self.reserve.lock();
         let held = reserve.held();
@@ -359,15 +359,15 @@ mod tests {
             })
         };
         assert_eq!(held(), 32);
-        assert!(write(Claim::Copy, "write", 31).is_err());
-        assert!(write(Claim::Data, "sync", 31).is_err());
+        assert!(write(ReserveUse::Copy, "write", 31).is_err());
+        assert!(write(ReserveUse::Data, "sync", 31).is_err());
         assert_eq!(held(), 32, "neither a copy nor a failed sync is repeated");
-        assert!(write(Claim::Data, "write", 29).is_ok());
+        assert!(write(ReserveUse::Data, "write", 29).is_ok());
         assert_eq!(held(), 29);
-        let fault = write(Claim::Data, "write", 0).expect_err("runs out");
+        let fault = write(ReserveUse::Data, "write", 0).expect_err("runs out");
         assert!(fault.to_string().contains("Free space"), "{fault}");
         assert_eq!(held(), 8, "a quarter is left for the next run");
-        assert!(write(Claim::State, "write", 0).is_ok());
+        assert!(write(ReserveUse::State, "write", 0).is_ok());
         open(directory.path());
         assert_eq!(held(), 32, "refilled");
     }

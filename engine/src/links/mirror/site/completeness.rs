@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Decides for how long this site may lack subscriptions of the other site, which then [supplements](super::super::supplement) its publications.
+//! Decides for how long this site may lack subscriptions of the other site, which then gives its publications to those that [missed](super::super::missed) them.
 
 use std::sync::Arc;
 
@@ -73,7 +73,7 @@ fn is_unmet(store: &mut Store, index: usize, turn: &mut Turn<'_>) -> bool {
         return false;
     }
     let removal = all.removal(RowKey::MirrorCopy(CopyKey::Unmet(&source.name)));
-    if source.connection.is_none() || source.is_meeting(store.state()) {
+    if source.connection.is_none() || source.awaits_handshake(store.state()) {
         return removal.is_some();
     }
     store.write(None, removal.as_slice(), false, turn);

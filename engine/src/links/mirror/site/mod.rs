@@ -14,9 +14,9 @@
 
 pub(crate) mod completeness;
 mod demand;
+mod exchange;
 mod flush;
 mod loss;
-mod meeting;
 pub(crate) mod standby;
 pub(crate) mod switch;
 
@@ -34,21 +34,21 @@ use crate::journal::record::Standing;
 use crate::notice::site::MirrorNotice;
 use crate::routing::Router;
 use crate::store::Store;
-use crate::store::mirrors::status::{DECLINED, MeetingStage, SiteStatus};
+use crate::store::mirrors::status::{DECLINED, HandshakeStage, SiteStatus};
 use crate::turn::Turn;
 use demand::review_demand;
+use exchange::{Review, StatusExchange, StatusLink, send_status};
 use loss::replace_peer;
-use meeting::{Meeting, Review, StatusLink, send_status};
 
 /// The time between two checkpoints under traffic, and between two looks at unfinished work.
 const TICK: Duration = Duration::from_millis(200);
 /// The time between two looks at the takers of linked queues.
 const SLOW_TICK: Duration = Duration::from_secs(1);
 
-/// The meetings with other sites, by their node ids.
+/// The exchanges with other sites, by their node ids.
 #[derive(Debug, Default)]
-pub(super) struct Meetings {
-    all: OrderedMap<Arc<str>, Meeting>,
+pub(super) struct StatusExchanges {
+    all: OrderedMap<Arc<str>, StatusExchange>,
     /// The peers whose new status awaits a review.
     heard: OrderedSet<Arc<str>>,
     last_tick: Option<Instant>,
@@ -56,13 +56,13 @@ pub(super) struct Meetings {
     last_id: MessageId,
     has_traffic: bool,
     is_waiting: bool,
-    /// A meeting waits until the store may have format level 5.
+    /// An exchange waits until the store may have format level 5.
     awaits_level: bool,
     linked_queues: Vec<u64>,
 }
 
-impl Meetings {
-    /// Begins a meeting on the link of one of this broker's mirrors, which was last attached to `former`.
+impl StatusExchanges {
+    /// Begins an exchange on the link of one of this broker's mirrors, which was last attached to `former`.
     pub fn attached(
         &mut self,
         store: &mut Store,
@@ -102,7 +102,7 @@ impl Meetings {
                 self.all
                     .get_mut(&node)
                     .into_iter()
-                    .for_each(Meeting::withdraw_confirmation);
+                    .for_each(StatusExchange::withdraw_confirmation);
             }
         }
         self.all
@@ -113,24 +113,24 @@ impl Meetings {
         store.mirrors_mut().has_news = true;
     }
 
-    /// Takes the status of the other end of a link. `may_meet`: the link's user may pause this broker and make it a standby.
+    /// Takes the status of the other end of a link. `may_exchange`: the link's user may pause this broker and make it a standby.
     pub fn received(
         &mut self,
         router: &mut Router<'_>,
         from: ConnectionId,
         node: &Arc<str>,
         status: &[u8],
-        may_meet: bool,
+        may_exchange: bool,
         turn: &mut Turn<'_>,
     ) {
         let status = SiteStatus::decode(status);
         let is_greeting = status
             .as_ref()
-            .is_some_and(|it| it.stage == MeetingStage::Greeting);
-        if is_greeting || !may_meet {
+            .is_some_and(|it| it.stage == HandshakeStage::Greeting);
+        if is_greeting || !may_exchange {
             self.closed(router.store, from);
         }
-        if !may_meet {
+        if !may_exchange {
             log(node, MirrorNotice::NotMet, turn);
             return send_status(router, from, DECLINED.into(), turn);
         }
@@ -160,7 +160,7 @@ impl Meetings {
                 .filter(|it| it.connection == Some(from))
                 .for_each(|it| it.has_addenda = false);
         } else if !turn.storage.allows(Level::FIFTH) {
-            // The meeting follows when this broker's backup has been upgraded.
+            // The exchange follows when this broker's backup has been upgraded.
             send_status(router, from, DECLINED.into(), turn);
         }
         link.heard = status.map(Arc::new);
@@ -171,8 +171,8 @@ impl Meetings {
 
     /// Forgets a connection.
     pub fn closed(&mut self, store: &mut Store, connection: ConnectionId) {
-        for meeting in self.all.values_mut() {
-            if let Some(link) = meeting.links.remove(&connection) {
+        for exchange in self.all.values_mut() {
+            if let Some(link) = exchange.links.remove(&connection) {
                 store.resume_queues(Vec::from_iter(link.suspended));
                 store.mirrors_mut().has_news = true;
             }
@@ -184,7 +184,7 @@ impl Meetings {
         (self.has_traffic, self.last_tick) = (true, None);
     }
 
-    /// When [`Meetings::advance`] has work.
+    /// When [`StatusExchanges::advance`] has work.
     pub fn deadline(&self, store: &Store, now: Instant) -> Option<Instant> {
         match store.mirrors().has_news
             || !self.heard.is_empty()
@@ -228,7 +228,7 @@ impl Meetings {
         }
     }
 
-    /// Reviews the meetings with these peers, or all.
+    /// Reviews the exchanges with these peers, or all.
     fn review(
         &mut self,
         router: &mut Router<'_>,
@@ -252,12 +252,12 @@ impl Meetings {
         // The next tick applies what the statuses say of linked queues.
         self.is_waiting =
             self.is_waiting && only.is_some() || !is_tick && !self.linked_queues.is_empty();
-        for (node, meeting) in self
+        for (node, exchange) in self
             .all
             .iter_mut()
             .filter(|it| only.is_none_or(|only| only.contains(it.0)))
         {
-            self.is_waiting |= meeting.review(router, node, review, turn);
+            self.is_waiting |= exchange.review(router, node, review, turn);
         }
         self.last_id = router.store.last_id();
         standby::follow(router, turn.now);

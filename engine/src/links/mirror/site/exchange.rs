@@ -25,24 +25,26 @@ use crate::store::Store;
 use crate::store::mirrors::Source;
 use crate::store::mirrors::figures::MirrorFigures;
 use crate::store::mirrors::relation::{Relation, Transition};
-use crate::store::mirrors::status::{MeetingStage, MirrorsBack, SiteClaim, SiteReport, SiteStatus};
+use crate::store::mirrors::status::{
+    HandshakeStage, MirrorsBack, SiteClaim, SiteReport, SiteStatus,
+};
 use crate::turn::Turn;
 use crate::wall_time::WallTime;
 
 /// The events that a status examines for its figures.
 const SAMPLE: usize = 512;
 
-/// One link of a meeting.
+/// One link of an exchange.
 #[derive(Debug, Default)]
 pub(super) struct StatusLink {
-    stage: MeetingStage,
+    stage: HandshakeStage,
     pub heard: Option<Arc<SiteStatus>>,
     sent: Option<SiteStatus>,
     /// The mirror's queue, which is suspended until the target knows whether this site is behind.
     pub suspended: Option<QueueId>,
 }
 
-/// What all meetings share in one review.
+/// What all exchanges share in one review.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Review<'a> {
     /// Changed figures are sent.
@@ -54,7 +56,7 @@ pub(super) struct Review<'a> {
 
 /// The links to one peer, and the work for it.
 #[derive(Debug, Default)]
-pub(super) struct Meeting {
+pub(super) struct StatusExchange {
     pub links: OrderedMap<ConnectionId, StatusLink>,
     began: Option<Instant>,
     /// This site's last id at its latest checkpoint.
@@ -67,13 +69,13 @@ pub(super) struct Meeting {
     replay: Option<DeletionReplay>,
 }
 
-impl Meeting {
+impl StatusExchange {
     /// The peer has more messages to adopt, so its claim is confirmed anew.
     pub fn withdraw_confirmation(&mut self) {
         self.claim = Default::default();
     }
 
-    /// Acts on the peer's status, and sends this site's. Returns whether the meeting waits for something that no status will announce.
+    /// Acts on the peer's status, and sends this site's. Returns whether the exchange waits for something that no status will announce.
     pub fn review(
         &mut self,
         router: &mut Router<'_>,
@@ -90,7 +92,7 @@ impl Meeting {
             .links
             .values()
             .filter_map(|it| it.heard.as_ref())
-            .filter(|it| it.stage > MeetingStage::Greeting);
+            .filter(|it| it.stage > HandshakeStage::Greeting);
         let latest = heard.max_by_key(|it| (it.claim.run, it.serial)).cloned();
         if is_new || review.has_traffic && latest.is_some() {
             (peer.checkpoint, self.last_id) = (peer.checkpoint + 1, store.last_id().0);
@@ -138,7 +140,7 @@ impl Meeting {
         let mut is_new = false;
         for (connection, link) in &mut self.links {
             let Some(status) = &link.heard else { continue };
-            if link.stage == MeetingStage::Greeting {
+            if link.stage == HandshakeStage::Greeting {
                 is_new = true;
                 check_own_data(store, peer, status, turn);
                 if store.mirrors().back_to(&peer.node).is_some() {
@@ -146,10 +148,10 @@ impl Meeting {
                 }
             }
             link.stage = match status.stage {
-                MeetingStage::Greeting => MeetingStage::Checked,
-                _ => MeetingStage::Informed,
+                HandshakeStage::Greeting => HandshakeStage::Checked,
+                _ => HandshakeStage::Informed,
             };
-            if status.stage == MeetingStage::Informed {
+            if status.stage == HandshakeStage::Informed {
                 store.resume_queues(Vec::from_iter(link.suspended.take()));
                 for source in store
                     .mirrors_mut()
@@ -249,7 +251,7 @@ impl Meeting {
         {
             self.claim
                 .1
-                .advance(store, &peer.node, Queue::has_covered_in_flight, is_behind);
+                .advance(store, &peer.node, Queue::has_standby_in_flight, is_behind);
         }
     }
 
@@ -367,9 +369,10 @@ impl Meeting {
                         ..status.clone()
                     };
                 let has_figures = sent.report != status.report;
-                // A greeting is sent once: it restarts the meeting at the target.
-                if link.stage == MeetingStage::Greeting || !(is_urgent || is_tick && has_figures) {
-                    has_unsent |= has_figures && link.stage != MeetingStage::Greeting;
+                // A greeting is sent once: it restarts the handshake at the target.
+                if link.stage == HandshakeStage::Greeting || !(is_urgent || is_tick && has_figures)
+                {
+                    has_unsent |= has_figures && link.stage != HandshakeStage::Greeting;
                     continue;
                 }
             }

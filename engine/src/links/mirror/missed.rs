@@ -26,7 +26,7 @@ use crate::turn::Turn;
 
 impl Applied<'_> {
     /// Adds the copy to a change, if a subscription has missed the message.
-    pub(super) fn supplement(
+    pub(super) fn give_to_missed(
         &mut self,
         event: &MirrorEvent<'_>,
         message: &Message,
@@ -44,7 +44,13 @@ impl Applied<'_> {
         known.has_lost_data |= !store.trusts(event);
         let name = Arc::from(split_fqqn(event.address).0);
         if store.addresses().id(&name).is_none()
-            && self.router.cluster.bindings.reach(&name).next().is_some()
+            && self
+                .router
+                .cluster
+                .bindings
+                .matching_queues(&name)
+                .next()
+                .is_some()
         {
             ensure_address(
                 store,
@@ -70,7 +76,7 @@ impl Applied<'_> {
                 .finish(),
             ..message.clone()
         };
-        let arrival = Arrival::of(Target::address(address), Origin::Supplement);
+        let arrival = Arrival::of(Target::address(address), Origin::Missed);
         let plan = self
             .router
             .plan_accepted(copy.into(), arrival, Given::queues(&queues), turn);
