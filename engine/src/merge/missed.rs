@@ -135,6 +135,10 @@ pub(crate) fn follow_split(router: &mut Router<'_>, turn: &mut Turn<'_>) {
 }
 
 fn give_portion(router: &mut Router<'_>, queue: QueueId, turn: &mut Turn<'_>) {
+    assert!(
+        !router.cluster.split.is_possible(),
+        "the copies stay as long as the other broker may have new subscriptions"
+    );
     let is_merged = |store: &Store, it: Candidate<'_>| {
         (store.cluster_entries().row(RowKey::Merged(it.names().1))).is_some()
     };

@@ -228,6 +228,11 @@ impl MergeSource {
                 Some(next) => MessageId(next.0 - 1),
                 None => MessageId(self.highest_id),
             };
+            // The target removes every message of the range that the list lacks.
+            assert!(
+                left.first().is_none_or(|it| from <= *it) && left.last().is_none_or(|it| *it <= to),
+                "the remaining messages lie in their range"
+            );
             self.ready.push_back(Item::Left {
                 queue: id,
                 of: (from, to),
@@ -249,6 +254,10 @@ impl MergeSource {
 
     /// Queues the items for a prepared branch, or for a journal message with its remaining routes.
     fn add_logged(&mut self, id: MessageId, state: &State) {
+        assert!(
+            id.0 > self.highest_id && id > self.known.message,
+            "the target gets no common message, and none that it has merged"
+        );
         if let Some(branch) = branches::items_of(state, PreparedId(id.0)) {
             return self.ready.extend(branch);
         }

@@ -317,7 +317,7 @@ impl MergeTarget {
         router.store.commit(&mut change, turn);
     }
 
-    /// Plans a merged message for local queues; there is at least one.
+    /// Plans a merged message for local queues.
     fn plan(
         &self,
         router: &mut Router<'_>,
@@ -326,6 +326,16 @@ impl MergeTarget {
         is_paged: bool,
         turn: &mut Turn<'_>,
     ) -> Plan {
+        assert!(
+            !routes.is_empty(),
+            "a merged message is planned only for local queues"
+        );
+        debug_assert!(
+            routes
+                .iter()
+                .all(|it| router.store.queue(it.queue).is_some()),
+            "a missing queue would discard the message"
+        );
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
         let state = router.store.state();

@@ -94,6 +94,10 @@ impl Backlog {
             }
         }
         let source = &mut router.store.mirrors_mut().sources[index];
+        assert!(
+            sent.is_none() || before <= sent,
+            "a backlog never sends a message again"
+        );
         source.backlog = sent;
         if sent.is_none() {
             source.sent_ahead.clear();

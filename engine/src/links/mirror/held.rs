@@ -90,6 +90,10 @@ impl Transaction {
     fn enter(&mut self, stage: Stage, store: &mut Store, turn: &mut Turn<'_>) {
         let inputs = Vec::from_iter(self.inputs.iter().copied());
         if stage == Stage::Applying {
+            assert!(
+                !self.events.is_empty(),
+                "a transaction is applied only while it has events"
+            );
             store.suspend_queues(&inputs);
             store.begin_long_transaction();
         }
@@ -276,6 +280,10 @@ impl HeldEvents {
         let at = due.expect("the link has work");
         let events = &mut self.transactions[at].events;
         let first = events.pop_front().expect("a transaction has an event");
+        debug_assert!(
+            events.front().is_none_or(|next| first < *next),
+            "held events are applied in the order of their arrival"
+        );
         store.spend(1);
         let removal = Removal::Message(QueuedMessage::new(self.queue, first), fate);
         store.commit_removal(None, removal, false, turn);

@@ -333,6 +333,11 @@ impl Mirrors {
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) {
+        assert_eq!(
+            self.jobs.len(),
+            router.store.mirrors().sources.len(),
+            "each source has its jobs"
+        );
         for index in (0..self.jobs.len()).rev() {
             // An operator has deleted its queue.
             if router

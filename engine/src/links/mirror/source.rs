@@ -126,6 +126,10 @@ impl Jobs {
             let record = progress_record(store, index, turn);
             store.write(None, &[record], true, turn);
         }
+        assert!(
+            store.cluster_entries().row(RowKey::Mirror(name)).is_some(),
+            "a mirror's progress is stored before its first event"
+        );
         let queue = Self::ensure_queue(store, &queue, settings.durable, turn);
         store.mirrors_mut().sources[index].queue = queue;
         Self {

@@ -281,6 +281,10 @@ pub(super) fn stage_event(
         })),
         false => store.state.put_on(queue, &message, 0, 0),
     }
+    debug_assert!(
+        store.mirrors.staged.back().is_none_or(|last| last.1 < id),
+        "events are released in the order of their ids"
+    );
     store.mirrors.staged.push_back((queue, id));
     Some(id)
 }

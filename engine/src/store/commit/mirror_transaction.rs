@@ -136,6 +136,10 @@ impl Store {
     }
 
     pub(crate) fn end_long_transaction(&mut self, turn: &mut Turn<'_>) {
+        assert!(
+            self.mirrors.transactions.long > 0,
+            "a long transaction has begun"
+        );
         self.mirrors.transactions.long -= 1;
         self.close_long_transactions(turn);
     }

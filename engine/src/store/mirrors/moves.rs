@@ -122,7 +122,10 @@ impl Moves {
     /// The next removal that mirrors can be told of.
     pub(in crate::store) fn next_due(&mut self) -> Option<DeferredRemoval> {
         let removal = self.due.pop_front()?;
-        let count = self.counts.entry(removal.of.queue).or_default();
+        let count = self
+            .counts
+            .get_mut(&removal.of.queue)
+            .expect("each deferred removal is counted");
         (*count, self.total) = (*count - 1, self.total - 1);
         if *count == 0 {
             self.counts.remove(&removal.of.queue);

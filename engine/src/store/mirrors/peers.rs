@@ -94,6 +94,12 @@ impl Store {
         if self.peer_site(&peer.node) == Some(peer) {
             return;
         }
+        debug_assert!(
+            self.peer_site(&peer.node).is_none_or(
+                |it| it.checkpoint <= peer.checkpoint && it.term.number <= peer.term.number
+            ),
+            "a checkpoint or a term that fell would look like a restore"
+        );
         let record = self.row_record(Row::PeerSite(Box::new(peer.clone())), 0, turn);
         self.write(None, &[record], true, turn);
         let all = self.cluster_entries();

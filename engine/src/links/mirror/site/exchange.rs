@@ -24,7 +24,7 @@ use crate::routing::Router;
 use crate::store::Store;
 use crate::store::mirrors::Source;
 use crate::store::mirrors::figures::MirrorFigures;
-use crate::store::mirrors::relation::{Relation, Transition};
+use crate::store::mirrors::relation::{OwnMessages, Relation, Transition};
 use crate::store::mirrors::status::{
     HandshakeStage, MirrorsBack, SiteClaim, SiteReport, SiteStatus,
 };
@@ -187,6 +187,11 @@ impl StatusExchange {
             self.catch_up(store, peer, status, turn);
         }
         take_role(store, peer, status, turn);
+        assert!(
+            peer.term.active != ActiveSite::There
+                || store.contact_mut(&peer.node).relation.own_messages() == OwnMessages::None,
+            "a site leaves its messages to a peer that the term names as active"
+        );
     }
 
     /// Undoes what the peer deleted while it was behind, and sends a one-way peer the deletions that it has missed.
@@ -223,6 +228,7 @@ impl StatusExchange {
         status: &SiteStatus,
         turn: &mut Turn<'_>,
     ) {
+        assert!(peer.is_behind(), "only a site that is behind catches up");
         if status.mirrors_back != MirrorsBack::No {
             if !store.contact_mut(&peer.node).is_confirmed(peer) {
                 return self.recovery = Flush::default();
