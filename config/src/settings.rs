@@ -224,6 +224,7 @@ pub(crate) fn read(
         connection_ttl: periods.connection_ttl_override,
     };
     let sites = broker_connections::read(core, context, findings);
+    crate::broker::relayed_sync::note(core, &cluster, &sites, findings);
     Settings {
         position: core.position.clone(),
         name,

@@ -10,8 +10,8 @@ mod passwords;
 use std::collections::BTreeSet;
 
 use hind_config::Settings;
-use hind_config::broker::lone_pair;
 use hind_config::broker::safeguards::PasswordRecipients;
+use hind_config::broker::{lone_pair, relayed_sync};
 use hind_config::security::login_chain::{Chain, Link, Module};
 use hind_model::address::settings::AddressSettings;
 use hind_model::ha::cluster::Peers;
@@ -50,7 +50,13 @@ pub const RULES: [(&str, Rule); 11] = [
     (owners::RULE, |_, it| {
         owners::violations(&it.loaded.settings)
     }),
-    ("not-durable", |_, it| unsynced_journal(&it.loaded.settings)),
+    ("not-durable", |_, it| {
+        [
+            unsynced_journal(&it.loaded.settings),
+            relayed_sync_mirror(&it.loaded.settings),
+        ]
+        .concat()
+    }),
     ("unusable-file", late_files::faults),
 ];
 
@@ -187,6 +193,11 @@ fn disabled_safeguards(settings: &Settings) -> Vec<Remark> {
         (discovers && settings.password_recipients == PasswordRecipients::Any, "cluster-password-sent-to", "is any, so every host that can broadcast gets the cluster password; set it to configured"),
     ]));
     found
+}
+
+fn relayed_sync_mirror(settings: &Settings) -> Vec<Remark> {
+    let fault = relayed_sync::fault(&settings.cluster, &settings.sites);
+    Vec::from_iter(fault.map(|text| Remark::on_setting(settings, relayed_sync::ELEMENT, text)))
 }
 
 fn unsynced_journal(settings: &Settings) -> Vec<Remark> {

@@ -111,6 +111,13 @@ fn each_unsafe_setting_violates_its_rule_and_no_other() {
         ),
         ("persistenceEnabled=false", "not-durable"),
         (
+            "connectorConfigurations.a.params.host=localhost\nconnectorConfigurations.b.params.host=localhost\n\
+             clusterConfigurations.c.connectorName=a\nclusterConfigurations.c.staticConnectors=b\nclusterConfigurations.c.maxHops=2\n\
+             AMQPConnections.dr.uri=tcp://localhost:1\nAMQPConnections.dr.connectionElements.m.type=MIRROR\n\
+             AMQPConnections.dr.connectionElements.m.sync=true",
+            "not-durable",
+        ),
+        (
             &format!("{link};trustStorePath=absent.p12"),
             "unusable-file",
         ),

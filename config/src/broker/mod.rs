@@ -38,6 +38,8 @@ pub mod paging;
 pub(crate) mod passive_ports;
 pub(crate) mod plugins;
 pub(crate) mod rate_limits;
+#[doc(hidden)]
+pub mod relayed_sync;
 pub mod reload;
 pub mod resource_limits;
 #[doc(hidden)]

@@ -358,3 +358,23 @@ fn a_pair_that_may_split_is_warned_of_if_its_cluster_has_further_brokers() {
         assert_eq!(notes.contains("An MQTT session"), expected, "{notes}");
     }
 }
+
+#[test]
+fn a_sync_mirror_is_warned_of_if_its_cluster_passes_messages_on() {
+    for (sync, hops, expected) in [(true, 2, true), (true, 1, false), (false, 2, false)] {
+        let xml = format!(
+            "<cluster-user>u</cluster-user><cluster-password>secret</cluster-password>\
+            <connectors><connector name='n0'>tcp://n0:1</connector><connector name='n1'>tcp://n1:1</connector></connectors>\
+            <cluster-connections><cluster-connection name='c'><connector-ref>n0</connector-ref><max-hops>{hops}</max-hops>\
+            <static-connectors><connector-ref>n1</connector-ref></static-connectors></cluster-connection></cluster-connections>\
+            <broker-connections><amqp-connection uri='tcp://far:1' name='dr'><mirror sync='{sync}'/></amqp-connection></broker-connections>"
+        );
+        let notes = format!(
+            "{:?}",
+            crate::plugins::read(&xml, "").expect("it loads").notes
+        );
+        let text = "the mirror dr has sync, but the cluster connection c has max-hops 2";
+        assert_eq!(notes.contains(text), expected, "{notes}");
+        assert_eq!(notes.contains("max-hops"), expected, "{notes}");
+    }
+}

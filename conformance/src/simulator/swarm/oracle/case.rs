@@ -201,8 +201,10 @@ impl<'a> Case<'a> {
     /// The ways in which it can have travelled by a time.
     pub fn ways(self, until: u64) -> impl Iterator<Item = Way> + Clone {
         let (scenario, message) = (self.scenario, &self.sent.message);
-        // `sync` does not wait for a scheduled message that is meant for another node.
-        let is_sync = scenario.has(SyncMirror) && !(message.due.is_some() && scenario.has(Cluster));
+        // `sync` does not wait for a scheduled message that is meant for another node, nor on a node that passes a message on.
+        let is_sync = scenario.has(SyncMirror)
+            && !(message.due.is_some() && scenario.has(Cluster))
+            && !self.oracle.on_middle_node.contains(&self.uid);
         [
             (true, Way::Queue),
             (!message.is_durable, Way::NonDurable),

@@ -4,8 +4,8 @@
 //! They excuse nothing: a run that shows one names it, and the tests expect the scenario of each to fail. The names only keep a
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
-use super::{Event, Failure, Finding, Oracle};
-use crate::simulator::feature::Feature::{DualMirror, Mirror, SyncMirror, TwoWayFederation};
+use super::{Event, Finding, Oracle};
+use crate::simulator::feature::Feature::{DualMirror, Mirror, TwoWayFederation};
 use crate::simulator::swarm::scenario::Scenario;
 
 /// A fault of the broker that docs/reference/guarantees.md lists.
@@ -35,19 +35,6 @@ pub(super) fn recognise(
 
 /// All of them.
 pub const KNOWN_FAULTS: &[KnownFault] = &[
-    KnownFault {
-        name: "sync_mirror_misses_message_on_middle_node",
-        features: "Cluster,Mirror,SyncMirror,NodeChain,GroupingHandler,ClientClocks,Filter,Groups,AutoCreate,NonDurable,ChangeFilter,Move,PowerLoss,Stop,LoseSource",
-        seed: 1798979297229449683,
-        checks: &["no_loss"],
-        signature: |oracle, scenario, finding| {
-            scenario.has(SyncMirror)
-                && oracle.incidents.has_failed(0, &[Failure::SiteLoss])
-                && finding
-                    .uid
-                    .is_some_and(|it| oracle.on_middle_node.contains(&it))
-        },
-    },
     KnownFault {
         name: "mirror_drops_gap_of_stream",
         features: "Pair,Cluster,Mirror,DualMirror,OpenWire,Topic,History,Divert,Delay,DeadLetters,NonDurable,AmqpBridge,Pause,Retry,Retention,PowerLoss,WipeTarget,PurgeMirror",
