@@ -162,7 +162,8 @@ impl Scenario {
     }
 
     pub fn is_remote(&self, node: usize) -> bool {
-        self.nodes[node].site == Site::Remote
+        // A cloned disk runs as a further node.
+        (self.nodes.get(node)).is_some_and(|it| it.site == Site::Remote)
     }
 
     pub fn is_cluster(&self, site: Site) -> bool {
