@@ -252,7 +252,7 @@ fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violat
         traffic::burst(world)?;
         world.assign(0, |_, _| Duty::Leave);
     }
-    if features.has(Spare)
+    if features.any(&[Spare, WipeBackup])
         && features.has(Witness)
         && world.oracle.incidents.has_failed(0, &[Failure::Restore])
     {
@@ -263,12 +263,13 @@ fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violat
     })
 }
 
-/// Restored brokers wait for the operator if their arbiter names a third broker as their successor (R6 in ha/PROTOCOL.md).
+/// Restored brokers wait for the operator if their arbiter names a third broker: a spare, or a backup that has come since the copy.
+/// R6 and D4 in ha/PROTOCOL.md.
 fn force_restored_sets(world: &mut World) -> Result<(), Violation> {
     world.run_for(2 * RECONNECT_MS * MILLISECOND)?;
     for node in world.scenario().nodes_of(Site::Main) {
         let mut set = world.hosts.machines_of(node);
-        if set.len() > 2 && world.hosts.active(node).is_none() {
+        if set.len() > 1 && world.hosts.active(node).is_none() {
             faults::sort_by_records(&world.hosts, &mut set);
             world.hosts.force(set[0]);
         }

@@ -81,7 +81,6 @@ impl Jobs {
                 oracle.findings.push(Finding {
                     violation,
                     at: hosts.now,
-                    uid: Some(uid),
                 });
             }
             false

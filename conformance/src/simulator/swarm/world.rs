@@ -103,7 +103,6 @@ impl World {
             self.oracle.findings.push(Finding {
                 violation,
                 at: self.hosts.now,
-                uid: None,
             });
         }
     }

@@ -174,7 +174,8 @@ impl World {
         self.phase = Phase::Drain;
         let mut quiet_since = self.hosts.now;
         let came = |world: &Self| {
-            world.hosts.counters.get("event.message") + world.hosts.counters.get("mqtt_in.publish")
+            let counters = ["event.message", "mqtt_in.publish", "notice.body_lost"];
+            counters.map(|it| world.hosts.counters.get(it))
         };
         let mut seen = came(self);
         while self.hosts.now < quiet_since + 300_000_000

@@ -16,8 +16,6 @@ use crate::simulator::swarm::scenario::Scenario;
 pub struct Finding {
     pub violation: Violation,
     pub at: u64,
-    /// The message that it concerns.
-    pub uid: Option<usize>,
 }
 
 struct Verdict<'a> {
@@ -72,11 +70,7 @@ pub fn judge(
 fn finding(case: Case<'_>, at: u64, check: &'static str, what: &str) -> Finding {
     let mut violation = case.oracle.violation(check, case.uid, case.place, what);
     violation.what += &case.story(at);
-    Finding {
-        violation,
-        at,
-        uid: Some(case.uid),
-    }
+    Finding { violation, at }
 }
 
 impl<'a> Verdict<'a> {
@@ -273,9 +267,9 @@ impl<'a> Verdict<'a> {
                 && case.has_undergone(RemoteFilter, at);
             if (is_exclusive || group.is_some()) && !may_be_rejected {
                 self.counters.hit("check.groups");
-                let owner = owners
-                    .entry((case.place, visit.machine, group.filter(|_| !is_exclusive)))
-                    .or_insert(number);
+                let key = (case.place, visit.machine, group.filter(|_| !is_exclusive));
+                let before = owners.get(&key).copied();
+                let owner = owners.entry(key).or_insert(number);
                 // A message that the owner does not select goes to another consumer.
                 let Visit { until, colour, .. } = visits[*owner];
                 let is_selected = colour.is_none_or(|it| Some(it) == case.sent.message.colour);
@@ -290,6 +284,17 @@ impl<'a> Verdict<'a> {
                         "groups",
                         "went to another consumer than the previous message",
                     );
+                }
+                // A consumer that does not select the message may own the group, although none of its messages has arrived yet.
+                let may_own = |it: &Visit| {
+                    (it.place, it.machine) == (visit.place, visit.machine)
+                        && (it.from..=it.until).contains(&at)
+                        && it
+                            .colour
+                            .is_some_and(|it| Some(it) != case.sent.message.colour)
+                };
+                if before != Some(*owner) && visits.iter().any(may_own) {
+                    owners.remove(&key);
                 }
             }
             // A commit that is finished after a restart cannot wait for the handler. A message that the group's queue does not
