@@ -105,6 +105,32 @@ impl Cluster {
         }
     }
 
+    /// Takes a binding that only the other broker of a split brain has learnt, if its member is down. The merged messages for that
+    /// member name the binding, and `forgetNode` must find their queue.
+    pub(crate) fn adopt_binding(
+        &mut self,
+        store: &mut Store,
+        other: &RemoteBindingRecord,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut members = self.members.values();
+        if members.any(|it| it.queue_name == other.member && !it.is_connected && !it.is_forgotten) {
+            let id = QueueId(store.new_id(turn));
+            if self
+                .restore_binding(
+                    store,
+                    &RemoteBindingRecord {
+                        id,
+                        ..other.clone()
+                    },
+                )
+                .is_some()
+            {
+                self.store_binding(store, id, false, turn);
+            }
+        }
+    }
+
     fn restore_binding(&mut self, store: &Store, record: &RemoteBindingRecord) -> Option<()> {
         let mut announced = Announcement::stored(record);
         if has_shared_mark(store, record.id) {

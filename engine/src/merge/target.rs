@@ -163,6 +163,9 @@ impl MergeTarget {
             Item::Record(Record::RemoteBinding(record)) => {
                 self.mark_subscription(router.store, record.id, &record.routing_name, turn);
                 self.bindings.add(&record);
+                if self.is_new(record.id.0) && record.is_durable && !self.parks {
+                    router.cluster.adopt_binding(router.store, &record, turn);
+                }
             }
             Item::Record(Record::ClusterEntry(entry))
                 if let RowKey::Shared(id) = entry.row.key() =>
