@@ -58,13 +58,13 @@ impl MergeTarget {
             && !router.cluster.members.is_empty()
             && let Some(address) = self.addresses.get(&queue.address)
         {
-            let record = Record::Drained(DrainedRecord {
-                id: SettingId(router.store.new_id(turn)),
+            let record = DrainedRecord {
+                id: SettingId(0),
                 queue: queue.id,
                 name: Arc::clone(&queue.name),
                 address: Arc::clone(&address.name),
-            });
-            router.store.write_at(Level::FOURTH, None, record, turn);
+            };
+            remember_id(router.store, record, turn);
         }
     }
 
@@ -85,6 +85,17 @@ impl MergeTarget {
             give(router, copy, may_be_older, change, turn);
         }
     }
+}
+
+/// Stores which subscription a queue id of the source stands for. The record gets a local id.
+pub(super) fn remember_id(store: &mut Store, record: DrainedRecord, turn: &mut Turn<'_>) {
+    let id = SettingId(store.new_id(turn));
+    store.write_at(
+        Level::FOURTH,
+        None,
+        Record::Drained(DrainedRecord { id, ..record }),
+        turn,
+    );
 }
 
 /// Tells the members whether the pair may be split. Once it is whole, gives out a portion of this broker's copies.

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::QueueId;
+use hind_model::id::{QueueId, SettingId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
@@ -63,6 +63,13 @@ pub(super) fn binding_items(state: &State) -> impl Iterator<Item = Item> + '_ {
         .map(Record::RemoteBinding)
         .chain(marks.map(Record::ClusterEntry))
         .map(Item::Record)
+}
+
+/// The items for the queues that the source has created and drained in the split. Messages of other nodes may still name them.
+pub(super) fn drained_items(state: &State, highest_id: u64) -> impl Iterator<Item = Item> + '_ {
+    let records = state.drained().after(SettingId(highest_id));
+    let own = records.filter(move |it| it.queue.0 > highest_id);
+    own.map(|it| Item::Record(Record::Drained(it.clone())))
 }
 
 impl MergeTarget {

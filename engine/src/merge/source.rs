@@ -136,7 +136,9 @@ impl MergeSource {
         Self {
             highest_id,
             known,
-            ready: moved::binding_items(state).collect(),
+            ready: moved::binding_items(state)
+                .chain(moved::drained_items(state, highest_id))
+                .collect(),
             queues: durable.map(Queue::id).collect(),
             branches: true,
             messages: messages.into(),

@@ -13,6 +13,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use super::branches::Branches;
 use super::history::{history_address, place_entry};
 use super::mirror_events::is_overruled;
+use super::missed::remember_id;
 use super::moved::SourceBindings;
 use super::{Item, Tail};
 use crate::bindings::{NewQueue, create_queue, ensure_address, ensure_own_queue};
@@ -172,6 +173,7 @@ impl MergeTarget {
             {
                 _ = self.shared.insert(id)
             }
+            Item::Record(Record::Drained(record)) => remember_id(router.store, record, turn),
             Item::Record(Record::Queue(record)) => self.merge_queue(router, record, turn),
             Item::Record(Record::Message(record)) => {
                 self.progress.pass(record.message.id, None);

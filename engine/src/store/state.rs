@@ -268,6 +268,9 @@ impl State {
             Record::AddressRemoved(id) => self.apply_address_removed(*id, live),
             Record::Queue(record) => self.put_queue(record.clone(), true),
             Record::QueueRemoved(id) => {
+                if let Some(queue) = self.queues.get(*id) {
+                    self.drained.note_deletion(*id, queue.name());
+                }
                 self.remove_queue(*id, live);
                 self.remove_orphan_shares(*id, live);
                 live.dead(Key::Queue(*id));

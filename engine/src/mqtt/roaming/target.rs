@@ -324,6 +324,8 @@ impl Queued {
         let session = target.filter(|it| {
             it.is_incomplete() && exchange.session().is_some_and(|it| it.connection.is_none())
         });
+        // A shared subscription ends with its last member, wherever that is.
+        let is_own = destination.queue.starts_with(&*exchange.client_id);
         let (router, turn) = (&mut exchange.router, &mut *exchange.turn);
         let (state, cluster) = (router.store.state(), &*router.cluster);
         let local = state
@@ -346,8 +348,9 @@ impl Queued {
         let (Some(queue), Some(target), Some((packet, qos))) =
             (local, session.filter(|_| !has_ended), self.packet)
         else {
-            // The other broker of a split pair may have the session.
-            let is_kept = target.is_none() && cluster.may_be_split();
+            // The other broker of a split pair may have the session, or a merge has brought it back to the source.
+            let has_moved_on = is_own && state.drained().has_name(&destination.queue);
+            let is_kept = target.is_none() && (cluster.may_be_split() || has_moved_on);
             let copy = local
                 .or_else(remote)
                 .or_else(|| is_kept.then(|| replacement(router, &destination, turn)))

@@ -49,6 +49,22 @@ impl DrainedQueues {
         Some(id)
     }
 
+    /// A queue is deleted, drained or not.
+    pub(super) fn note_deletion(&mut self, queue: QueueId, name: &str) {
+        let newest = self.newest_by_name.get(name).and_then(|it| self.get(*it));
+        if newest.is_some_and(|it| it.queue != queue) {
+            self.newest_by_name.remove(name);
+        }
+    }
+
+    /// The records with a higher id.
+    pub fn after(&self, id: SettingId) -> impl Iterator<Item = &DrainedRecord> {
+        self.by_id
+            .range(SettingId(id.0.saturating_add(1))..)
+            .map(|(_, it)| it)
+    }
+
+    /// Whether the last queue of this name was drained, so that its subscription has gone to another node and has not ended here.
     pub fn has_name(&self, name: &str) -> bool {
         self.newest_by_name.contains_key(name)
     }

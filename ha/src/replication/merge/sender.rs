@@ -113,6 +113,9 @@ impl OutgoingMerge {
                     | Item::OfBranch(Record::Owner(_))
                     | Item::Forwarded(_),
                 ) if level < Level::FIFTH => self.sent -= 1,
+                MergeAction::Give(Item::Record(Record::Drained(_))) if level < Level::SIXTH => {
+                    self.sent -= 1
+                }
                 MergeAction::Give(item) if level < Level::FIFTH && item.is_kept_queue() => {
                     self.sent -= 1
                 }
