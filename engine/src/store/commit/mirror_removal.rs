@@ -47,13 +47,16 @@ pub(super) fn awaited_move(
     let copies = placements
         .iter()
         .filter(|it| !is_transaction || it.scheduled == 0)
-        .filter_map(|copy| {
-            let queue = store.queue(*copy.queues.logged.first()?)?;
-            is_store_and_forward(store.settings(), queue.name())
-                .then(|| QueuedMessage::new(queue.id(), copy.message.id))
-        });
+        .filter_map(|copy| forwarded_copy(store, copy));
     let copies = SmallVec::<[_; 2]>::from_iter(copies);
     store.mirrors.moves.begin(&copies, is_part)
+}
+
+/// The placed message, if it goes to a store-and-forward queue.
+pub(super) fn forwarded_copy(store: &Store, copy: &Placement) -> Option<QueuedMessage> {
+    let queue = store.queue(*copy.queues.logged.first()?)?;
+    is_store_and_forward(store.settings(), queue.name())
+        .then(|| QueuedMessage::new(queue.id(), copy.message.id))
 }
 
 impl Store {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::time::Instant;
 
+use crate::keys::QueuedMessage;
 use crate::store::state::State;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
@@ -40,6 +41,22 @@ impl InTransit {
     pub(in crate::store) fn depart(&mut self, message: (QueueId, MessageId)) {
         self.released
             .extend(self.awaited.remove(&message).map(|it| it.0));
+    }
+
+    /// Moves the wait for a message to its copy for another node. Without such a copy, returns the producer that waits.
+    pub(in crate::store) fn pass(
+        &mut self,
+        from: QueuedMessage,
+        copy: Option<QueuedMessage>,
+    ) -> Option<ConnectionId> {
+        let from = (from.queue, from.message);
+        let wait = *self.awaited.get(&from)?;
+        let Some(copy) = copy else {
+            return Some(wait.0);
+        };
+        self.awaited.remove(&from);
+        self.awaited.insert((copy.queue, copy.message), wait);
+        None
     }
 
     /// Ends the waits of a producer that is gone.
