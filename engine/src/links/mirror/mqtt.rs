@@ -224,8 +224,11 @@ fn session_event(
     let (id, source) = (store.new_id(turn), &store.mirrors().sources[index]);
     let mut state = SessionState::of(store, client_id, &source.settings.address_filter);
     state.connected_at = state.connected_at.max(change.connected_at);
+    // The target would remember the end of a session that the filter only hides, and repeat it when the filter is widened.
+    let is_kept = (store.client_sessions().of_client(client_id)).is_some_and(|it| it.kept);
+    let has_ended = !change.is_offer && (!is_kept || change.has_unsubscribed);
     let is_wanted = source.settings.queue_creation
-        && (state.lifetime.is_some() || source.settings.queue_removal && !change.is_offer);
+        && (state.lifetime.is_some() || source.settings.queue_removal && has_ended);
     let addendum = seen_addendum(source, &store.seen());
     let mut retired = change
         .retired

@@ -246,6 +246,7 @@ impl Applied<'_> {
             let store = &mut *self.router.store;
             let is_shared = ended.shared && store.client_sessions().sharing(&ended.queue) > 1;
             let stays = match (store.queues().named(&ended.queue), &observed) {
+                (Some(queue), _) if is_hidden_from(store, event.via, queue) => true,
                 (Some(_), Some(_)) if may_be_partial && !ended.shared => true,
                 // The queue's own tombstone has come first, so a queue that is left is a later one.
                 (Some(_), Some(observed)) if event.has(Traits::REPAIRED) => {
@@ -415,6 +416,13 @@ fn subscription_records(
         store.spend(1);
     }
     unit
+}
+
+/// Whether the `address-filter` of the mirror back to a source leaves out a queue of this site. That source's sessions lack its
+/// subscription although no client has ended it.
+fn is_hidden_from(store: &Store, source: &str, queue: &Queue) -> bool {
+    let back = store.mirrors().back_to(source);
+    !queue.is_from_mirror() && back.is_some_and(|it| !it.settings.selects(queue.address_name()))
 }
 
 /// Whether a queue may hold a message that a client of this broker has sent.

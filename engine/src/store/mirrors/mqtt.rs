@@ -37,6 +37,8 @@ pub(crate) struct MqttChange {
     pub deleted_timestamp: u64,
     /// The session has been persistent.
     pub was_kept: bool,
+    /// The session has lost a subscription.
+    pub has_unsubscribed: bool,
     /// Nothing has changed: a comparison offers the item to the target.
     pub is_offer: bool,
     /// The session's first known owner since the mirrors were last told.
@@ -64,7 +66,13 @@ impl Store {
             }
             Record::Subscription(it) => self.note_session_change(it.session, via),
             Record::SubscriptionRemoved(id) if let Some(it) = sessions.subscription_record(*id) => {
-                self.note_session_change(it.session, via)
+                let item = sessions
+                    .get(it.session)
+                    .map(|it| MqttItem::Session(Arc::clone(&it.client_id)));
+                self.note_session_change(it.session, via);
+                if let Some(change) = item.and_then(|it| self.mirrors.mqtt.get_mut(&it)) {
+                    change.has_unsubscribed = true;
+                }
             }
             Record::Retained(it) => {
                 self.change_of(MqttItem::retained(&it.message.address), via);
