@@ -72,6 +72,24 @@ fn an_empty_site_adopts_the_messages_of_its_former_node_and_keeps_all_subscripti
 }
 
 #[test]
+fn a_client_that_visits_the_other_site_keeps_the_subscription_that_the_filter_leaves_out() {
+    let mut sites = Dual::with(&Mirror {
+        address_filter: "shared".into(),
+        ..mirror()
+    });
+    for topic in ["shared", "local"] {
+        subscribe(&mut sites.main, topic);
+    }
+    sites.run();
+    assert_eq!(sites.lengths("c.local"), [Some(0), None]);
+    subscribe(&mut sites.spare, "shared");
+    sites.run();
+    assert_eq!(sites.lengths("c.local"), [Some(0), None]);
+    let told = sites.main.attach(4, attach("c")).concat();
+    assert!(told.contains("local") && told.contains("shared"), "{told}");
+}
+
+#[test]
 fn a_restored_site_neither_deletes_nor_revives_a_queue() {
     let mut sites = Dual::new();
     for name in ["ended", "kept"] {
