@@ -223,8 +223,7 @@ pub(crate) fn read(
         locks: &lock_coordinators,
         connection_ttl: periods.connection_ttl_override,
     };
-    let sites = broker_connections::read(core, context, findings);
-    crate::broker::relayed_sync::note(core, &cluster, &sites, findings);
+    let sites = sites(core, context, &cluster, findings);
     Settings {
         position: core.position.clone(),
         name,
@@ -286,6 +285,17 @@ fn plugins_of(core: &Element, findings: &mut Findings) -> BrokerPlugins {
     let plugins = plugins::read(core, findings);
     metrics::check(core, findings);
     plugins
+}
+
+fn sites(
+    core: &Element,
+    context: SiteContext<'_>,
+    cluster: &Cluster,
+    findings: &mut Findings,
+) -> SiteSettings {
+    let sites = broker_connections::read(core, context, findings);
+    crate::broker::relayed_sync::note(core, cluster, &sites, findings);
+    sites
 }
 
 /// The acceptors, with what they do while the broker is passive.

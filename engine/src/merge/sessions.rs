@@ -80,7 +80,7 @@ impl MergeTarget {
     pub(super) fn merge_subscription(
         &mut self,
         store: &mut Store,
-        record: SubscriptionRecord,
+        record: &SubscriptionRecord,
         turn: &mut Turn<'_>,
     ) {
         let queue = self.queue_named(&record.queue);
@@ -100,7 +100,7 @@ impl MergeTarget {
         let Some(session) = self.sessions.get(&record.session).copied() else {
             return;
         };
-        let Some(record) = store.gained_subscription(session, &record, turn) else {
+        let Some(record) = store.gained_subscription(session, record, turn) else {
             return;
         };
         if queue.is_some_and(|queue| self.queue_to_merge(store, queue, turn).is_none()) {

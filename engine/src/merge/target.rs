@@ -205,7 +205,7 @@ impl MergeTarget {
             }
             Item::Record(Record::Owner(record)) => self.merge_owner(router.store, record, turn),
             Item::Record(Record::Subscription(record)) => {
-                self.merge_subscription(router.store, record, turn);
+                self.merge_subscription(router.store, &record, turn);
             }
             Item::Record(Record::Acknowledge { queue, message }) => {
                 self.counts.consumed += remove_consumed(router.store, queue, message, None, turn);
