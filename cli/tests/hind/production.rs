@@ -111,7 +111,8 @@ fn each_unsafe_setting_violates_its_rule_and_no_other() {
         ),
         ("persistenceEnabled=false", "not-durable"),
         (
-            "connectorConfigurations.a.params.host=localhost\nconnectorConfigurations.b.params.host=localhost\n\
+            "clusterUser=members\nclusterPassword=h8Qz-41xT-vv7k\n\
+             connectorConfigurations.a.params.host=localhost\nconnectorConfigurations.b.params.host=localhost\n\
              clusterConfigurations.c.connectorName=a\nclusterConfigurations.c.staticConnectors=b\nclusterConfigurations.c.maxHops=2\n\
              AMQPConnections.dr.uri=tcp://localhost:1\nAMQPConnections.dr.connectionElements.m.type=MIRROR\n\
              AMQPConnections.dr.connectionElements.m.sync=true",

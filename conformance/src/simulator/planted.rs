@@ -50,8 +50,8 @@ pub enum Planted {
     /// A message is acknowledged as soon as it is delivered to a bridge. The same as a bridge that does not wait for its
     /// target's confirmation.
     AcknowledgesBeforeConfirmation,
-    /// The bridges of a backup are given another node id than those of its primary. The same as a duplicate id that is made
-    /// from the broker instead of the node.
+    /// The bridges of a backup send no duplicate ids. The same as a duplicate id that is made from the broker instead of
+    /// the node.
     ChangesDuplicateIdAtFailover,
     /// A message from another node expires at once if its queue is full. The same as `DROP` for a message that is moved.
     DropsMovedMessages,

@@ -28,7 +28,7 @@ pub(super) fn change_dial(planted: Option<Planted>, broker: Broker, dial: &mut D
         && broker.rank > 0
         && let Task::Forward(forward) = &mut dial.task
     {
-        forward.node_id.0[0] ^= 1;
+        forward.duplicate_detection = false;
     }
 }
 
