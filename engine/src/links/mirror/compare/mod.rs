@@ -54,7 +54,7 @@ pub(super) use target::{Responder, ask_for_comparison};
 
 /// The pause before a comparison that checks a repair. It doubles while repairs follow each other.
 const RECHECK: Duration = Duration::from_millis(200);
-/// A periodic comparison waits at least this many times as long as the last one took.
+/// A periodic comparison waits at least this many times as long as the shorter of the last two took.
 const IDLE_FACTOR: u32 = 20;
 
 /// The sources whose last comparison has left this broker equal to them. That lets the middle of a chain repair its own target.
@@ -91,6 +91,7 @@ pub(super) struct Parts<'a> {
 pub(super) struct Schedule {
     running: Option<(Comparison, Instant)>,
     due: Option<Instant>,
+    last_duration: Duration,
     /// How many comparisons in a row have repaired something.
     repairs: u32,
     pub histories: Passes,
@@ -185,7 +186,9 @@ impl Schedule {
         } else {
             0
         };
-        let pause = period.max(now.since(began) * IDLE_FACTOR);
+        // A single long one has probably waited for a stalled link or disk.
+        let before = std::mem::replace(&mut self.last_duration, now.since(began));
+        let pause = period.max(before.min(self.last_duration) * IDLE_FACTOR);
         self.expect_at(now.after(match self.repairs.checked_sub(1) {
             Some(earlier) => pause.min(RECHECK * (1 << earlier.min(20))),
             None => pause,
