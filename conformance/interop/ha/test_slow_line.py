@@ -49,7 +49,8 @@ class SlowPair:
 
     def send(self, address, size, count=1):
         for _ in range(count):
-            body = random.randbytes(size)
+            # stomp.py copies a frame again for each read with a NUL, which takes seconds for a large body.
+            body = random.randbytes(size).replace(b"\0", b"\1")
             self.client.send(address, body, persistent="true")
             self.sent.setdefault(address, []).append(body)
 
