@@ -66,7 +66,14 @@ impl Cluster {
         queue: QueueId,
         turn: &mut Turn<'_>,
     ) {
-        if !self.is_stand_in(queue) {
+        if self.is_stand_in(queue) {
+            self.adopt_queue(store, queue, turn);
+        }
+    }
+
+    /// If the queue drains or is a stand-in, makes it an ordinary one, because an MQTT session with its subscription arrives.
+    pub(crate) fn adopt_queue(&mut self, store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
+        if self.draining.precedence(queue).is_none() {
             return;
         }
         self.end_drain(store, queue, turn);

@@ -207,9 +207,7 @@ impl<'a> Offer<'a> {
 pub(super) fn ensure_queue(record: &QueueRecord, exchange: &mut Exchange<'_, '_>) -> QueueId {
     let router = &mut exchange.router;
     if let Some(id) = router.store.queues().named(&record.name).map(Queue::id) {
-        router
-            .cluster
-            .adopt_stand_in(router.store, id, exchange.turn);
+        router.cluster.adopt_queue(router.store, id, exchange.turn);
         make_queue_durable(router, ConnectionId::default(), id, exchange.turn);
         return id;
     }
