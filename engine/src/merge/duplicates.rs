@@ -11,7 +11,7 @@ use super::target::MergeTarget;
 use crate::journal::record::MessageRecord;
 use crate::queue::admission::Exclusion;
 use crate::routing::named::reaches;
-use crate::settings::store_and_forward::is_store_and_forward;
+use crate::settings::store_and_forward::{KEPT, is_store_and_forward};
 use crate::state::State;
 use crate::state::bridge_id_cache::is_bridge_cache;
 use crate::store::duplicate_id::{address_of, duplicate_id};
@@ -36,22 +36,35 @@ pub(super) fn is_forwarded(state: &State, record: &MessageRecord) -> bool {
 }
 
 impl MergeTarget {
-    /// Whether a producer has sent the message here too. An id from before the split is that of a message which the source has
-    /// only moved. Merged messages leave no id, because one may come in several items; the source's ids follow them.
-    pub(super) fn is_duplicate(&self, state: &State, message: &Message) -> bool {
-        let sequence = duplicate_id(message)
-            .and_then(|id| state.duplicates().sequence(address_of(message), &id));
-        sequence.is_some_and(|it| self.is_new(it))
-            && self.forwarded != Some(message.id)
-            && !self.has_unmarked_members(state)
+    /// The local id of the message, if a producer has sent it here too. An id from before the split is that of a message which the
+    /// source has only moved. Merged messages leave no id, because one may come in several items; the source's ids follow them.
+    pub(super) fn local_copy(&self, state: &State, message: &Message) -> Option<u64> {
+        let id = duplicate_id(message)?;
+        let copy = state.duplicates().sequence(address_of(message), &id)?;
+        let counts = self.forwarded != Some(message.id) && !self.has_unmarked_members(state);
+        (counts && self.is_new(copy)).then_some(copy)
     }
 
-    /// Whether the local counterpart of a source's queue is disabled, or filters the message out. It may then lack the local copy.
-    pub(super) fn refuses(&self, state: &State, queue: QueueId, message: &Message) -> bool {
-        let here = (self.queues.get(&queue)).and_then(|it| state.queues().named(&it.name));
-        here.is_some_and(|it| {
+    /// Whether a queue of the source needs no second copy of a message. The cache has the id even if no queue took the local
+    /// copy, so the local queue must have accepted such messages ever since.
+    pub(super) fn has_got(
+        &self,
+        state: &State,
+        queue: QueueId,
+        message: &Message,
+        copy: u64,
+    ) -> bool {
+        let Some(record) = self.queues.get(&queue) else {
+            return true;
+        };
+        // The local copy was routed to the other nodes, and kept for unknown subscriptions, like the source's.
+        if is_store_and_forward(state.settings(), &record.name) || *record.name == *KEPT {
+            return true;
+        }
+        state.queues().named(&record.name).is_some_and(|it| {
             let exclusion = it.exclusion_by_name(message, || None);
-            matches!(exclusion, Some(Exclusion::Disabled | Exclusion::Filter))
+            state.queues().is_unchanged_since(it.id(), copy)
+                && !matches!(exclusion, Some(Exclusion::Disabled | Exclusion::Filter))
         })
     }
 

@@ -30,7 +30,9 @@ impl MergeTarget {
         let (name, mut change) = (address_of(&record.message), Change::new(None, true));
         let is_stream =
             (router.store.addresses().named(name)).is_none_or(|it| it.queues.is_empty());
-        let is_duplicate = self.is_duplicate(router.store.state(), &record.message);
+        let is_duplicate = self
+            .local_copy(router.store.state(), &record.message)
+            .is_some();
         if !is_duplicate && (is_stream || !self.parks) {
             let mut message = (*record.message).clone();
             router.store.keep_identity(&record.message, &mut message);

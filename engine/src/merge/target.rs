@@ -273,14 +273,16 @@ impl MergeTarget {
         body: Option<LargeId>,
         turn: &mut Turn<'_>,
     ) {
-        let is_duplicate = self.is_duplicate(router.store.state(), &record.message);
+        let copy = self.local_copy(router.store.state(), &record.message);
+        let is_duplicate = copy.is_some();
         let mut message = (*record.message).clone();
         router.store.keep_identity(&record.message, &mut message);
         replace_body(&mut message.body, body);
         let (mut routes, mut change) = (Vec::new(), Change::new(None, true));
         let is_wanted = !is_overruled(router.store, &message);
         for route in record.routes.iter().filter(|_| is_wanted) {
-            if is_duplicate && !self.refuses(router.store.state(), route.queue, &message) {
+            if copy.is_some_and(|it| self.has_got(router.store.state(), route.queue, &message, it))
+            {
                 continue;
             }
             if self

@@ -511,6 +511,9 @@ impl State {
         let (id, address, name) = (record.id, record.address, record.name.clone());
         self.orphans.paged_queues.remove(&id);
         self.highest_id = self.highest_id.max(id.0);
+        // A message that no queue took leaves only its duplicate id.
+        let last_id = self.highest_id.max(self.duplicates.highest_sequence());
+        self.queues.note_change(&record, last_id);
         if self.queues.get(id).is_none() {
             self.queues
                 .insert(Queue::new(record, Arc::default(), durable));

@@ -18,6 +18,7 @@ pub struct DuplicateIdCaches {
     by_address: OrderedMap<Arc<str>, DuplicateIdCache>,
     /// The address of each sequence. Compaction knows an id only by its sequence.
     by_sequence: FxHashMap<u64, Arc<str>>,
+    highest_sequence: u64,
 }
 
 /// The ids seen on one address, the oldest forgotten first.
@@ -40,6 +41,11 @@ impl DuplicateIdCaches {
     /// The sequence under which the id was seen on the address.
     pub(crate) fn sequence(&self, address: &str, id: &[u8]) -> Option<u64> {
         self.by_address.get(address)?.by_id.get(id).copied()
+    }
+
+    /// The highest sequence that any cache has had.
+    pub(super) fn highest_sequence(&self) -> u64 {
+        self.highest_sequence
     }
 
     /// The sequence of the address's newest id.
@@ -107,6 +113,7 @@ impl DuplicateIdCaches {
         limit: usize,
         mut forgotten: impl FnMut(u64),
     ) {
+        self.highest_sequence = self.highest_sequence.max(record.sequence);
         let cache = self.by_address.entry(record.address.clone()).or_default();
         self.by_sequence
             .insert(record.sequence, record.address.clone());

@@ -24,6 +24,8 @@ pub struct Queues {
     by_user: OrderedMap<Arc<str>, usize>,
     /// The user and the name of each queue that may have a [scoped name](scoped_name).
     scoped: OrderedSet<(Arc<str>, Arc<str>)>,
+    /// The highest id when a queue got its present record, if that is above the queue's own id.
+    changed_after: OrderedMap<QueueId, u64>,
     /// Bytes of all names.
     names: u64,
     /// The number of queues of stream consumers. Only their ids find them.
@@ -180,6 +182,19 @@ impl Queues {
         self.by_user.get(user).copied().unwrap_or(0)
     }
 
+    /// Whether a queue had its present record when the message with this id was routed. After compaction and a restart, a queue
+    /// can seem to have changed later than it did.
+    pub(crate) fn is_unchanged_since(&self, id: QueueId, message: u64) -> bool {
+        self.changed_after.get(&id).copied().unwrap_or(id.0) < message
+    }
+
+    /// Notes that a queue is about to get this record, while no id is above `last_id`.
+    pub(super) fn note_change(&mut self, record: &QueueRecord, last_id: u64) {
+        if last_id > record.id.0 && self.get(record.id).is_none_or(|it| it.record() != record) {
+            self.changed_after.insert(record.id, last_id);
+        }
+    }
+
     /// Adds a queue. The queue is found by name only after [`Queues::index_name`].
     pub(super) fn insert(&mut self, mut queue: Queue) {
         if let Some(newest) = self.by_id.last() {
@@ -249,6 +264,7 @@ impl Queues {
 
     pub(super) fn remove(&mut self, id: QueueId) -> Option<Box<Queue>> {
         self.unindex_name(id);
+        self.changed_after.remove(&id);
         let queue = self.by_id.remove(id)?;
         self.uncount(&queue.record().user);
         self.streams -= usize::from(queue.is_stream());

@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{Command, Credit, Outcome, Subscription, XaCommand};
+use hind_model::message::properties::{DUPLICATE_ID, Value};
 
 use crate::harness::broker::*;
 use crate::harness::merge::{available, heal};
 use crate::harness::pairs::Pair;
+use crate::harness::resources::{existing, temporary};
 use crate::harness::xa::{IN, WORK, xid};
 use crate::scenarios::pair_files::{finish_at, nothing_is_lost, take_large, upload_to};
 
@@ -192,5 +194,40 @@ fn an_empty_queue_created_during_a_split_is_merged() {
     let active = heal(&mut pair);
     for name in ["first", "second"] {
         assert_eq!(pair.brokers[active].queue_len(name), Some(0), "{name}");
+    }
+}
+
+/// What the queue has after a split in which both brokers got a message with one duplicate id. `disables` is the broker whose
+/// queue is disabled during the send.
+fn after_repeated_send(disables: Option<usize>) -> Vec<String> {
+    let mut pair = Pair::with(available);
+    pair.pass(500);
+    send(&mut pair, 0, "memory", &["before"]);
+    pair.cut();
+    pair.pass(5_000);
+    for side in 0..2 {
+        let broker = &mut pair.brokers[side];
+        broker.connect(1, "admin");
+        assert_eq!(broker.create(1, temporary("replies")), "done");
+        broker.consume_with(1, 1, "replies", None, existing);
+        if disables == Some(side) {
+            broker.result("queue.memory", "disable", "[]");
+        }
+        let twice = with_property(message("memory", "twice"), DUPLICATE_ID, Value::Text("id"));
+        broker.send(1, twice, Some(Anycast));
+        broker.result("queue.memory", "enable", "[]");
+        let expected = if disables == Some(side) { 1 } else { 2 };
+        assert_eq!(broker.queue_len("memory"), Some(expected));
+        broker.lose(1);
+    }
+    let active = heal(&mut pair);
+    drain(&mut pair, active, "memory")
+}
+
+#[test]
+fn m4_a_repeated_send_is_merged_once_even_if_a_disabled_queue_has_discarded_one_copy() {
+    for disables in [None, Some(0), Some(1)] {
+        let messages = after_repeated_send(disables);
+        assert_eq!(messages, ["m.before", "twice"], "{disables:?}");
     }
 }
