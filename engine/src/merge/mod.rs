@@ -98,10 +98,19 @@ impl Item {
         message.body.large()
     }
 
-    /// Whether it is the queue of kept publications. A target that does not get it ignores its messages.
+    /// The lowest format level of a target that gets the item.
     #[doc(hidden)]
-    pub fn is_kept_queue(&self) -> bool {
-        matches!(self, Self::Record(Record::Queue(it)) if *it.name == *KEPT)
+    pub fn level(&self) -> Level {
+        match self {
+            Self::Record(Record::History(_)) => Level::THIRD,
+            Self::Record(Record::Owner(_) | Record::RemoteBinding(_) | Record::ClusterEntry(_))
+            | Self::OfBranch(Record::Owner(_))
+            | Self::Forwarded(_) => Level::FIFTH,
+            // A target that does not get the queue of kept publications ignores its messages.
+            Self::Record(Record::Queue(it)) if *it.name == *KEPT => Level::FIFTH,
+            Self::Record(Record::Drained(_)) => Level::SIXTH,
+            _ => Level::FIRST,
+        }
     }
 
     /// Encodes the item for [`Item::decode`] at any format level.

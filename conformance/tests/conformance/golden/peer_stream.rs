@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use hind_engine::journal::file::File;
 use hind_engine::journal::index_set::IndexSet;
-use hind_engine::journal::record::{PagePlace, Record};
+use hind_engine::journal::record::{DrainedRecord, PagePlace, Record};
 use hind_engine::journal::{Branch, Level, Position};
 use hind_engine::management::drift::{FileError, SharedFiles};
 use hind_engine::merge::{Item, Progress, Tail};
@@ -18,7 +18,7 @@ use hind_ha::peer::transport::{Receiver, Sender};
 use hind_ha::peer::{DiskWait, FileMessage, Hello, Message, PeerRole, Rank};
 use hind_ha::policy::IsolationPolicy;
 use hind_ha::quorum::pair_records::{self, Records};
-use hind_model::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
+use hind_model::id::{LargeId, MessageId, PageId, PreparedId, QueueId, SettingId};
 use hind_model::time::Instant;
 
 /// The lines of a level's `peer-stream.txt`: a name, and bytes in hexadecimal.
@@ -236,6 +236,20 @@ fn every_frame_that_level_6_adds_has_its_golden_bytes() {
         ("withdraw", Message::Withdraw),
     ];
     assert_eq!(check_frames(6, messages), [41, 42].into());
+}
+
+#[test]
+fn a_merge_sends_a_drained_queue_only_from_level_6_and_with_its_golden_bytes() {
+    let item = Item::Record(Record::Drained(DrainedRecord {
+        id: SettingId(9),
+        queue: QueueId(7),
+        name: "g.t".into(),
+        address: "t".into(),
+    }));
+    assert_eq!(item.level(), Level(6));
+    let bytes = item.encode_at(Level(6));
+    assert_eq!(Item::decode(&bytes), Some(item));
+    check_frames(6, vec![("rescue-drained", Message::Rescue(bytes))]);
 }
 
 #[test]

@@ -6,8 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_engine::journal::Level;
 use hind_engine::journal::file::File;
-use hind_engine::journal::record::Record;
-use hind_engine::merge::{Item, MergeAction, MergeSource, Progress, Tail};
+use hind_engine::merge::{MergeAction, MergeSource, Progress, Tail};
 use hind_engine::state::State;
 use hind_model::id::PageId;
 use hind_model::time::Instant;
@@ -103,22 +102,7 @@ impl OutgoingMerge {
         while !self.ended && self.reads.is_none() && self.sent - self.confirmed < WINDOW {
             self.sent += 1;
             match walk.next(state) {
-                MergeAction::Give(Item::Record(Record::History(_))) if level < Level::THIRD => {
-                    self.sent -= 1
-                }
-                MergeAction::Give(
-                    Item::Record(
-                        Record::Owner(_) | Record::RemoteBinding(_) | Record::ClusterEntry(_),
-                    )
-                    | Item::OfBranch(Record::Owner(_))
-                    | Item::Forwarded(_),
-                ) if level < Level::FIFTH => self.sent -= 1,
-                MergeAction::Give(Item::Record(Record::Drained(_))) if level < Level::SIXTH => {
-                    self.sent -= 1
-                }
-                MergeAction::Give(item) if level < Level::FIFTH && item.is_kept_queue() => {
-                    self.sent -= 1
-                }
+                MergeAction::Give(item) if level < item.level() => self.sent -= 1,
                 MergeAction::Give(item) => items.push(item.encode_at(level)),
                 MergeAction::End => {
                     self.ended = true;
