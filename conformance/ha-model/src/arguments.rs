@@ -19,7 +19,7 @@ Usage:
   ha-model mutants [all|SUBSTRING] [STATES] [SECONDS]             search every mutant for a counterexample
   ha-model traces  [all|SUBSTRING] [STATES] [SECONDS]             the same, and print the counterexamples
 
-KIND is Lock, Witness, SafeActive, SafeStandby, Available, NetworkCheck, Voters, SetSafe, SetStandby or SetArbiter.
+KIND is Lock, Witness, SafeActive, SafeStandby, Available, NetworkCheck, Voters, SetSafe, SetStandby, SetArbiter or Sites.
 Limits apply to each search or series of walks. Defaults:
   explore          2000000 states, 60 seconds
   walk             30 seconds, seed 1

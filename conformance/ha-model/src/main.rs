@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An explicit-state model checker for the HA protocol.
 //!
-//! Section numbers (§5) and rule ids (C7) in this crate are those of `ha/PROTOCOL.md`. There are three models,
-//! [`pair`], [`set`] and [`voters`], and two ways to search them, [`explore`] and [`walk`]. A [`mutant`] removes one rule
+//! Section numbers (§5) and rule ids (C7) in this crate are those of `ha/PROTOCOL.md`. There are four models,
+//! [`pair`], [`set`], [`voters`] and [`sites`], and two ways to search them, [`explore`] and [`walk`]. A [`mutant`] removes one rule
 //! from a model; its counterexample shows that the rule is needed and that the checker notices its absence.
 
 #![forbid(unsafe_code)]
@@ -18,6 +18,7 @@ mod pair;
 mod scope;
 mod set;
 mod side;
+mod sites;
 #[cfg(test)]
 mod tests;
 mod trial;

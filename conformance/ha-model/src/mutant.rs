@@ -142,6 +142,12 @@ pub enum Mutant {
     PortStaysClosed,
     /// H4: a stalled active broker closes its port and frees its lock, but confirms what its disk completes later.
     ServesAfterWithdrawal,
+    /// A site acts on its older messages as soon as it has started.
+    StartsActive,
+    /// A site acts on its messages without the other site's confirmation.
+    ActsUnconfirmed,
+    /// A forced takeover lasts into a later term in which each site acts on its own messages.
+    TakeoverOutlivesTerm,
 }
 
 /// The mutants applied to a model. The default, the empty set, is the protocol itself.

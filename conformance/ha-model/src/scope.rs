@@ -5,6 +5,7 @@ use crate::explore::{Liveness, SearchLimits, SearchOutcome, explore};
 use crate::mutant::{Mutant, MutantSet};
 use crate::pair::{Faults, Kind, Pair};
 use crate::set::{self, Policy, Set};
+use crate::sites::{self, Sites};
 use crate::voters::{self, Voters};
 use crate::walk::{WalkLimits, WalkOutcome, walk};
 
@@ -14,6 +15,7 @@ pub enum Scope {
     Pair(Pair),
     Set(Set),
     Voters(Voters),
+    Sites(Sites),
 }
 
 impl Scope {
@@ -23,13 +25,15 @@ impl Scope {
             Self::Pair(pair) => format!("{:?}", pair.kind),
             Self::Set(set) => format!("Set{:?}", set.policy),
             Self::Voters(_) => "Voters".to_owned(),
+            Self::Sites(_) => "Sites".to_owned(),
         }
     }
 
     pub fn with_mutant(mut self, mutant: Mutant) -> Self {
         let (Self::Pair(Pair { mutants, .. })
         | Self::Set(Set { mutants, .. })
-        | Self::Voters(Voters { mutants, .. })) = &mut self;
+        | Self::Voters(Voters { mutants, .. })
+        | Self::Sites(Sites { mutants, .. })) = &mut self;
         *mutants = mutants.with(mutant);
         self
     }
@@ -39,6 +43,7 @@ impl Scope {
             Self::Pair(pair) => explore(pair, limits, liveness),
             Self::Set(set) => explore(set, limits, liveness),
             Self::Voters(voters) => explore(voters, limits, liveness),
+            Self::Sites(sites) => explore(sites, limits, liveness),
         }
     }
 
@@ -47,6 +52,7 @@ impl Scope {
             Self::Pair(pair) => walk(pair, seed, limits),
             Self::Set(set) => walk(set, seed, limits),
             Self::Voters(voters) => walk(voters, seed, limits),
+            Self::Sites(sites) => walk(sites, seed, limits),
         }
     }
 }
@@ -81,6 +87,9 @@ pub fn search_scopes() -> Vec<(String, Scope)> {
         add("wide", wide_set(policy));
     }
     scopes.push(("Voters".to_owned(), Scope::Voters(voters())));
+    scopes.push(("Sites/small".to_owned(), sites([1, 1, 1, 1])));
+    scopes.push(("Sites/deep".to_owned(), sites([1, 1, 2, 1])));
+    scopes.push(("Sites/wide".to_owned(), sites([2, 1, 3, 1])));
     scopes
 }
 
@@ -106,6 +115,7 @@ pub fn walk_scopes() -> Vec<(String, Scope)> {
         scopes.push((format!("Set{policy:?}"), Scope::Set(set_walk(policy))));
     }
     scopes.push(("Voters".to_owned(), Scope::Voters(voters_walk())));
+    scopes.push(("Sites".to_owned(), sites([8, 8, 8, 3])));
     scopes
 }
 
@@ -374,4 +384,17 @@ fn voters_walk() -> Voters {
         },
         ..voters()
     }
+}
+
+/// Two mirrored sites with so many faults and switches.
+pub fn sites([crashes, link_failures, switches, restores]: [u8; 4]) -> Scope {
+    Scope::Sites(Sites {
+        mutants: MutantSet::default(),
+        faults: sites::Faults {
+            crashes,
+            link_failures,
+            switches,
+            restores,
+        },
+    })
 }

@@ -53,6 +53,7 @@ fn small_scopes_are_searched_completely_without_a_violation() {
     for (name, size) in [
         ("SafeActive/deep", (87_911, 331_656)),
         ("SafeStandby/deep", (145_477, 555_252)),
+        ("Sites/small", (55_159, 132_118)),
         ("SetSafe/narrow", (2_312, 4_581)),
         ("SetStandby/narrow", (3_154, 6_047)),
         ("SetArbiter/narrow", (4_124, 8_721)),
@@ -155,6 +156,18 @@ fn mutants_of_the_safe_standby_policy_violate_safety() {
             ("StandbyRestartCounts SafeStandby", 3, TwoServing),
             ("CountInNoGrace SafeStandby", 8, TwoServing),
             ("FalseReset SafeStandby", 7, TwoServing),
+        ],
+    );
+}
+
+#[test]
+fn mutants_of_two_sites_let_both_act_on_a_message() {
+    assert_killed(
+        10_000,
+        &[
+            ("StartsActive Sites", 3, TwoActingSites),
+            ("ActsUnconfirmed Sites", 7, TwoActingSites),
+            ("TakeoverOutlivesTerm Sites", 6, NoConvergence),
         ],
     );
 }

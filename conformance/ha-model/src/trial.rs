@@ -73,6 +73,10 @@ pub fn trials() -> Vec<Trial> {
         closed_port_trials(),
         stall_trials(),
         set_trials(),
+        in_scope(
+            scope::sites([1, 0, 3, 0]),
+            &[StartsActive, ActsUnconfirmed, TakeoverOutlivesTerm],
+        ),
     ];
     groups.into_iter().flatten().collect()
 }

@@ -16,6 +16,8 @@ pub enum Violation {
     TwoHolders,
     StaleAck,
     DuplicateRecord,
+    TwoActingSites,
+    TwoDeliveringSites,
     NoConvergence,
     NoReplacement,
 }
@@ -37,6 +39,10 @@ impl fmt::Display for Violation {
             Self::TwoHolders => "one_holder: one epoch has two holders",
             Self::StaleAck => "no_stale_ack: a superseded active broker acknowledged a message",
             Self::DuplicateRecord => "merge_once: a log holds one record twice",
+            Self::TwoActingSites => "one_acting_site: both sites act on one site's messages",
+            Self::TwoDeliveringSites => {
+                "one_delivering_site: both sites deliver after an exclusive switch"
+            }
             Self::NoConvergence => "liveness: the brokers do not converge after the faults stop",
             Self::NoReplacement => {
                 "liveness: two brokers do not become an in-sync pair when the third dies"

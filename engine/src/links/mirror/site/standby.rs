@@ -90,7 +90,7 @@ pub(super) fn enter_term(store: &mut Store, peer: &mut PeerSite, term: Term, tur
     if std::mem::replace(&mut peer.term, term) == term {
         return;
     }
-    if term.active == ActiveSite::There {
+    if term.active != ActiveSite::Here {
         store.end_takeover(&peer.node, turn);
     }
     let is_active = (term.active != ActiveSite::Origin).then_some(term.active == ActiveSite::Here);

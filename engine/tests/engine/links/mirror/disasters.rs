@@ -203,6 +203,18 @@ fn of_two_forced_switches_one_wins_and_standing_by_returns_each_site_to_its_own_
 }
 
 #[test]
+fn a_takeover_ends_when_the_other_site_has_meanwhile_returned_each_site_to_its_own_messages() {
+    let mut sites = Dual::new();
+    sites.run();
+    for site in [&mut sites.main, &mut sites.spare] {
+        site.result("broker", "switchSite", FORCED);
+    }
+    sites.main.result("broker", "standByForMirrors", "");
+    sites.run();
+    assert_eq!(sites.acts_on(), ["own"; 2]);
+}
+
+#[test]
 fn a_forced_switch_suspends_sync_across_a_restart_until_the_other_site_has_caught_up() {
     let mut sites = Dual::with(&Mirror {
         sync: true,
