@@ -46,6 +46,19 @@ pub(super) fn remember_event(
         .then_some(unit)
 }
 
+/// The records that remember a command without an id, if it is the first event of an Artemis. Only its receipts show after a restart
+/// that an Artemis mirrors to this broker, and so needs its empty queues.
+pub(super) fn remember_origin(
+    store: &mut Store,
+    event: &MirrorEvent<'_>,
+    turn: &mut Turn<'_>,
+) -> Unit {
+    if event.extension.is_some() || store.state().duplicates().len(&cache_of(event.origin)) > 0 {
+        return Unit::new();
+    }
+    remember_event(store, event, turn).unwrap_or_default()
+}
+
 /// Adds to `unit` the records that remember an id of a node. Returns false if it is known.
 fn remember(
     store: &mut Store,

@@ -12,7 +12,7 @@ use hind_model::time::Instant;
 use super::compare::history::{Intake, Receiver};
 use super::compare::{Parts, Responder, ask_for_comparison};
 use super::deletion::Deletion;
-use super::duplicates::remember_event;
+use super::duplicates::{remember_event, remember_origin};
 use super::held::BACKGROUND;
 use super::permissions::Grant;
 use super::reader::Read;
@@ -27,7 +27,7 @@ use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::routing::Router;
 use crate::store::Store;
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// One such link.
 #[derive(Debug, Default)]
@@ -317,7 +317,7 @@ impl Mirrors {
     ) -> Result<bool, Refusal> {
         // A deletion that is applied again would take the messages with it that have followed it.
         let unit = match event.id {
-            0 => Some(Unit::new()),
+            0 => Some(remember_origin(to.router.store, event, turn)),
             _ => remember_event(to.router.store, event, turn),
         };
         if let Some((unit, link)) = unit.zip(self.links.get_mut(&from)) {

@@ -104,3 +104,25 @@ fn a_restarted_target_keeps_the_queues_of_artemis_after_it_has_taken_over_from_a
         assert_eq!(target.queue_len("orders"), expected);
     }
 }
+
+#[test]
+fn a_restarted_target_keeps_the_queues_of_an_artemis_that_has_sent_no_message() {
+    let (mut source, mut target) = with_empty_queue();
+    source.consume(1, 3, "quiet", Some(RoutingType::Anycast));
+    let of_artemis = |it: &Message| {
+        MirrorEvent {
+            origin: "artemis",
+            via: "artemis",
+            id: 0,
+            extension: None,
+            ..MirrorEvent::of(it).expect("an event")
+        }
+        .wrap(&MirrorEvent::unwrap(it))
+    };
+    let events = source.mirror_events();
+    target.apply_events(&Vec::from_iter(events.iter().map(of_artemis)));
+    target.result("broker", "takeOverMirrors", "");
+    target.restart();
+    target.pass_scans(3);
+    assert_eq!(target.queue_len("quiet"), Some(0));
+}
