@@ -337,8 +337,9 @@ fn detach_consumers(store: &mut Store, clients: &mut Clients, id: QueueId, turn:
         if let Some(state) = clients.get_mut(client) {
             state.consumers.remove(&consumer);
         }
+        // It must not overtake the reply that has opened the consumer, or the client would wait for messages for ever.
         let event = Event::Detached(consumer, refusal.clone());
-        turn.events.push((client, event));
+        clients.send_event(store, client, event, turn);
         store.note(Fact::ConsumerClosed((client, consumer), subscriber));
     }
 }

@@ -167,6 +167,25 @@ fn a_temporary_queue_outlives_its_consumers_and_goes_with_its_connection_and_its
 }
 
 #[test]
+fn a_consumer_learns_of_the_deletion_of_its_queue_after_the_reply_that_has_opened_it() {
+    let mut broker = Broker::with(&[]);
+    broker.connect(1, "a");
+    broker.connect(2, "b");
+    assert_eq!(broker.create(2, temporary("reply")), "done");
+    broker.hold_disk = true;
+    broker.send(1, message("orders", "x"), Some(Anycast));
+    broker.consume_with(1, 1, "reply", None, existing);
+    broker.input(Input::Disconnected(ConnectionId(2)));
+    broker.hold_disk = false;
+    broker.complete_disk();
+    let told = broker.told(1);
+    assert!(
+        told.len() == 3 && told[2].starts_with("Detached"),
+        "{told:?}"
+    );
+}
+
+#[test]
 fn temporary_queues_and_their_addresses_do_not_survive_a_crash() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
