@@ -36,7 +36,7 @@ mod page_read;
 mod page_search;
 pub(crate) mod page_summary;
 pub(crate) mod pause;
-mod purge;
+pub(crate) mod purge;
 mod read_ahead;
 pub mod ready;
 pub(crate) mod redistributor;

@@ -2,10 +2,21 @@
 //! Selects the messages for a purge, in batches so that a long queue does not block the turn.
 
 use hind_model::id::MessageId;
+use hind_model::ordered::OrderedSet;
 
 use super::{Place, Queue};
 use crate::fate::Fate;
 use crate::journal::record::PagePlace;
+
+/// The messages that a purge removes, over however many turns.
+#[derive(Clone, Debug)]
+pub(crate) struct Selection {
+    /// The newest of them.
+    pub last: MessageId,
+    /// Those that were in delivery when the purge began. The purge has not counted them, so they stay even if they return.
+    pub spared: OrderedSet<MessageId>,
+    pub fate: Fate,
+}
 
 impl Queue {
     /// Messages with consumers or in open transactions, and their places in pages.
@@ -17,8 +28,9 @@ impl Queue {
         delivering.map(|(id, entry)| (id, entry.paged)).collect()
     }
 
-    /// At most `limit` messages to purge next: not delivering, and with an id of at most `up_to`.
-    pub(crate) fn to_purge(&self, up_to: MessageId, limit: usize) -> Vec<MessageId> {
+    /// At most `limit` messages to purge next: selected, and not delivering.
+    pub(crate) fn to_purge(&self, selection: &Selection, limit: usize) -> Vec<MessageId> {
+        let (up_to, is_counted) = (selection.last, |id: &_| !selection.spared.contains(id));
         let levels = (0..10).flat_map(|level| {
             let ready = self.ready.after(level, MessageId(0));
             ready.take_while(|id| *id <= up_to)
@@ -26,14 +38,17 @@ impl Queue {
         let scheduled = self.scheduled.iter().map(|(_, id)| *id);
         let waiting = scheduled.chain(self.cursor.after.iter().copied());
         let listed = levels.chain(waiting.filter(|id| *id <= up_to));
-        let listed: Vec<MessageId> = listed.take(limit).collect();
+        let listed: Vec<MessageId> = listed.filter(is_counted).take(limit).collect();
         if !listed.is_empty() {
             return listed;
         }
         let idle = |entry: &super::Entry| matches!(entry.place, Place::Held | Place::Ahead);
         let old = self.entries.iter().take_while(|(id, _)| *id <= up_to);
         let rest = old.filter(|(_, entry)| idle(entry));
-        rest.map(|(id, _)| id).take(limit).collect()
+        rest.map(|(id, _)| id)
+            .filter(is_counted)
+            .take(limit)
+            .collect()
     }
 
     /// Suspends dispatch for a purge.

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Purges queues, a bounded number of messages per turn.
 
-use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::id::{PageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
-use crate::fate::Fate;
+use crate::queue::purge::Selection;
 use crate::store::Store;
 use crate::store::commit::removal::Removal;
 use crate::turn::Turn;
@@ -15,14 +15,13 @@ const PORTION: usize = 2_048;
 /// The purges under way.
 #[derive(Debug, Default)]
 pub(crate) struct Purges {
-    /// For each queue, the last message that is to be removed, and the fate of all.
-    up_to: OrderedMap<QueueId, (MessageId, Fate)>,
+    selections: OrderedMap<QueueId, Selection>,
 }
 
 impl Purges {
     /// Whether a queue is being purged.
     pub(crate) fn is_busy(&self) -> bool {
-        !self.up_to.is_empty()
+        !self.selections.is_empty()
     }
 
     /// Starts to remove all messages of a queue that are not in delivery, and returns their number. They count as killed.
@@ -45,7 +44,9 @@ impl Purges {
             queue.fate_in_purge(),
             count.saturating_sub(queue.len() as u64),
         );
-        if only_paged == 0 || !store.purge_for_mirrors(id, last, fate) {
+        let spared = delivering.iter().map(|(id, _)| *id).collect();
+        let selection = Selection { last, spared, fate };
+        if only_paged == 0 || !store.purge_for_mirrors(id, &selection) {
             let places = delivering.iter().filter_map(|(_, place)| *place).collect();
             let pages = Removal::Pages {
                 queue: id,
@@ -55,7 +56,7 @@ impl Purges {
             };
             store.commit_removal(None, pages, false, turn);
         }
-        self.up_to.insert(id, (last, fate));
+        self.selections.insert(id, selection);
         if !store.is_exhausted() {
             self.continue_purges(store, turn);
         }
@@ -66,12 +67,12 @@ impl Purges {
     pub(crate) fn continue_purges(&mut self, store: &mut Store, turn: &mut Turn<'_>) {
         let mut left = PORTION.min(store.portion());
         while left > 0
-            && let Some((id, (up_to, fate))) = self.up_to.pop_first()
+            && let Some((id, selection)) = self.selections.pop_first()
         {
             let Some(queue) = store.queue_mut(id) else {
                 continue;
             };
-            let portion = queue.to_purge(up_to, left);
+            let portion = queue.to_purge(&selection, left);
             if portion.is_empty() {
                 queue.end_purge();
                 left -= 1;
@@ -80,8 +81,9 @@ impl Purges {
                 continue;
             }
             left = left.saturating_sub(portion.len());
-            store.commit_removal(None, Removal::Messages(id, &portion, fate), false, turn);
-            self.up_to.insert(id, (up_to, fate));
+            let removal = Removal::Messages(id, &portion, selection.fate);
+            store.commit_removal(None, removal, false, turn);
+            self.selections.insert(id, selection);
         }
     }
 }

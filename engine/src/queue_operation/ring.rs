@@ -5,6 +5,7 @@ use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::ordered::OrderedSet;
 
 use crate::fate::Fate;
+use crate::queue::purge::Selection;
 use crate::state::State;
 use crate::store::Store;
 use crate::store::commit::removal::Removal;
@@ -38,7 +39,12 @@ pub(crate) fn trim_ring_pages(store: &mut Store, address: AddressId, turn: &mut 
                     .page(before)
                     .map_or(0, |it| it.first.0.saturating_sub(1)),
             );
-            if !has_older || store.purge_for_mirrors(id, last, Fate::Replaced) {
+            let selection = Selection {
+                last,
+                spared: OrderedSet::new(),
+                fate: Fate::Replaced,
+            };
+            if !has_older || store.purge_for_mirrors(id, &selection) {
                 continue;
             }
             let pages = Removal::Pages {

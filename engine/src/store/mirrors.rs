@@ -40,11 +40,11 @@ use super::causes::Cause;
 use super::facts::Subject;
 use super::own_address::is_announced;
 use crate::address::registry::Address;
-use crate::fate::Fate;
 use crate::journal::Position;
 use crate::journal::record::{HistoryId, IdBits, IdBlock};
 use crate::mqtt_state::STAGING;
 use crate::queue::Queue;
+use crate::queue::purge::Selection;
 use crate::store::state::State;
 use crate::wall_time::WallTime;
 use acting::{Acting, Following, LinkedQueue};
@@ -95,8 +95,8 @@ pub(crate) struct MirrorWatch {
     pub has_lost_message: bool,
     /// Events that were written with their cause, and are held on the mirror's queue until they are released or paged.
     pub(super) staged: VecDeque<(QueueId, MessageId)>,
-    /// The mirrored queues whose pages are being purged, each with the last message that is to be removed, and why.
-    pub purges: OrderedMap<QueueId, (MessageId, Fate)>,
+    /// The mirrored queues whose pages are being purged.
+    pub purges: OrderedMap<QueueId, Selection>,
     pub spans: Spans,
     pub transactions: OpenTransactions,
     /// `None` until this run needs it.
@@ -372,21 +372,16 @@ impl Store {
         is_lasting && !is_own && self.is_mirrored_address(queue.address_id())
     }
 
-    /// Begins to remove a queue's paged messages up to `last` one by one, if mirrors must be told of each. Returns whether they must.
-    pub(crate) fn purge_for_mirrors(
-        &mut self,
-        queue: QueueId,
-        last: MessageId,
-        fate: Fate,
-    ) -> bool {
+    /// Begins to remove a queue's selected paged messages one by one, if mirrors must be told of each. Returns whether they must.
+    pub(crate) fn purge_for_mirrors(&mut self, queue: QueueId, selection: &Selection) -> bool {
         if !self.mirrors.is_on() || !self.queue(queue).is_some_and(|it| self.is_mirrored(it)) {
             return false;
         }
         match self.mirrors.purges.get_mut(&queue) {
-            Some(purge) if purge.0 < last => *purge = (last, fate),
+            Some(purge) if purge.last < selection.last => purge.clone_from(selection),
             Some(_) => {}
             None => {
-                self.mirrors.purges.insert(queue, (last, fate));
+                self.mirrors.purges.insert(queue, selection.clone());
                 self.suspend_queues(&[queue]);
             }
         }

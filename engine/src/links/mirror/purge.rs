@@ -7,6 +7,7 @@ use super::reader::{Paged, Portion, Read, next_portion};
 use super::removal::{Location, is_held, remove_at};
 use crate::paging::Depager;
 use crate::queue::cursor::Cursor;
+use crate::queue::purge::Selection;
 use crate::store::Store;
 use crate::store::commit::Change;
 use crate::store::mirrors::identity_of;
@@ -35,25 +36,26 @@ impl Purge {
         found: impl Iterator<Item = &'a Paged>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(&(_, fate)) = store.mirrors().purges.get(&queue) else {
+        let Some(selection) = store.mirrors().purges.get(&queue) else {
             return;
         };
         let mut change = Change::new(None, false);
-        for Paged { place, message, .. } in found.filter(|it| !is_held(store, queue, it.message.id))
-        {
+        let stays = |id| is_held(store, queue, id) || selection.spared.contains(&id);
+        for Paged { place, message, .. } in found.filter(|it| !stays(it.message.id)) {
             let at = Location {
                 queue,
                 message: message.id,
                 place: Some(*place),
             };
-            remove_at(store, at, identity_of(message), fate, &mut change);
+            remove_at(store, at, identity_of(message), selection.fate, &mut change);
         }
         store.commit(&mut change, turn);
     }
 
     pub fn advance(&mut self, store: &mut Store, depager: &mut Depager, turn: &mut Turn<'_>) {
         while !store.is_exhausted() {
-            let Some((&queue, &(last, _))) = store.mirrors().purges.first_key_value() else {
+            let Some((&queue, &Selection { last, .. })) = store.mirrors().purges.first_key_value()
+            else {
                 return;
             };
             let (queue, last, cursor) = self
@@ -71,7 +73,7 @@ impl Purge {
                         .mirrors()
                         .purges
                         .get(&queue)
-                        .is_some_and(|it| it.0 == last)
+                        .is_some_and(|it| it.last == last)
                     {
                         store.mirrors_mut().purges.remove(&queue);
                         store.resume_queues(vec![queue]);

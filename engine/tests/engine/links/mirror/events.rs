@@ -235,6 +235,30 @@ fn a_purge_of_paged_messages_empties_the_target_too() {
 }
 
 #[test]
+fn messages_that_a_consumer_returns_during_a_purge_of_pages_stay_at_both_sites() {
+    let (mut source, mut target) = one_way(&small());
+    source.send_many(1, "orders", 0..50);
+    source.open_reader(3, "orders");
+    let held = source.take_deliveries(3).len() as u32;
+    assert!(
+        (4..50).contains(&held),
+        "it holds some paged messages: {held}"
+    );
+    source.page_answers = Some(Vec::new());
+    let purged = source.result("queue.orders", "removeAllMessages", "");
+    assert_eq!(purged, (50 - held).to_string());
+    source.lose(3);
+    for answer in source.page_answers.take().unwrap_or_default() {
+        source.input(answer);
+    }
+    source.mirror_to(&mut target);
+    assert_eq!(
+        (source.consume_all("orders"), target.consume_all("orders")),
+        (numbered(0..held), numbered(0..held))
+    );
+}
+
+#[test]
 fn each_of_several_anycast_queues_gets_the_same_messages_at_both_sites() {
     let (mut source, mut target) = one_way(&Default::default());
     for queue in ["one", "two"] {
