@@ -38,14 +38,17 @@ pub(crate) fn review_completeness(store: &mut Store, cluster: &mut Cluster, turn
             .peer_sites()
             .find(|it| Some(&it.node) == source.target.as_ref())
             .filter(|_| source.settings.queue_creation);
-        let own = if is_unmet {
+        // In a chain, the other members have no link to a missing one, so they learn of it only from this node.
+        let own = if peer.is_some_and(|it| lacks_members(store, cluster, it)) {
+            Lost
+        } else if is_unmet {
             Outdated
         } else {
             peer.map_or(Complete, |it| of_node(store, it))
         };
         let all = own.max(
             peer.filter(|it| it.is_dual)
-                .map_or(Complete, |it| of_members(store, cluster, source, it)),
+                .map_or(Complete, |_| of_members(cluster, source)),
         );
         // The other nodes have probably lost data too, and may not know that yet.
         let all = if all == Complete {
@@ -96,17 +99,19 @@ fn of_node(store: &Store, peer: &PeerSite) -> Completeness {
     }
 }
 
-fn of_members(store: &Store, cluster: &Cluster, source: &Source, peer: &PeerSite) -> Completeness {
+/// A node that has lost its data has also forgotten its members, but its target knows how many there are.
+fn lacks_members(store: &Store, cluster: &Cluster, peer: &PeerSite) -> bool {
     let status = store
         .mirrors()
         .contacts
         .get(&peer.node)
         .and_then(|it| it.status.as_ref());
-    // A node that has lost its data has also forgotten its members.
-    if peer.trusted_from > 0 && status.is_some_and(|it| it.members as usize > cluster.members.len())
-    {
-        return Lost;
-    }
+    peer.is_dual
+        && peer.trusted_from > 0
+        && status.is_some_and(|it| it.members as usize > cluster.members.len())
+}
+
+fn of_members(cluster: &Cluster, source: &Source) -> Completeness {
     let of = |it: &Member| match it.complete {
         0 => source.completeness,
         _ => it.completeness,
