@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hind_engine::queue::Place::Ahead;
+use hind_engine::queue::Place::{Ahead, Held};
 use hind_engine::state::State;
 use hind_model::message::Value;
 
@@ -111,7 +111,13 @@ pub fn unreplaced_value(world: &World) -> Option<Violation> {
                 .filter(|it| state.message_count(it.id()) == it.len() as u64)
                 .filter(|it| it.delivering.all.messages == 0)?;
             let mut keys = BTreeMap::new();
-            let both = waiting(world, state, &name).find_map(|uid| {
+            // A standby withholds a replaced value until the other site removes it, which may not have read the newer one yet.
+            let withheld = match has_pages_at_other_site(world, node, &name) {
+                true => Content::selected(state, &name, |it| it.place == Held).uids,
+                false => Vec::new(),
+            };
+            let mut values = waiting(world, state, &name).filter(|it| !withheld.contains(it));
+            let both = values.find_map(|uid| {
                 Some([keys.insert(world.oracle.sent[uid].message.key?, uid)?, uid])
             })?;
             Some(Violation::new(
@@ -119,6 +125,17 @@ pub fn unreplaced_value(world: &World) -> Option<Violation> {
                 format!("{name} of node {node} has the messages {both:?} of one key"),
             ))
         })
+}
+
+/// Whether a queue has unread pages at the other end of a node's mirror.
+fn has_pages_at_other_site(world: &World, node: usize, queue: &str) -> bool {
+    let ends = world
+        .scenario()
+        .mirrors()
+        .flat_map(|(a, b)| [(a, b), (b, a)]);
+    ends.filter(|it| it.0 == node)
+        .filter_map(|it| inspection::state(&world.hosts, it.1))
+        .any(|it| Content::of(it, queue).is_partial())
 }
 
 /// An auto-created queue that has had a message, is empty, and has no consumer.

@@ -52,8 +52,12 @@ impl Case<'_> {
             "passed a selector that rejects it",
         )?;
         self.check_time(delivery)?;
+        // A mirror makes a full address page whatever its policy, and a queue replaces a value only when it has read the newer one.
+        let visit = self.visit(delivery);
+        let has_pages =
+            self.scenario.has(Mirror) && self.has_unlisted_neighbours(visit.node, visit.from);
         forbid(
-            self.is_outdated(self.visit(delivery).from),
+            self.is_outdated(visit.from) && !has_pages,
             "last_value",
             "arrived after a newer value had replaced it",
         )?;

@@ -136,6 +136,16 @@ impl<'a> Case<'a> {
             .any(|it| self.sent.confirmed_at <= it.until && !(it.is_cut && is_resent(it)))
     }
 
+    /// Whether its queue on a node had messages that could not be listed at a time.
+    pub fn has_unlisted_neighbours(self, node: usize, at: u64) -> bool {
+        let location = Location {
+            node,
+            place: Some(self.place),
+        };
+        let mut stays = self.oracle.whereabouts.of(None);
+        stays.any(|it| it.location == location && (it.from..=it.until).contains(&at))
+    }
+
     /// Whether it can have been between two nodes during an incident.
     pub fn may_be_in_transit(self, incident: &Incident) -> bool {
         self.possible_stays(incident.from, incident.until)
