@@ -286,8 +286,13 @@ impl<'a> Verdict<'a> {
                     );
                 }
                 // A consumer that does not select the message may own the group, although none of its messages has arrived yet.
+                // A federation's consumer has the selector of the remote one.
                 let may_own = |it: &Visit| {
-                    (it.place, it.machine) == (visit.place, visit.machine)
+                    let is_federated = case.address.has(QueueFederation)
+                        && self.scenario.is_remote(it.node)
+                        && !self.scenario.is_remote(visit.node);
+                    it.place == visit.place
+                        && (it.machine == visit.machine || is_federated)
                         && (it.from..=it.until).contains(&at)
                         && it
                             .colour
