@@ -127,6 +127,8 @@ impl World {
         let link = self.links.get_mut(&id).expect("links stay");
         link.is_served |=
             self.model.is_live(link.connection) && self.views[self.current].keeps_clients();
+        // A broker that ends has not confirmed the requests to close consumers, so their deliveries may count as failed.
+        let is_orderly = is_orderly && !self.views[self.current].may_disconnect_clients();
         self.model.ended(link.connection, is_orderly);
         self.model.noticed(link.connection);
     }
