@@ -13,7 +13,7 @@ use super::consumer::{Consumer, Duty};
 use super::devices::Devices;
 use super::jobs::Jobs;
 use super::monitor::{self, Monitor};
-use super::oracle::{Finding, Kind, Oracle};
+use super::oracle::{Failure, Finding, Kind, Oracle};
 use super::producer::Producer;
 use super::purposes;
 use super::scenario::{Scenario, Site};
@@ -201,8 +201,10 @@ impl World {
         obstacle: impl Fn(&Self) -> Option<Violation>,
     ) -> Result<(), Violation> {
         let scenario = &self.hosts.layout.scenario;
-        let may_withhold =
-            scenario.has(Feature::TwoWayFederation) && scenario.serving != Site::Main;
+        // A site that returns empty has a new node id, so it does not answer for the links of its former one.
+        let is_main_gone = scenario.serving != Site::Main
+            || self.oracle.incidents.has_failed(0, &[Failure::SiteLoss]);
+        let may_withhold = scenario.has(Feature::TwoWayFederation) && is_main_gone;
         let limit = WAIT_MAX + if may_withhold { WITHHELD_MAX } else { 0 };
         self.wait_at_most(limit, goal, quiet_ms, obstacle)?
             .map_or(Ok(()), Err)
