@@ -14,6 +14,7 @@ use super::placement::Placement;
 use super::removal::Remover;
 use crate::fate::{Counter, Fate};
 use crate::keys::QueuedMessage;
+use crate::mqtt_state::STAGING;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::store::Store;
 use crate::store::causes::Cause;
@@ -57,6 +58,13 @@ pub(super) fn forwarded_copy(store: &Store, copy: &Placement) -> Option<QueuedMe
     let queue = store.queue(*copy.queues.logged.first()?)?;
     is_store_and_forward(store.settings(), queue.name())
         .then(|| QueuedMessage::new(queue.id(), copy.message.id))
+}
+
+/// The targets have the messages of a staging queue on the queue of the arriving MQTT session.
+fn as_mirrored(store: &Store, queued: QueuedMessage) -> QueuedMessage {
+    let name = store.queue(queued.queue).map(|it| it.name());
+    let own = name.and_then(|it| it.strip_prefix(STAGING)?.parse().ok());
+    own.map_or(queued, |it| QueuedMessage::new(QueueId(it), queued.message))
 }
 
 impl Store {
@@ -139,6 +147,10 @@ impl Remover<'_> {
         turn: &mut Turn<'_>,
     ) {
         let store = &mut *self.store;
+        let queued = match fate {
+            Fate::Expired => as_mirrored(store, queued),
+            _ => queued,
+        };
         let Some(of) = store
             .state
             .queues
