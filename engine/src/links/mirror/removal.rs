@@ -262,15 +262,13 @@ impl Removals {
     }
 }
 
-/// After a comparison with `source`: forgets its acknowledgements whose messages never came. `is_behind` tells whether only
-/// that source brings the messages of an origin.
+/// After a comparison: forgets the early acknowledgements of which `is_futile` tells that their messages will not come.
 ///
 /// Examines one portion of the rows with ids after `after` and up to `until`. Returns the last examined id; `None` at the end.
 pub(super) fn forget_early(
     store: &mut Store,
-    source: &str,
     (after, until): (u64, u64),
-    is_behind: impl Fn(&str) -> bool,
+    is_futile: impl Fn(&PendingAcknowledgement) -> bool,
     turn: &mut Turn<'_>,
 ) -> Option<u64> {
     let all = store.cluster_entries().of(Table::MirrorAcknowledgements);
@@ -283,8 +281,7 @@ pub(super) fn forget_early(
         (last, examined) = (Some(entry.id.0), examined + 1);
         if let Row::MirrorAcknowledgement(it) = &*entry.row
             && it.message.0 == 0
-            && *it.via == *source
-            && is_behind(&it.identity.0)
+            && is_futile(it)
         {
             unit.push(Record::SettingRemoved(entry.id));
         }

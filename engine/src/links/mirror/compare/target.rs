@@ -14,11 +14,11 @@ use hind_model::site::mirror::{MirrorEvent, filter_selects};
 
 use super::message::{Item, Likeness, Reply, Request, Verdict};
 use super::reconciliation::{KEYS_MAX, Reconciliation, Ticks};
-use super::summary::{ALL, Key, Range, Scope, origin_hash, tally};
+use super::summary::{ALL, Certain, Key, Range, Scope, origin_hash, tally};
 use super::{Equality, Parts, Verified};
 use crate::clients::Clients;
-use crate::journal::record::Standing;
 use crate::journal::record::sites::{BEHIND, Deleted};
+use crate::journal::record::{PendingAcknowledgement, Standing};
 use crate::links::mirror::mqtt;
 use crate::links::mirror::reader::Read;
 use crate::links::mirror::removal::forget_early;
@@ -328,8 +328,8 @@ impl Responder {
                     exclude_consumed(to.store, queue, from, reconciliation)
                 }
                 Work::Forgetting(rows, reconciliation) => {
-                    let is_behind = |it: &str| !self.scope.excluded.contains(&origin_hash(it));
-                    match forget_early(to.store, &self.source, rows, is_behind, turn) {
+                    let is_futile = |it: &_| self.is_futile(it, &reconciliation.certain);
+                    match forget_early(to.store, rows, is_futile, turn) {
                         Some(after) => Work::Forgetting((after, rows.1), reconciliation),
                         None => {
                             let awaited = if to
@@ -475,6 +475,14 @@ impl Responder {
             && !store
                 .peer_site(&self.source)
                 .is_some_and(|it| it.is_behind())
+    }
+
+    /// Whether an early acknowledgement waits for a message that only this source could bring, and that it would have brought by now.
+    /// The acknowledgement may be from the source's predecessor in the middle of a chain.
+    fn is_futile(&self, early: &PendingAcknowledgement, certain: &Certain) -> bool {
+        let key = (origin_hash(&early.identity.0), early.identity.1);
+        !self.scope.excluded.contains(&key.0)
+            && (early.via == self.source || certain.is_finished(key, true) == Some(true))
     }
 
     fn is_in_use(&self, store: &Store, clients: &Clients, queue: QueueId) -> bool {

@@ -189,6 +189,34 @@ fn an_old_deletion_takes_only_the_messages_that_its_site_knew() {
 }
 
 #[test]
+fn a_comparison_forgets_the_early_acknowledgements_that_came_through_another_site() {
+    for is_compared in [false, true] {
+        let (mut source, mut target) = one_way(&Default::default());
+        source.send_many(1, "orders", 0..1);
+        source.consume_all("orders");
+        source.mirror_to(&mut target);
+        source.send_many(1, "orders", 0..3);
+        source.consume_all("orders");
+        let (late, early) = split(source.mirror_events());
+        let indirect = |it: &Message| {
+            MirrorEvent {
+                via: "replaced",
+                extension: None,
+                ..MirrorEvent::of(it).expect("an event")
+            }
+            .wrap(&MirrorEvent::unwrap(it))
+        };
+        target.apply_events(&Vec::from_iter(early.iter().map(indirect)));
+        if is_compared {
+            source.link_to(&mut target);
+        }
+        target.restart();
+        target.apply_events(&late);
+        assert_eq!(target.count("orders"), if is_compared { 3 } else { 0 });
+    }
+}
+
+#[test]
 fn a_comparison_forgets_more_early_acknowledgements_than_one_turn_examines() {
     for is_compared in [false, true] {
         let (mut source, mut target) = one_way(&Default::default());
