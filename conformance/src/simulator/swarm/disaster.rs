@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The loss of the main site in the middle of a round, the takeover, and the way back.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use hind_model::id::MessageId;
 use hind_model::json::Json;
 use hind_model::management::Resource;
 
 use super::broker_xml::COMPARE_PERIOD;
 use super::consumer::Duty;
-use super::inspection::{non_durable_surplus, unsettled};
+use super::inspection::{Content, non_durable_surplus, paged_queues, state, unsettled};
 use super::operator::{Operator, queue};
 use super::oracle::{Event, Failure, Outcome};
 use super::run::RECONNECT_MS;
@@ -159,13 +162,47 @@ fn remove_chained_surplus(world: &mut World) -> Result<(), Violation> {
         .nodes_of(Site::Standby)
         .zip(scenario.nodes_of(Site::Chained));
     for (source, target) in chained {
-        for (name, id) in non_durable_surplus(&world.hosts, source, target) {
+        let mut surplus = BTreeSet::from_iter(non_durable_surplus(&world.hosts, source, target));
+        for name in paged_queues(&world.hosts, target) {
+            let mut kept = Vec::from_iter(non_durable(world, source, &name)?.into_values());
+            kept.extend(
+                state(&world.hosts, source).map_or(vec![], |it| Content::of(it, &name).uids),
+            );
+            let listed = non_durable(world, target, &name)?.into_iter();
+            let lost = listed.filter(|(_, uid)| !kept.contains(uid));
+            surplus.extend(lost.map(|(id, _)| (name.clone(), id)));
+        }
+        for (name, id) in surplus {
             world
                 .call(target, queue(&name), "removeMessage", vec![id.0.into()])?
                 .map_err(|why| Violation::new("refusal", why))?;
         }
     }
     Ok(())
+}
+
+/// The uids of the non-durable messages that wait on a queue, in memory or in pages.
+fn non_durable(
+    world: &mut World,
+    node: usize,
+    name: &str,
+) -> Result<BTreeMap<MessageId, usize>, Violation> {
+    let mut found = BTreeMap::new();
+    for (operation, parameters) in [
+        ("listMessages", vec!["".into()]),
+        ("listScheduledMessages", Vec::new()),
+    ] {
+        // The node may lack the queue.
+        if let Ok(Json::List(rows)) = world.call(node, queue(name), operation, parameters)? {
+            let rows = rows.iter();
+            let rows = rows.filter(|it| it.get("durable") == Some(&Json::Flag(false)));
+            found.extend(rows.filter_map(|it| {
+                let id = MessageId(it.get("messageID")?.as_number()?.cast_unsigned());
+                Some((id, it.get("uid")?.as_text()?.parse::<usize>().ok()?))
+            }));
+        }
+    }
+    Ok(found)
 }
 
 fn take_over(world: &mut World) -> Result<(), Violation> {

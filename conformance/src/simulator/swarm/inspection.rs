@@ -238,6 +238,15 @@ pub fn non_durable_surplus(
     surplus
 }
 
+/// The queues of a node that have messages in pages.
+pub fn paged_queues(hosts: &Hosts, node: usize) -> Vec<String> {
+    let queues = state(hosts, node).into_iter().flat_map(|state| {
+        let is_paged = |it: &&Queue| state.message_count(it.id()) > it.entries().count() as u64;
+        state.queues.iter().filter(is_paged)
+    });
+    queues.map(|it| it.name().to_string()).collect()
+}
+
 /// A queue, a table entry or a file that outlives all messages.
 pub fn leftover(hosts: &Hosts) -> Option<Violation> {
     let in_state = nodes(hosts).find_map(|node| {
