@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use hind_engine::journal::file::{File, is_history};
 use hind_engine::management::facts::Backup;
+use hind_engine::queue::Place::Delivering;
 use hind_engine::queue::{Entry, Queue};
 use hind_engine::state::State;
 use hind_model::id::MessageId;
@@ -171,6 +172,14 @@ impl Content {
         self.is_partial() || self.uids.contains(&uid)
     }
 
+    fn without(&self, uids: &[usize]) -> Self {
+        let rest = Vec::from_iter(self.uids.iter().copied().filter(|it| !uids.contains(it)));
+        Self {
+            count: self.count - (self.uids.len() - rest.len()) as u64,
+            uids: rest,
+        }
+    }
+
     /// Whether it may have all messages of another. Only the drain of the queue shows which ones are in its pages.
     fn includes(&self, other: &Self) -> bool {
         let lacking = other
@@ -199,7 +208,12 @@ pub fn unequal_mirror(hosts: &Hosts) -> Option<Violation> {
             .into_iter()
             .find_map(|name| {
                 let [one, other] = states.map(|it| Content::of(it, name));
-                let is_equal = one.includes(&other) && other.includes(&one);
+                // A restart of the source loses non-durable messages. A comparison cannot remove one that a bridge of the target holds
+                // for a full address.
+                let is_held = |it: &Entry| !it.message.durable && it.place == Delivering;
+                let mut held = Content::selected(states[1], name, is_held).uids;
+                held.retain(|it| !one.uids.contains(it));
+                let is_equal = one.includes(&other.without(&held)) && other.includes(&one);
                 (!is_equal).then(|| {
                     Violation::new(
                         "mirror",
