@@ -129,6 +129,7 @@ impl Monitor {
         }
         oracle.incidents.settle(hosts.now);
         note_second_sessions(hosts, oracle);
+        note_collected(hosts, oracle);
         oracle.list(
             hosts.now,
             &listings(hosts, hosts.layout.scenario.serving),
@@ -161,6 +162,26 @@ fn note_second_sessions(hosts: &Hosts, oracle: &mut Oracle) {
             let (address, kind) = (address.number, Kind::Session);
             let event = Event::TwoSessions(Place { address, kind });
             oracle.incidents.begin(hosts.now, 0, event);
+        }
+    }
+}
+
+/// Notes the messages that the serving site still keeps for the remote site's subscriptions. A link whose end only the remote site has
+/// noticed holds its unconfirmed messages while the brokers count as settled.
+fn note_collected(hosts: &Hosts, oracle: &mut Oracle) {
+    let scenario = &hosts.layout.scenario;
+    let nodes = scenario.nodes_of(scenario.serving);
+    for state in nodes.filter_map(|it| inspection::state(hosts, it)) {
+        let queues = state.queues.iter();
+        for queue in queues.filter(|it| it.name().starts_with("federat")) {
+            let is_named = |address: String| queue.name().contains(&format!(".{address}."));
+            let mut addresses = scenario.addresses.iter();
+            if let Some(address) =
+                addresses.find(|it| is_named(it.name()) || is_named(it.wildcard()))
+            {
+                let uids = Content::of(state, queue.name()).uids;
+                oracle.collected(hosts.now, address.number, &uids);
+            }
         }
     }
 }

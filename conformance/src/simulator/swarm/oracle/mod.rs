@@ -278,6 +278,15 @@ impl Oracle {
         }
     }
 
+    /// An operator has seen messages of an address on a queue that collects them for the remote site.
+    pub fn collected(&mut self, at: u64, address: usize, uids: &[usize]) {
+        for ((uid, place), copy) in &mut self.copies {
+            if place.address == address && place.kind.is_far() && uids.contains(uid) {
+                copy.at_source.push(at);
+            }
+        }
+    }
+
     pub fn meetings(&self, scenario: &Scenario) -> Meetings {
         let consumed = self
             .copies
