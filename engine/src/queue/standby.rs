@@ -8,8 +8,8 @@ use hind_model::id::MessageId;
 use hind_model::message::Message;
 use hind_model::site::mirror::MirrorId;
 
-use super::Queue;
 use super::consumer::ConsumerKey;
+use super::{Entry, Queue};
 
 /// Includes the mirrored messages of all origins but some, and perhaps this site's own older messages.
 #[derive(PartialEq, Eq, Debug)]
@@ -75,6 +75,12 @@ impl Queue {
             self.remove_scanner(key);
             self.classify(key);
         }
+    }
+
+    /// The message that dispatch would give a consumer next. `None` also if the budget runs out.
+    pub(crate) fn peek(&mut self, key: ConsumerKey, budget: &mut usize) -> Option<&Entry> {
+        let id = self.next_for(key, budget)?;
+        self.entries.get(id)
     }
 
     /// Whether a link still holds a message that this site now leaves to another.

@@ -16,13 +16,15 @@ use super::{
 };
 use crate::clients::Clients;
 use crate::keys::ConsumerKey;
-use crate::queue::Entry;
 use crate::queue::dispatch::{Dispatched, RoundLimits};
+use crate::queue::{Entry, Place, Queue};
 use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most messages that one round examines.
 const ROUND_MAX: usize = 128;
+/// The most messages of a mirror's other site that it passes before those.
+const SCAN_MAX: usize = 4_096;
 
 /// What becomes of a queue's next message.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +36,14 @@ enum Verdict {
     Hold,
     /// Another link has carried it.
     Remove,
+}
+
+/// The next message for a link.
+#[derive(Debug)]
+enum Head {
+    Message(Entry),
+    /// The search goes on in the next round.
+    Unknown,
 }
 
 /// The link that gets the messages of a round, and their number.
@@ -82,7 +92,7 @@ impl Carriers {
         let mut left_out = SmallVec::<[ConsumerKey; 4]>::new();
         if self.must_choose(store, clients, queue, now) {
             let grant = self.grant(store, clients, queue, limits, turn);
-            let path = self.paths.get_mut(&queue)?;
+            let path = self.paths.get(&queue)?;
             left_out.extend(
                 path.links
                     .iter()
@@ -91,10 +101,7 @@ impl Carriers {
             );
             if let Some((key, count)) = grant {
                 limits.deliveries = count;
-                // A group would wait for a link that gets no more messages.
-                if path.served.replace(key) != Some(key) && !left_out.is_empty() {
-                    store.queue_mut(queue)?.reset_groups();
-                }
+                self.serve(store, queue, key);
             }
         }
         let before = turn.events.len();
@@ -102,11 +109,37 @@ impl Carriers {
         let dispatched = store.dispatch(queue, limits, turn);
         set_stalled(store, queue, &left_out, false);
         // The link has run out of credit within its grant, and the others wait for it.
-        if !left_out.is_empty() && store.queue(queue)?.ready_len() > 0 {
+        if !left_out.is_empty() && has_waiting(store.queue(queue)?) {
             self.wait(queue, None, now);
         }
         self.claim(store, clients, queue, &mut turn.events[before..], now);
         dispatched
+    }
+
+    /// Notes the link that gets a queue's messages. A group would wait for a link that gets no more of them.
+    fn serve(&mut self, store: &mut Store, id: QueueId, key: ConsumerKey) {
+        if let Some((path, queue)) = self.paths.get_mut(&id).zip(store.queue_mut(id))
+            && path.served.replace(key) != Some(key)
+            && path.links.len() > 1
+        {
+            queue.reset_groups();
+        }
+    }
+
+    /// Where dispatch to a link begins. It passes the messages that this site leaves to the other site of its mirror, and then also
+    /// takes those that were read ahead from pages.
+    fn head(&mut self, store: &mut Store, id: QueueId, key: ConsumerKey) -> Option<Head> {
+        let queue = store.queue(id)?;
+        if queue.consumers().get(&key)?.standby.is_none() && queue.cursor().ahead.is_empty() {
+            return queue.ready_after(None).cloned().map(Head::Message);
+        }
+        self.serve(store, id, key);
+        let mut budget = SCAN_MAX;
+        let entry = store.queue_mut(id)?.peek(key, &mut budget).cloned();
+        store.spend_each(SCAN_MAX - budget);
+        entry
+            .map(Head::Message)
+            .or((budget == 0).then_some(Head::Unknown))
     }
 
     /// The links of a queue whose nodes know their cluster.
@@ -135,20 +168,21 @@ impl Carriers {
         let queue = store
             .queue(id)
             .filter(|it| it.consumers().len() == count && (count == 1 || !it.options().exclusive));
-        let Some(next) = queue
-            .and_then(|it| it.ready_entries().next())
-            .map(|it| Arc::clone(&it.message))
-        else {
+        if !queue.is_some_and(has_waiting) {
             return false;
+        }
+        let Some(first) = self.first_link(id) else {
+            return true;
         };
-        self.first_link(id)
-            .filter(|_| count > 1)
-            .is_none_or(|first| {
-                let cover = self.cover(store, clients, first, &next, now);
+        match self.head(store, id, first) {
+            Some(Head::Message(next)) if count > 1 => {
+                let cover = self.cover(store, clients, first, &next.message, now);
                 self.ready_links(id).all(|(_, it)| {
                     it.node == self.links[&first].node || cover.nodes.contains(&it.node)
                 })
-            })
+            }
+            head => head.is_some(),
+        }
     }
 
     /// Examines the next messages, until one must wait or is for another link.
@@ -165,13 +199,28 @@ impl Carriers {
             self.wait(queue, None, now);
             return None;
         };
-        let (mut grant, mut last) = (Grant::None, None);
+        let Head::Message(head) = self.head(store, queue, first)? else {
+            store.mark_dirty(queue);
+            return None;
+        };
+        let (mut grant, mut next) = (Grant::None, Some(head));
         for _ in 0..ROUND_MAX.min(limits.deliveries) {
-            let Some(entry) = store.queue(queue)?.ready_after(last).cloned() else {
-                return grant;
+            let Some(entry) = next.take() else {
+                break;
             };
-            last = Some((entry.message.priority, entry.message.id));
+            let (of, message) = (store.queue(queue)?, &entry.message);
+            // Only the link's scan knows what follows a message that was read ahead from a page.
+            if entry.place == Place::Ready {
+                next = of
+                    .ready_after(Some((message.priority, message.id)))
+                    .cloned();
+            }
+            let standby = &of.consumers().get(&first)?.standby;
+            let is_passed = standby.as_ref().is_some_and(|it| it.includes(message));
             store.spend(1);
+            if is_passed {
+                continue;
+            }
             match (self.verdict(store, clients, first, &entry, now), &mut grant) {
                 (Verdict::Send(key), Some((to, count))) if key == *to => *count += 1,
                 (Verdict::Send(key), None) => {
@@ -378,6 +427,10 @@ impl Carriers {
             }
         }
     }
+}
+
+fn has_waiting(queue: &Queue) -> bool {
+    queue.ready_len() > 0 || !queue.cursor().ahead.is_empty()
 }
 
 fn set_stalled(store: &mut Store, queue: QueueId, keys: &[ConsumerKey], is_stalled: bool) {
