@@ -308,7 +308,7 @@ impl Demand<'_> {
 
 /// For a queue that collects messages for another site's federation: a text for each site that they pass, which begins with its
 /// node id. The name of such a queue may include that of the queue which it feeds.
-fn pullers(queue: &str) -> impl Iterator<Item = &str> {
+pub(super) fn pullers(queue: &str) -> impl Iterator<Item = &str> {
     let name = queue.strip_prefix("federation.").unwrap_or_default();
     name.split(".node.").skip(1)
 }

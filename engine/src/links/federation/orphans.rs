@@ -11,6 +11,7 @@ use hind_model::id::{ConnectionId, QueueId};
 use hind_model::site::TRANSIENT;
 use hind_model::time::Instant;
 
+use super::demand::pullers;
 use crate::bindings::delete_queue;
 use crate::clients::Clients;
 use crate::notice::Notice;
@@ -50,7 +51,7 @@ impl Orphans {
         self.0.front().map(|it| it.due)
     }
 
-    /// Deletes those whose subscriber was not durable, and logs the others.
+    /// Deletes those whose subscriber was not durable or is at this broker, and logs the others.
     pub fn review(&mut self, store: &mut Store, clients: &mut Clients, turn: &mut Turn<'_>) {
         while !store.is_exhausted()
             && let Some(review) = self.0.front_mut().filter(|it| it.due <= turn.now.monotonic)
@@ -69,7 +70,10 @@ impl Orphans {
                 && queue.name().ends_with(&*review.node)
                 && queue.has_no_consumers()
             {
-                match queue.name().contains(TRANSIENT) {
+                // A mirror brings such a queue from the other site, where it took messages to a subscription of this broker. That
+                // subscription gets them here, or from the mirror.
+                let leads_back = pullers(queue.name()).any(|it| it.starts_with(&**store.node_id()));
+                match leads_back || queue.name().contains(TRANSIENT) {
                     true => delete_queue(store, clients, None, review.after, turn),
                     false => turn.notices.push(Notice::Site(Box::new(SiteEvent::Orphan(
                         Arc::clone(queue.name()),

@@ -5,7 +5,7 @@
 //! search from reporting them as new. When a fault is mended, delete it here and add its scenario to `scenarios.txt`.
 
 use super::{Event, Finding, Oracle};
-use crate::simulator::feature::Feature::{DualMirror, Mirror, TwoWayFederation};
+use crate::simulator::feature::Feature::Mirror;
 use crate::simulator::swarm::scenario::Scenario;
 
 /// A fault of the broker that docs/reference/guarantees.md lists.
@@ -34,26 +34,12 @@ pub(super) fn recognise(
 }
 
 /// All of them.
-pub const KNOWN_FAULTS: &[KnownFault] = &[
-    KnownFault {
-        name: "mirror_drops_gap_of_stream",
-        features: "Pair,Cluster,Mirror,DualMirror,OpenWire,Topic,History,Divert,Delay,DeadLetters,NonDurable,AmqpBridge,Pause,Retry,Retention,PowerLoss,WipeTarget,PurgeMirror",
-        seed: 1799039288030242449,
-        checks: &["gap"],
-        signature: |oracle, scenario, _| {
-            scenario.has(Mirror) && oracle.incidents.has(0, Event::Divergence)
-        },
+pub const KNOWN_FAULTS: &[KnownFault] = &[KnownFault {
+    name: "mirror_drops_gap_of_stream",
+    features: "Pair,Cluster,Mirror,DualMirror,OpenWire,Topic,History,Divert,Delay,DeadLetters,NonDurable,AmqpBridge,Pause,Retry,Retention,PowerLoss,WipeTarget,PurgeMirror",
+    seed: 1799039288030242449,
+    checks: &["gap"],
+    signature: |oracle, scenario, _| {
+        scenario.has(Mirror) && oracle.incidents.has(0, Event::Divergence)
     },
-    KnownFault {
-        name: "failback_leaves_queue_of_two_way_federation",
-        features: "Cluster,Mirror,DualMirror,TwoWayFederation,Topic,Wildcard,Mqtt,AddressFederation,ScaleDown,TakeOver,DiskErrors",
-        seed: 1799036903077943253,
-        checks: &["stuck"],
-        signature: |oracle, scenario, finding| {
-            scenario.has(DualMirror)
-                && scenario.has(TwoWayFederation)
-                && oracle.incidents.has(0, Event::SiteReturn)
-                && finding.violation.what.contains("*.filterId.federation.")
-        },
-    },
-];
+}];
