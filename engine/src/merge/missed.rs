@@ -54,8 +54,9 @@ impl MergeTarget {
         turn: &mut Turn<'_>,
     ) {
         self.mark_subscription(router.store, queue.id, &queue.name, turn);
+        // A forgotten node may return with such messages. Outside a cluster, the record must not raise the level.
         if self.is_new(queue.id.0)
-            && !router.cluster.members.is_empty()
+            && (!router.cluster.members.is_empty() || turn.storage.level() >= Level::FOURTH)
             && let Some(address) = self.addresses.get(&queue.address)
         {
             let record = DrainedRecord {
