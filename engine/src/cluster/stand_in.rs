@@ -4,6 +4,7 @@
 //! A stand-in has no subscriber, so it [drains](super::draining) as soon as another node has the subscription, as when the forgotten
 //! one returns. A stand-in is deleted only when it is empty. If the subscriber comes to this node first, it becomes an ordinary queue.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::routing_type::RoutingType;
@@ -57,6 +58,16 @@ impl Cluster {
 
     pub(crate) fn is_stand_in(&self, id: QueueId) -> bool {
         self.draining.precedence(id) == Some(STAND_IN)
+    }
+
+    /// The binding of another node's stand-in for a subscription.
+    pub(crate) fn remote_stand_in(&self, address: &Arc<str>, name: &Arc<str>) -> Option<QueueId> {
+        let mut all = self.bindings.of(self.bindings.namesakes(address, name)?);
+        let found = all.find(|it| {
+            it.announced.precedence == STAND_IN
+                && self.member_of(it).is_some_and(|it| !it.is_forgotten)
+        });
+        found.map(|it| it.id)
     }
 
     /// If the queue is a stand-in, makes it an ordinary one, because its subscriber is on this node.

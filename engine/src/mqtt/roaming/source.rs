@@ -456,7 +456,7 @@ impl Source {
                     release(id, &names.1, exchange);
                     continue;
                 }
-                None => is_current,
+                None => is_current && leave_to_stand_in(id, &names, exchange),
             };
             if is_over {
                 // A forgotten node, or the other broker of a split brain, has sent no fence.
@@ -482,6 +482,22 @@ impl Source {
             self.stored.remove(exchange);
         }
         goes_on
+    }
+}
+
+/// Whether a retired queue without a successor can go. Its session may be at the other broker of a split pair, so its messages go to a
+/// stand-in, or wait for the merge.
+fn leave_to_stand_in(
+    id: QueueId,
+    (address, name): &QueueName,
+    exchange: &mut Exchange<'_, '_>,
+) -> bool {
+    let cluster = &*exchange.router.cluster;
+    match cluster.remote_stand_in(address, name) {
+        Some(next) => exchange.drain(id, |it, message| {
+            it.router.plan_move(message, next, it.turn)
+        }),
+        None => !cluster.may_be_split() || exchange.router.store.message_count(id) == 0,
     }
 }
 
