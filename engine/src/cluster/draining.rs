@@ -221,7 +221,7 @@ impl Cluster {
                 self.cancel_drain(store, id, turn);
             } else if drain.precedence == STAND_IN && !is_continued {
                 self.draining.wait(id, STAND_IN);
-            } else if state.message_count(id) > 0 && is_continued
+            } else if (state.message_count(id) > 0 || store.must_target_keep(id)) && is_continued
                 || self.may_have_unknown_member(store, id, turn.now)
             {
                 self.draining

@@ -246,7 +246,7 @@ fn is_deletable(store: &Store, queue: &Queue) -> bool {
         // The next messages of a mirror's source would find no queue.
         && !queue.has_had_mirrored()
         // The target of a synchronous mirror would give up its copies of the messages that another node has not confirmed yet.
-        && !store.has_moving_messages(queue.id())
+        && !store.must_target_keep(queue.id())
         && is_auto_delete(store.state(), queue)
         && store.state().arriving_on(queue).next().is_none()
 }

@@ -351,6 +351,7 @@ impl Mirrors {
         }
         self.add_postponed(router.store, router.clients, turn);
         router.store.release_moves(turn);
+        router.store.review_recovered_moves();
         self.exchanges.advance(router, turn);
         review_completeness(router.store, router.cluster, turn);
         if self.removals.has_held() {

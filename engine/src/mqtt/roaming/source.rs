@@ -458,7 +458,8 @@ impl Source {
                 }
                 None => is_current && leave_to_stand_in(id, &names, exchange),
             };
-            if is_over {
+            // Its deletion would take the mirror's copies of the messages that are still on their way.
+            if is_over && !exchange.router.store.must_target_keep(id) {
                 // A forgotten node, or the other broker of a split brain, has sent no fence.
                 remember_drained(exchange.router.store, id, exchange.turn);
                 delete_queue(

@@ -164,6 +164,9 @@ pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
             router.add_member(connection, node_id, turn);
         }
     }
+    for member in router.cluster.members.values() {
+        router.store.recover_moves(member.queue);
+    }
     router.cluster.restore_bindings(router.store, turn);
     router.cluster.restore_stand_ins(router.store, turn);
     router

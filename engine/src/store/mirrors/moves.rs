@@ -3,18 +3,19 @@
 //!
 //! A message that is redistributed or dead-lettered to another node, or whose transaction sends a result there, leaves its queue here before
 //! that node's target has the copy. If this node's target removed it at once, the loss of the site would lose a confirmed message. After a
-//! restart, a comparison makes up for the removals that were waiting.
+//! restart, a comparison makes up for the removals that were waiting, once the recovered copies have left.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use hind_model::id::QueueId;
+use hind_model::id::{MessageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use smallvec::SmallVec;
 
 use crate::fate::Fate;
 use crate::keys::QueuedMessage;
 use crate::state::State;
+use crate::store::Store;
 
 /// The most removals and copies that are tracked. The target keeps further messages until a comparison removes them.
 const WAITING_MAX: usize = 100_000;
@@ -52,6 +53,8 @@ pub(crate) struct Moves {
     long: MoveId,
     /// The store-and-forward queues with copies beyond the limit. Until those are empty, any queue may have messages under way.
     overflowed: OrderedSet<QueueId>,
+    /// The store-and-forward queues that have messages from before the start, each with the last id of that time.
+    recovered: OrderedMap<QueueId, MessageId>,
 }
 
 impl Moves {
@@ -150,4 +153,45 @@ impl Moves {
             self.depart(copy);
         }
     }
+}
+
+impl Store {
+    /// After recovery: any message on this store-and-forward queue may be the copy of a move.
+    pub(crate) fn recover_moves(&mut self, queue: QueueId) {
+        if self.message_count(queue) > 0 {
+            let last = self.last_id();
+            self.mirrors.moves.recovered.insert(queue, last);
+        }
+    }
+
+    /// Compares the synchronous mirrors when the last recovered copy has left.
+    pub(crate) fn review_recovered_moves(&mut self) {
+        let (state, recovered) = (&self.state, &mut self.mirrors.moves.recovered);
+        if recovered.is_empty() {
+            return;
+        }
+        recovered.retain(|queue, last| has_message_up_to(state, *queue, *last));
+        let is_over = recovered.is_empty();
+        for source in self.mirrors.sources.iter_mut().filter(|it| it.is_sync) {
+            source.comparisons.is_wanted |= is_over;
+        }
+    }
+
+    /// Whether a mirror's target may have the only copy at its site of a message that has left this queue.
+    pub(crate) fn must_target_keep(&self, queue: QueueId) -> bool {
+        self.has_moving_messages(queue)
+            || !self.mirrors.moves.recovered.is_empty()
+                && self.mirrors.sources.iter().any(|it| it.is_sync)
+    }
+}
+
+/// A scheduled message counts only while others are in delivery, because it can stay for days.
+fn has_message_up_to(state: &State, id: QueueId, last: MessageId) -> bool {
+    state.queues().get(id).is_some_and(|queue| {
+        let Some((oldest, _)) = queue.entries().next() else {
+            return state.message_count(id) > 0;
+        };
+        oldest <= last && queue.delivering().all.messages > 0
+            || queue.oldest_ready().is_some_and(|it| it.message.id <= last)
+    })
 }

@@ -158,7 +158,7 @@ impl Repair {
                                 })
                                 .flat_map(|it| it.certain.0.clone()),
                         );
-                        if to.store.has_moving_messages(self.queue) {
+                        if to.store.must_target_keep(self.queue) {
                             certain.0.clear();
                         }
                         session.send(
