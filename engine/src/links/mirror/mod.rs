@@ -401,7 +401,7 @@ impl Mirrors {
         }
         let to = &mut Parts {
             store: router.store,
-
+            cluster: router.cluster,
             depager,
         };
         for (connection, link) in &mut self.links {

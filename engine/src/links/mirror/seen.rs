@@ -8,6 +8,7 @@ use hind_model::message::Message;
 use hind_model::site::mirror::{Action, Addendum, MirrorEvent, MirrorId, Part, Traits, queue_name};
 
 use super::mqtt::{SessionState, retained_event};
+use crate::cluster::Cluster;
 use crate::journal::layout::Reader;
 use crate::journal::record::sites::{Deleted, Seen, SeenOf, Tombstone};
 use crate::journal::record::{Row, Table};
@@ -108,6 +109,19 @@ pub(super) fn repeat_deletion(
     name: &str,
     turn: &mut Turn<'_>,
 ) -> bool {
+    repeat_deletion_in(store, None, peer, of, name, turn)
+}
+
+/// As [`repeat_deletion`]. If a subscription has moved to another node of the `cluster`, the deletion takes none of the peer's own
+/// messages. The other broker of the peer's split brain may have made the move, without those messages.
+pub(super) fn repeat_deletion_in(
+    store: &mut Store,
+    cluster: Option<&Cluster>,
+    peer: &str,
+    of: Deleted,
+    name: &str,
+    turn: &mut Turn<'_>,
+) -> bool {
     let index = store.mirrors().index_back_to(peer).filter(|it| {
         let source = &store.mirrors().sources[*it];
         source.has_addenda && source.settings.queue_removal
@@ -120,10 +134,13 @@ pub(super) fn repeat_deletion(
     if of != Deleted::Session && !source.settings.selects(&tombstone.address) {
         return false;
     }
-    let (addendum, link) = (
-        seen_addendum(source, &tombstone.seen),
-        queue_name(&source.name),
-    );
+    let mut seen = tombstone.seen.clone();
+    let namesakes =
+        cluster.and_then(|it| it.bindings.namesakes(&tombstone.address, &tombstone.name));
+    if of == Deleted::Queue && namesakes.is_some() && store.state().drained().has_name(name) {
+        seen.0.iter_mut().for_each(|it| it.received = 0);
+    }
+    let (addendum, link) = (seen_addendum(source, &seen), queue_name(&source.name));
     let (action, body) = match of {
         Deleted::Queue => (Action::DeleteQueue, name.into()),
         Deleted::Address => (

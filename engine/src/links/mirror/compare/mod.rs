@@ -39,6 +39,7 @@ use hind_model::time::Instant;
 
 use super::log;
 use super::reader::Read;
+use crate::cluster::Cluster;
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::queue::Queue;
@@ -82,7 +83,7 @@ impl Equality {
 /// What a comparison reads and changes.
 pub(super) struct Parts<'a> {
     pub store: &'a mut Store,
-
+    pub cluster: &'a Cluster,
     pub depager: &'a mut Depager,
 }
 

@@ -23,7 +23,7 @@ use crate::links::mirror::mqtt;
 use crate::links::mirror::reader::Read;
 use crate::links::mirror::removal::forget_early;
 use crate::links::mirror::scan::{Portion, Scan};
-use crate::links::mirror::seen::repeat_deletion;
+use crate::links::mirror::seen::repeat_deletion_in;
 use crate::queue::Queue;
 use crate::store::Store;
 use crate::store::commit::mirror_command::definition;
@@ -415,7 +415,7 @@ impl Responder {
                     Item::Mqtt(item, _) => mqtt::absent(to.store, item),
                 };
                 if let Some((of, name)) = absent {
-                    repeat_deletion(to.store, &self.source, of, name, turn);
+                    repeat_deletion_in(to.store, Some(to.cluster), &self.source, of, name, turn);
                 }
                 let (verdict, scan) = self.begin_item(to.store, item);
                 verdicts.push(Verdict {

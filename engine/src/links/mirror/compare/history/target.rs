@@ -290,6 +290,7 @@ impl Receiver {
                 let alignment = &mut self.copies.entry(pass.history).or_default().alignment;
                 let to = &mut Parts {
                     store: to.router.store,
+                    cluster: to.router.cluster,
                     depager: to.depager,
                 };
                 Some(
