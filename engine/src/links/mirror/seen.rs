@@ -171,6 +171,8 @@ pub(super) fn repeat_deletion_in(
 /// Repeats all deletions for a one-way target that has lost data or missed events. Unlike half of a dual mirror, it never offers what it has.
 #[derive(Debug, Default)]
 pub(super) struct DeletionReplay {
+    /// The target knows the deletions up to this id.
+    pub known: u64,
     /// The last tombstone that was examined.
     after: u64,
     /// The queues go first, because a session or an address stays while it has one.
@@ -178,6 +180,15 @@ pub(super) struct DeletionReplay {
 }
 
 impl DeletionReplay {
+    /// Repeats only the deletions with a higher id.
+    pub const fn after(known: u64) -> Self {
+        Self {
+            known,
+            after: known,
+            has_sent_queues: false,
+        }
+    }
+
     /// Repeats one portion. Returns whether that was the last.
     pub fn advance(&mut self, store: &mut Store, peer: &str, turn: &mut Turn<'_>) -> bool {
         for _ in 0..store.portion().div_ceil(4) {
@@ -192,7 +203,7 @@ impl DeletionReplay {
                 if self.has_sent_queues {
                     return true;
                 }
-                (self.after, self.has_sent_queues) = (0, true);
+                (self.after, self.has_sent_queues) = (self.known, true);
                 continue;
             };
             self.after = id.0;

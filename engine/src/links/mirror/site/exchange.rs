@@ -40,6 +40,8 @@ pub(super) struct StatusLink {
     stage: HandshakeStage,
     pub heard: Option<Arc<SiteStatus>>,
     sent: Option<SiteStatus>,
+    /// This site's last id that the peer knew in its first status, until the handshake ends.
+    known_id: Option<u64>,
     /// The mirror's queue, which is suspended until the target knows whether this site is behind.
     pub suspended: Option<QueueId>,
 }
@@ -142,6 +144,7 @@ impl StatusExchange {
             let Some(status) = &link.heard else { continue };
             if link.stage == HandshakeStage::Greeting {
                 is_new = true;
+                link.known_id = Some(status.report.your_last_id);
                 check_own_data(store, peer, status, turn);
                 if store.mirrors().back_to(&peer.node).is_some() {
                     store.end_takeover(&peer.node, turn);
@@ -161,6 +164,14 @@ impl StatusExchange {
                 {
                     source.comparisons.is_wanted |=
                         !std::mem::replace(&mut source.has_addenda, true);
+                    // No checkpoint shows that a target has lost the events that it confirmed after the last one.
+                    if let Some(known) = link.known_id.take()
+                        && known < source.confirmed.0
+                        && !peer.is_dual
+                    {
+                        let earlier = self.replay.as_ref().map_or(known, |it| it.known);
+                        self.replay = Some(DeletionReplay::after(known.min(earlier)));
+                    }
                 }
             }
         }

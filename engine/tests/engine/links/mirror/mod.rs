@@ -12,6 +12,7 @@ mod events;
 mod histories;
 mod ranks;
 mod repair;
+mod sessions;
 mod standby;
 mod storage;
 mod transactions;
