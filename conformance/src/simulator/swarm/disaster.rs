@@ -70,6 +70,7 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
             drain_restored_subscriptions(world);
         }
         if switches {
+            operator.resume_blocking_targets(world)?;
             world.assign(traffic::QUOTA / 2, traffic::during_switch);
             switch(world, Site::Main, false)?;
             world.assign(0, |_, _| Duty::Leave);

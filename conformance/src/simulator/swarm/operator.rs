@@ -185,6 +185,19 @@ impl Operator {
         });
     }
 
+    /// Resumes the paused queues of the remote site that can block a bridge. A planned switch waits for what a bridge has sent.
+    pub fn resume_blocking_targets(&self, world: &mut World) -> Result<(), Violation> {
+        for call in self.calls.iter().filter(|it| it.feature == Pause) {
+            let address = &world.scenario().addresses[call.place.address];
+            if world.scenario().is_remote(call.node) && address.is_bridged() && address.has(Block) {
+                world
+                    .call(call.node, queue(&call.queue), "resume", Vec::new())?
+                    .ok();
+            }
+        }
+        Ok(())
+    }
+
     /// Undoes the operations of a round once the brokers have settled.
     pub fn conclude(&mut self, world: &mut World) -> Result<(), Violation> {
         let mut must_reload =
