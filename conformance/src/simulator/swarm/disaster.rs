@@ -90,7 +90,7 @@ pub fn strike(world: &mut World, operator: &mut Operator) -> Result<(), Violatio
 }
 
 /// Lets clients read the subscriptions that a restore may have brought back.
-fn drain_restored_subscriptions(world: &mut World) {
+pub fn drain_restored_subscriptions(world: &mut World) {
     if world.oracle.incidents.has_failed(0, &[Failure::Restore]) {
         for address in world
             .hosts

@@ -72,6 +72,12 @@ fn phases(world: &mut World) -> Result<(), Violation> {
             if may_be_silent { RECONNECT_MS } else { 500 },
         )?;
     }
+    // If the other site has been behind too, it cannot tell that a restored subscription had ended.
+    let were_both_behind = world.oracle.incidents.has_failed(0, &[Failure::SplitBrain])
+        || features.has(WipeTarget) && features.has(LoseSource);
+    if features.has(DualMirror) && were_both_behind {
+        disaster::drain_restored_subscriptions(world);
+    }
     quiet_traffic(world)?;
     settle(world, &mut operator, 500)?;
     world.report(unexplained_repair(world));

@@ -184,6 +184,9 @@ impl Applied<'_> {
                     || is_doubtful && (state.connected_at > 0 || peer.is_some_and(|it| !it.is_dual))
                 {
                     self.merge_subscriptions(own, &state.subscriptions, turn);
+                } else if is_doubtful {
+                    state.subscriptions.retain(|it| has_come_back(store, it));
+                    self.merge_subscriptions(own, &state.subscriptions, turn);
                 }
                 return Ok(true);
             }
@@ -202,8 +205,10 @@ impl Applied<'_> {
             }
         } else if is_doubtful
             && state.connected_at == 0
-            // A queue that has come back would otherwise collect messages for no session.
-            && (state.subscriptions.iter()).all(|it| it.shared || store.queues().named(&it.queue).is_none())
+            && !state
+                .subscriptions
+                .iter()
+                .any(|it| has_come_back(store, it))
             && store
                 .tombstone(Deleted::Session, &state.client_id, event.via, turn.now)
                 .is_some()
@@ -389,6 +394,11 @@ impl Applied<'_> {
         set_session_timers(store, session, turn.now);
         Ok(())
     }
+}
+
+/// Whether this site has the queue of an offered subscription. Without the subscription, the queue would collect messages for no session.
+fn has_come_back(store: &Store, offered: &SubscriptionRecord) -> bool {
+    !offered.shared && store.queues().named(&offered.queue).is_some()
 }
 
 /// The records that give a session these subscriptions.
