@@ -62,6 +62,8 @@ pub struct ClientSession {
     pub(crate) connected_at: u64,
     /// With a mirror: the last id when this broker last changed the session.
     pub(crate) changed_at: u64,
+    /// With a mirror: the last id before the session's latest events.
+    pub(crate) announced_at: u64,
     /// Its unfinished moves to or from other nodes. A mirror ends none of its subscriptions meanwhile: messages are on their way.
     pub(crate) moves: u8,
     /// Its client last connected with a clean start.
@@ -90,6 +92,7 @@ impl ClientSession {
             claimed_at: 0,
             connected_at: 0,
             changed_at: 0,
+            announced_at: 0,
             moves: 0,
             is_clean: false,
         }

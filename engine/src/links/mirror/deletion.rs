@@ -76,6 +76,13 @@ impl Applied<'_> {
         {
             return true;
         }
+        if !self.end_moved_session(id, event, running, turn) {
+            return false;
+        }
+        let store = &mut *self.router.store;
+        let Some(queue) = store.queue(id) else {
+            return true;
+        };
         // The source may have lost these messages in a restore, and so have found its queue unused. A comparison decides.
         let has_unknown = event.has(Traits::EMPTY)
             && event.has(Traits::ACKNOWLEDGED)

@@ -99,6 +99,7 @@ fn announce_mqtt(store: &mut Store, turn: &mut Turn<'_>) {
     while !store.is_exhausted()
         && let Some((item, change)) = store.mirrors_mut().mqtt.pop_first()
     {
+        store.note_announced(&item);
         (0..store.mirrors().sources.len())
             .for_each(|index| mqtt::announce(store, index, &item, &change, turn));
         mqtt::remember_end(store, &item, &change, turn);

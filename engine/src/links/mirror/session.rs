@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hind_model::client_session::SessionExpiry;
 use hind_model::event::{Event, Refusal};
-use hind_model::id::{ClientSessionId, SubscriptionId};
+use hind_model::id::{ClientSessionId, QueueId, SubscriptionId};
 use hind_model::message::Message;
 use hind_model::ordered::OrderedSet;
 use hind_model::security::rights::OwnershipPolicy;
@@ -18,7 +18,7 @@ use super::mqtt::SessionState;
 use super::seen::Observed;
 use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::journal::record::sites::{Deleted, PeerSite};
-use crate::journal::record::{Record, SubscriptionRecord};
+use crate::journal::record::{Record, RowKey, SubscriptionRecord};
 use crate::mqtt::attach::set_session_timers;
 use crate::mqtt::unsubscribe::drop_subscription;
 use crate::mqtt_state::sessions::ClientSession;
@@ -190,18 +190,12 @@ impl Applied<'_> {
                 }
                 return Ok(true);
             }
-            let Some(keeps_any) = self.end_subscriptions(own, &state, event, deletion, turn) else {
+            let has_moved = event.has(Traits::MOVED);
+            if has_moved && state.lifetime.is_none() && self.postpone_end(own, &state, turn) {
+                return Ok(true);
+            }
+            if !self.reduce_session(own, &state, event, has_moved, deletion, turn) {
                 return Ok(false);
-            };
-            let store = &mut *self.router.store;
-            if state.lifetime.is_none() && !keeps_any {
-                store.write(self.cause, &[Record::ClientSessionRemoved(own)], true, turn);
-            } else if state.lifetime.is_none() && store.mirrors().is_on() {
-                // The source gets the session back with its remaining messages.
-                store.mirrors_mut().mqtt.insert(
-                    MqttItem::Session(Arc::clone(&state.client_id)),
-                    MqttChange::default(),
-                );
             }
         } else if is_doubtful
             && state.connected_at == 0
@@ -219,12 +213,87 @@ impl Applied<'_> {
             .map(|()| true)
     }
 
+    /// Keeps a session that has moved at the source, if it has a queue of its own. The mirror of its new node may not have carried it yet,
+    /// and the source deletes that queue once it has. The tombstone marks the session until then.
+    fn postpone_end(
+        &mut self,
+        session: ClientSessionId,
+        state: &SessionState,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let (store, name) = (&mut *self.router.store, &state.client_id);
+        let has_queue = (store.client_sessions().subscriptions_by_filter(session))
+            .any(|it| !it.shared && store.queues().named(&it.queue).is_some());
+        let mut unit = Unit::new();
+        if has_queue {
+            store.add_tombstone(
+                Deleted::Session,
+                name.clone(),
+                name.clone(),
+                &mut unit,
+                turn,
+            );
+            store.write(self.cause, &unit, true, turn);
+        }
+        !unit.is_empty()
+    }
+
+    /// Precedes the deletion of a queue: ends its session if that [has moved](Self::postpone_end). Returns false if the event must be
+    /// repeated to continue `deletion`.
+    pub(super) fn end_moved_session(
+        &mut self,
+        queue: QueueId,
+        event: &MirrorEvent<'_>,
+        deletion: &mut Deletion,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let store = &*self.router.store;
+        let own = (store.queue(queue))
+            .filter(|it| !event.has(Traits::REPAIRED) && !it.is_shared_subscription())
+            .and_then(|it| store.client_sessions().subscribers_of(it.name()).next())
+            .filter(|it| is_end_postponed(store, it));
+        let Some((own, state)) = own.map(|it| (it.id, SessionState::ended(&it.client_id, 0)))
+        else {
+            return true;
+        };
+        self.reduce_session(own, &state, event, true, deletion, turn)
+    }
+
+    /// Ends what the source's state lacks of a session. Returns false if the event must be repeated to continue `deletion`.
+    fn reduce_session(
+        &mut self,
+        own: ClientSessionId,
+        state: &SessionState,
+        event: &MirrorEvent<'_>,
+        has_moved: bool,
+        deletion: &mut Deletion,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let Some(keeps_any) = self.end_subscriptions(own, state, event, has_moved, deletion, turn)
+        else {
+            return false;
+        };
+        let store = &mut *self.router.store;
+        if state.lifetime.is_none() && !keeps_any {
+            store.write(self.cause, &[Record::ClientSessionRemoved(own)], true, turn);
+        } else if state.lifetime.is_none() && store.mirrors().is_on() {
+            // The source gets the session back with its remaining messages.
+            store.remove_tombstone(Deleted::Session, &state.client_id, turn);
+            store.mirrors_mut().mqtt.insert(
+                MqttItem::Session(Arc::clone(&state.client_id)),
+                MqttChange::default(),
+            );
+        }
+        true
+    }
+
     /// Ends the subscriptions that the source's state lacks. Returns whether one stays; `None`: a scan continues in a later turn.
     fn end_subscriptions(
         &mut self,
         session: ClientSessionId,
         state: &SessionState,
         event: &MirrorEvent<'_>,
+        has_moved: bool,
         deletion: &mut Deletion,
         turn: &mut Turn<'_>,
     ) -> Option<bool> {
@@ -279,7 +348,7 @@ impl Applied<'_> {
             keeps_any |= stays;
             if !stays {
                 // The source keeps the queues of a session that has moved until this site has the new ones.
-                let leaves_queue = event.has(Traits::MOVED) && !ended.shared;
+                let leaves_queue = has_moved && !ended.shared;
                 if leaves_queue {
                     self.router
                         .store
@@ -362,7 +431,13 @@ impl Applied<'_> {
             return Ok(());
         };
         let mut record = match store.client_sessions().of_client(&state.client_id) {
-            Some(own) => own.record(),
+            Some(own) => {
+                let record = own.record();
+                if is_end_postponed(store, own) {
+                    store.remove_tombstone(Deleted::Session, &state.client_id, turn);
+                }
+                record
+            }
             None => {
                 check_session_memory(store)?;
                 ClientSession::new(ClientSessionId(store.new_id(turn)), state.client_id, true)
@@ -399,6 +474,13 @@ impl Applied<'_> {
 /// Whether this site has the queue of an offered subscription. Without the subscription, the queue would collect messages for no session.
 fn has_come_back(store: &Store, offered: &SubscriptionRecord) -> bool {
     !offered.shared && store.queues().named(&offered.queue).is_some()
+}
+
+/// Whether a session [has moved](Applied::postpone_end) at a source, and has not been used here since.
+pub(super) fn is_end_postponed(store: &Store, session: &ClientSession) -> bool {
+    let key = RowKey::Tombstone(Deleted::Session, &session.client_id);
+    let tombstone = store.cluster_entries().entry(key);
+    tombstone.is_some_and(|it| it.id.0 > session.id.0.max(session.changed_at))
 }
 
 /// The records that give a session these subscriptions.

@@ -12,7 +12,7 @@ use super::exchange::Exchange;
 use crate::cluster::member::GRACE;
 use crate::cluster::precedence::retired;
 use crate::queue::Queue;
-use crate::store::Store;
+use crate::store::mirrors::mqtt::MqttItem;
 
 /// How long a reply waits for the mirrors. It is then not final, and the source asks again.
 const MIRROR_WAIT: Duration = Duration::from_millis(50);
@@ -44,9 +44,8 @@ impl Fence {
             self.queues.pop();
         }
         let waited = exchange.now().since(self.since);
-        // Otherwise the other site could delete the old queue before it has the new one.
-        let is_mirrored =
-            (self.newest).is_none_or(|it| have_mirrors_queue(exchange.router.store, it));
+        // Otherwise the other site could delete the old session and queue before it has the new ones.
+        let is_mirrored = self.newest.is_none_or(|it| is_confirmed(it, exchange));
         if !self.queues.is_empty() && waited < GRACE || !is_mirrored && waited < MIRROR_WAIT {
             exchange.poll(self.since);
             return true;
@@ -63,8 +62,14 @@ impl Fence {
     }
 }
 
-/// Whether the Hind targets of this node's mirrors have confirmed the creation of a queue.
-fn have_mirrors_queue(store: &Store, queue: QueueId) -> bool {
+/// Whether the Hind targets of this node's mirrors have confirmed the creation of a queue, and the client's session if it is here.
+fn is_confirmed(queue: QueueId, exchange: &Exchange<'_, '_>) -> bool {
+    let store = &*exchange.router.store;
+    let item = MqttItem::Session(Arc::clone(&exchange.client_id));
+    let last = exchange.session().map_or(0, |it| it.announced_at);
     let mut sources = store.mirrors().sources.iter().filter(|it| it.has_addenda);
-    sources.all(|it| it.confirmed.0 > queue.0 || store.message_count(it.queue) == 0)
+    sources.all(|it| {
+        !store.mirrors().mqtt.contains_key(&item)
+            && (it.confirmed.0 > last.max(queue.0) || store.message_count(it.queue) == 0)
+    })
 }

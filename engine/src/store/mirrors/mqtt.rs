@@ -127,6 +127,17 @@ impl Store {
         }
     }
 
+    /// Notes that the mirrors are about to be told of an item.
+    pub(crate) fn note_announced(&mut self, item: &MqttItem) {
+        let last = self.last_id().0;
+        if let MqttItem::Session(client_id) = item
+            && let Some(id) = self.client_sessions().of_client(client_id).map(|it| it.id)
+            && let Some(session) = self.state.client_sessions.get_mut(id)
+        {
+            session.announced_at = last;
+        }
+    }
+
     fn change_of(&mut self, item: MqttItem, via: Option<&str>) -> &mut MqttChange {
         let change = self.mirrors.mqtt.entry(item).or_default();
         change.via = via.map(Arc::from);

@@ -13,9 +13,11 @@ use super::message::{Item, Reply, Request, Verdict};
 use super::repair::{Progress, Repair};
 use super::summary::{Certain, Scope, Summary, origin_hash};
 use super::{Parts, Verified};
+use crate::journal::record::sites::BEHIND;
 use crate::links::mirror::mqtt;
 use crate::links::mirror::reader::Read;
 use crate::links::mirror::scan::{Portion, Scan};
+use crate::links::mirror::session::is_end_postponed;
 use crate::store::Store;
 use crate::store::commit::mirror_command::{announce_binding, definition, send_command};
 use crate::store::facts::Subject;
@@ -267,16 +269,18 @@ impl Comparison {
             }
             Position::Session(after) => {
                 let from = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-                let next = store
-                    .client_sessions()
-                    .by_client_from(from)
-                    .next()
-                    .map(|it| Arc::clone(&it.client_id));
-                self.position = next.clone().map_or(Position::Retained(MessageId(0)), |it| {
-                    Position::Session(Some(it))
+                let next = store.client_sessions().by_client_from(from).next();
+                self.position = next.map_or(Position::Retained(MessageId(0)), |it| {
+                    Position::Session(Some(Arc::clone(&it.client_id)))
                 });
-                next.map(MqttItem::Session)
-                    .filter(|_| settings.queue_creation)
+                // A session that has moved on would come back to its old node. Only a site that has lost data may lack it.
+                let target = store.mirrors().sources[self.session.index].target.as_ref();
+                let peer = target.and_then(|it| store.peer_site(it));
+                let is_behind = peer.is_some_and(|it| it.their_trusted_from == BEHIND);
+                next.filter(|it| {
+                    settings.queue_creation && (is_behind || !is_end_postponed(store, it))
+                })
+                .map(|it| MqttItem::Session(Arc::clone(&it.client_id)))
             }
             Position::Retained(after) => {
                 let next = store.retained().next_after(*after);

@@ -2,6 +2,7 @@
 //! The end of an MQTT session at a mirror's target.
 
 use hind_model::message::Qos;
+use hind_model::site::mirror::Traits;
 
 use super::*;
 use crate::harness::client::attach;
@@ -39,6 +40,34 @@ fn end_session(source: &mut Broker) {
     source.attach(DEVICE, clean);
     source.lose(DEVICE);
     source.rest();
+}
+
+#[test]
+fn a_target_keeps_a_session_that_has_moved_until_its_queue_is_deleted() {
+    let (mut source, mut target) = with_session();
+    end_session(&mut source);
+    let events = source.mirror_events();
+    let find = |action| {
+        let mut all = events.iter();
+        all.find(|it| MirrorEvent::of(it).is_some_and(|it| it.action == action))
+    };
+    let (deletion, end) = find(Action::DeleteQueue)
+        .zip(find(Action::Session))
+        .expect("the events of an end");
+    // In a move, the session ends first.
+    let mut moved = MirrorEvent::of(end).expect("an event");
+    moved.id = MirrorEvent::of(deletion).expect("an event").id - 1;
+    for extension in &mut moved.extension.iter_mut() {
+        extension.traits = extension.traits.with(Traits::MOVED, true);
+    }
+    target.apply_events(&[moved.wrap(&MirrorEvent::unwrap(end))]);
+    target.restart();
+    assert!(has_session(&target));
+    target.apply_events(std::slice::from_ref(deletion));
+    assert_eq!(
+        (has_session(&target), target.queue_len("c.t")),
+        (false, None)
+    );
 }
 
 #[test]
