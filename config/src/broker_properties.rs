@@ -9,6 +9,7 @@
 
 mod addresses;
 mod cluster_uris;
+mod dead_lines;
 mod document;
 mod export;
 mod federations;
@@ -27,6 +28,8 @@ mod yaml;
 pub(crate) use export::export;
 pub(crate) use logins::domains;
 pub use source::BrokerProperties;
+
+use std::cell::OnceCell;
 
 use crate::error::{ConfigError, Findings, Level, Position};
 use crate::vocabulary::{ROOT, Vocabulary};
@@ -70,6 +73,8 @@ struct Line {
     removes: bool,
     surround: String,
     position: Position,
+    /// Why Artemis ignores the line, if it does.
+    dead: OnceCell<String>,
 }
 
 impl Line {
@@ -89,15 +94,18 @@ fn lines(
     let surround = keys.find_map(|key| properties.value(key)).unwrap_or("\"");
     let remove = properties.value("remove.value").unwrap_or("-");
     let written = properties.lines(prefix).into_iter();
-    let line = |(key, value, position): (&str, &str, Position)| {
+    let line = |(key, entry, position): (&str, &document::Entry, Position)| {
         let mut replaced = |text| xml::replaced(text, &position, variables, findings);
-        let (key, value) = (replaced(key), replaced(value).trim().to_owned());
+        let (key, value) = (replaced(key), replaced(&entry.value).trim().to_owned());
         Line {
             key,
             removes: value == remove,
             value,
             surround: surround.to_owned(),
             position,
+            dead: entry
+                .dead
+                .map_or_else(OnceCell::new, |it| it.to_owned().into()),
         }
     };
     written.map(line).collect()
@@ -136,11 +144,17 @@ pub(crate) fn apply(
                     is_critical: is_critical(&line.key),
                     value: &line.value,
                     position: &line.position,
+                    dead: &line.dead,
                 };
-                places.put(core, ROOT, setting)
+                places.put(core, ROOT, setting).map(|()| parts)
             });
-            if let Err(misfit) = put {
-                report(&line.key, misfit, &line.position, findings);
+            match (put, line.dead.get()) {
+                (Err(misfit), _) => report(&line.key, misfit, &line.position, findings),
+                (Ok(parts), Some(reason)) => {
+                    let text = dead_lines::note(&line.key, &parts, &line.value, reason);
+                    findings.note(Level::Warn, &line.position, &line.key, text);
+                }
+                (Ok(_), None) => {}
             }
             positions.push(line.position);
         }

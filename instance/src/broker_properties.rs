@@ -137,5 +137,6 @@ fn read_file(path: &Path, files: &mut Files) -> Result<BrokerProperties, Vec<Rem
         checksum: parsed.as_ref().map_or(0, BrokerProperties::checksum),
         file_checksum: BrokerProperties::file_checksum(&bytes),
     });
+    let parsed = parsed.map(|it| it.saved_as(&bytes));
     parsed.map_err(|errors| errors.iter().map(Remark::of_error).collect())
 }

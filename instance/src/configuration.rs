@@ -219,6 +219,7 @@ impl Configuration {
     ) -> Result<(), Vec<Remark>> {
         notes.extend(crate::late_files::faults(instance, self));
         let (settings, folder) = (&self.loaded.settings, self.folder());
+        crate::dead_lines::refuse_at_first_start(instance, settings, notes)?;
         assembly::secured(settings, Path::new(""), Arc::new(Open), folder)
             .map(drop)
             .map_err(|errors| errors.iter().map(Remark::of_parameter).collect())

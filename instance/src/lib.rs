@@ -16,6 +16,8 @@ pub mod broker_properties;
 #[doc(hidden)]
 pub mod configuration;
 #[doc(hidden)]
+pub mod dead_lines;
+#[doc(hidden)]
 pub mod definitions;
 #[doc(hidden)]
 pub mod failure;

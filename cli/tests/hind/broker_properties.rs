@@ -88,3 +88,34 @@ fn a_security_domain_of_properties_takes_the_place_of_that_in_login_config() {
     assert_eq!(broker.login("bob", "builder"), "CONNECTED");
     assert_eq!(broker.login("admin", "secret"), "ERROR");
 }
+
+#[test]
+fn a_weakening_line_that_artemis_ignores_prevents_only_the_first_start() {
+    for line in [
+        "persistence-enabled=false\n",
+        "\u{feff}journalDatasync=false\n",
+    ] {
+        let place = run::place(&[]);
+        place.write("i/etc/broker.properties", line);
+        for command in [
+            &["check", "config", "i"][..],
+            &["run", "--instance", "i"],
+            &["upgrade", "i", "--dry-run"],
+        ] {
+            let done = place.hind(command);
+            let text = format!("{}{}", done.out, done.err);
+            assert!(
+                done.status != 0 && text.contains("Artemis ignores this line"),
+                "{done:?}"
+            );
+        }
+        place.write("i/etc/broker.properties", "");
+        Running::start(&place, &[]).kill();
+        place.write("i/etc/broker.properties", line);
+        let done = place.hind(&["check", "config", "i"]);
+        assert!(
+            done.status == 0 && done.out.contains("Artemis ignores this line"),
+            "{done:?}"
+        );
+    }
+}

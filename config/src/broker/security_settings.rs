@@ -115,6 +115,7 @@ fn matches(
                 let mapped = mappings.iter().filter(|(_, to)| to.contains(role));
                 mapped.for_each(|(from, _)| granted.grant(kind, from.as_str()));
             }
+            note_dead_mappings(list, mappings, findings);
             findings.effective.push(Effective {
                 name: format!("security-settings[{}]/{}", pattern.value, kind.xml()),
                 value: roles(&list.value).collect::<Vec<_>>().join(","),
@@ -136,6 +137,28 @@ fn matches(
         }
     }
     matches
+}
+
+/// Artemis maps a role only if no space stands beside its name in the list.
+fn note_dead_mappings(
+    list: &Attribute,
+    mappings: &BTreeMap<String, BTreeSet<String>>,
+    findings: &mut Findings,
+) {
+    for role in list
+        .value
+        .split(',')
+        .filter(|it| it.trim() != *it)
+        .map(str::trim)
+    {
+        for (from, _) in mappings.iter().filter(|(_, to)| to.contains(role)) {
+            let text = format!(
+                "Artemis does not map {from} to {role} here, because a space stands beside {role} in roles. Hind does, and so grants \
+                 this permission to {from}. Remove the space if you mean that, or else the role"
+            );
+            findings.note(Level::Warn, &list.position, "roles", text);
+        }
+    }
 }
 
 fn kind_of(attribute: &Attribute, findings: &mut Findings) -> Option<Permission> {

@@ -56,6 +56,7 @@ pub(super) fn expand(places: &Places<'_>, core: &mut Element, findings: &mut Fin
                 removes: false,
                 is_critical: true,
                 position,
+                dead: &std::cell::OnceCell::new(),
             };
             if let Err(misfit) = places.put(core, ROOT, setting) {
                 super::report(&key.join("."), misfit, position, findings);

@@ -18,6 +18,8 @@ pub(super) struct Entry {
     pub value: String,
     /// From 1.
     pub line: u32,
+    /// Why Artemis ignores it, if the form of the file is the reason.
+    pub dead: Option<&'static str>,
 }
 
 /// A value. The aliases of a YAML anchor share its node.
@@ -77,7 +79,15 @@ pub(super) fn entries(fields: &[Field]) -> Result<Vec<Entry>, u32> {
         bytes: 0,
     };
     for field in fields {
+        let before = flat.entries.len();
         flat.add(field.key.to_string(), field)?;
+        let dead = field
+            .key
+            .contains('.')
+            .then_some("it does not split a top-level key of YAML or JSON at its dots");
+        flat.entries[before..]
+            .iter_mut()
+            .for_each(|it| it.dead = dead);
     }
     Ok(flat.entries)
 }
@@ -104,6 +114,7 @@ impl Flat<'_> {
                 key,
                 value: value.clone(),
                 line: field.line,
+                dead: None,
             }),
             Node::Mapping(fields) => {
                 for inner in fields {

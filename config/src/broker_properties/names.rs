@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The property names that differ from broker.xml in more than letter case and hyphens.
 
-use crate::vocabulary::{Vocabulary, Word, rows};
+use crate::vocabulary::{ADDITIONS, ROOT, Vocabulary, Word, rows};
 
 const TABLE: &str = include_str!("../../vocabulary/properties.tsv");
 
@@ -18,18 +18,48 @@ impl Names {
         }
     }
 
-    /// The way from an element of type `of` to what `property` says, in words parted by `/`; `.` for the element
+    /// How Artemis spells `property`, and the way from an element of type `of` to what it says, in words parted by `/`; `.` for the element
     /// itself, `-` for nowhere; `?` after a word that must be there already.
-    pub fn target(&self, of: &str, property: &str) -> Option<&'static str> {
+    pub fn target(&self, of: &str, property: &str) -> Option<(&'static str, &'static str)> {
         let is_it = |row: &&Vec<&str>| row[0] == of && row[1].eq_ignore_ascii_case(property);
-        self.rows.iter().find(is_it).map(|row| row[2])
+        self.rows.iter().find(is_it).map(|row| (row[1], row[2]))
+    }
+
+    /// Whether only Hind has a word.
+    pub fn is_own(of: &str, word: &Word) -> bool {
+        rows(ADDITIONS).any(|row| row[0] == of && row[2] == word.name)
+    }
+
+    /// The property by which Artemis knows a word, if it has one. `is_of_journal`: the key has named a type of journal.
+    pub fn of_artemis(&self, of: &str, word: &str, is_of_journal: bool) -> Option<String> {
+        const NO_PROPERTY: [&str; 7] = [
+            "last-value-queue",
+            "forward-when-no-consumers",
+            "transformer-class-name",
+            "check-for-live-server",
+            "queues",
+            "anycast",
+            "multicast",
+        ];
+        let by_journal = [
+            "journal-buffer-size",
+            "journal-buffer-timeout",
+            "journal-max-io",
+        ]
+        .contains(&word);
+        match of == ROOT && by_journal && !is_of_journal {
+            true => Some(format!("{0}_AIO or {0}_NIO", self.property(of, word))),
+            false => (!NO_PROPERTY.contains(&word)).then(|| self.property(of, word)),
+        }
     }
 
     /// The property that leads to `path` from an element of type `of`: the reverse of [`Names::target`].
     pub fn property(&self, of: &str, path: &str) -> String {
         /// The names with an abbreviation, and those that are preferred to the table's.
-        const SPELLED: [&str; 14] = [
+        const SPELLED: [&str; 16] = [
             "addressSettings",
+            "allowFailBack",
+            "wildcardRoutingEnabled",
             "connectionTTL",
             "connectionTTLOverride",
             "HA",

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Maps a property key to the equivalent element or attribute of broker.xml.
 
+use std::cell::OnceCell;
+
 use hind_model::settings::SEE_PLUGINS;
 
 use crate::error::Position;
@@ -31,6 +33,8 @@ pub(super) struct Setting<'a> {
     /// An invalid value is an error; otherwise it is skipped.
     pub is_critical: bool,
     pub position: &'a Position,
+    /// Gets the reason for which Artemis ignores the line.
+    pub dead: &'a OnceCell<String>,
 }
 
 /// Why a property cannot be applied.
@@ -82,6 +86,16 @@ impl<'a> Setting<'a> {
     pub fn next(self) -> Option<(&'a str, Self)> {
         let (first, rest) = self.rest.split_first()?;
         Some((first, Self { rest, ..self }))
+    }
+
+    /// Notes that Artemis ignores the line, unless a part of its key is written as Artemis expects it.
+    pub fn expect(self, written: &str, expected: Option<&str>) {
+        if expected != Some(written) {
+            self.dead.get_or_init(|| match expected {
+                Some(expected) => format!("it knows {written} only as {expected}"),
+                None => format!("it has no property {written}"),
+            });
+        }
     }
 
     /// Nothing may follow: the value belongs here.
@@ -205,9 +219,13 @@ impl Places<'_> {
         {
             return outcome;
         }
-        if let Some(target) = self.names.target(of, name) {
+        if let Some((property, target)) = self.names.target(of, name) {
+            if target != "-" {
+                inner.expect(name, Some(property));
+            }
             return self.follow(element, of, target, inner);
         }
+        let written = name;
         let name = match name.rsplit_once('_') {
             Some((name, kind @ ("AIO" | "NIO"))) if of == ROOT => {
                 if !is_of_journal(element, kind) {
@@ -220,6 +238,11 @@ impl Places<'_> {
         let words = self.vocabulary.words(of);
         let word = words.iter().find(|word| names::is_same(word, name));
         let word = word.ok_or_else(|| self.unknown(of, name))?;
+        if matches!(word.status, Status::Supported | Status::Inherited) && !Names::is_own(of, word)
+        {
+            let expected = self.names.of_artemis(of, word.name, written != name);
+            inner.expect(name, expected.as_deref());
+        }
         self.put_word(element, word, inner)
     }
 

@@ -47,6 +47,7 @@ impl BrokerProperties {
             key: key.to_owned(),
             value: value.to_owned(),
             line: 1,
+            dead: None,
         };
         Self {
             file: origin.into(),
@@ -76,6 +77,32 @@ impl BrokerProperties {
         note.starts_with(super::UNKNOWN) || note.ends_with(super::IGNORED)
     }
 
+    /// Whether the text of a note says that a line which Artemis ignores weakens security or durability.
+    #[doc(hidden)]
+    pub fn is_weakening(note: &str) -> bool {
+        note.contains(super::dead_lines::WEAKENS)
+    }
+
+    /// Notes the lines that Artemis cannot read in these bytes of the file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn saved_as(mut self, bytes: &[u8]) -> Self {
+        let (last_line, reason) = match bytes {
+            _ if self.file.ends_with(".json") || self.file.ends_with(".yaml") => return self,
+            [0xef, 0xbb, 0xbf, ..] => (
+                1,
+                "it takes the file's byte order mark for a part of the key",
+            ),
+            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..] => {
+                (u32::MAX, "it cannot read UTF-16")
+            }
+            _ => return self,
+        };
+        let unread = self.entries.iter_mut().filter(|it| it.line <= last_line);
+        unread.for_each(|it| it.dead = Some(reason));
+        self
+    }
+
     /// The last value of that key.
     pub(super) fn value(&self, key: &str) -> Option<&str> {
         let entry = self.entries.iter().rfind(|entry| entry.key == key);
@@ -84,7 +111,7 @@ impl BrokerProperties {
 
     /// Keys without the prefix of system properties, values, and where they stand. Those that only count if another one
     /// says so come last.
-    pub(super) fn lines(&self, prefix: &str) -> Vec<(&str, &str, Position)> {
+    pub(super) fn lines(&self, prefix: &str) -> Vec<(&str, &Entry, Position)> {
         let own = |entry: &Entry| !["key.surround", "remove.value"].contains(&entry.key.as_str());
         let mut lines: Vec<_> = self
             .entries
@@ -100,7 +127,7 @@ impl BrokerProperties {
                     line: entry.line,
                     column: 1,
                 };
-                Some((key, entry.value.as_str(), position))
+                Some((key, entry, position))
             })
             .collect();
         let depends = |key: &str| DEPENDENT.iter().any(|end| key.ends_with(end));
@@ -120,6 +147,7 @@ fn properties(file: &str, text: &str) -> Result<Vec<Entry>, Vec<ConfigError>> {
         key: entry.key.to_owned(),
         value: entry.value.to_owned(),
         line: entry.line,
+        dead: None,
     });
     Ok(entries.collect())
 }

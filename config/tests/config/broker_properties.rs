@@ -497,3 +497,54 @@ fn a_replicated_broker_does_not_start_without_its_only_cluster_connection() {
         "{errors:?}"
     );
 }
+
+#[test]
+fn a_line_that_only_hind_applies_is_named_with_both_meanings() {
+    let rows = [
+        ("security-enabled=false", "only as securityEnabled", true),
+        ("security-enabled=true", "only as securityEnabled", false),
+        ("journalDataSync=no", "only as journalDatasync", true),
+        ("idCacheSize=7", "only as IDCacheSize", false),
+        (
+            "journalBufferTimeout=1000",
+            "journalBufferTimeout_AIO or",
+            false,
+        ),
+        (
+            "addressSettings.a.addressFullPolicy=DROP",
+            "only as addressFullMessagePolicy",
+            true,
+        ),
+        (
+            "addressSettings.a.lastValueQueue=true",
+            "no property lastValueQueue",
+            true,
+        ),
+        (
+            "securitySettings.a.guests.send=true",
+            "only as securityRoles",
+            true,
+        ),
+    ];
+    for (line, reason, weakens) in rows {
+        let notes = changed("", line).expect(line).notes;
+        let note = notes.iter().find(|it| it.text.contains("Artemis ignores"));
+        let text = &note.expect(line).text;
+        assert!(
+            text.contains(reason) && text.contains("Hind applies it"),
+            "{text}"
+        );
+        assert_eq!(BrokerProperties::is_weakening(text), weakens, "{text}");
+    }
+}
+
+#[test]
+fn no_line_that_artemis_exports_and_no_setting_of_hind_alone_is_called_ignored() {
+    for text in [EXPORTED, "login-throttling-enabled=false"] {
+        let notes = changed("", text).expect("a configuration").notes;
+        let dead = notes
+            .iter()
+            .filter(|it| it.text.contains("Artemis ignores"));
+        assert_eq!(Vec::from_iter(dead.map(|it| &it.text)), [""; 0]);
+    }
+}

@@ -26,6 +26,7 @@ use hind_acceptors::supervisor::restarts::Restarts;
 use hind_acceptors::system::allocator;
 use hind_instance::broker_properties;
 use hind_instance::configuration::{Configuration, Overrides, Remark};
+use hind_instance::dead_lines::refuse_at_first_start;
 use hind_instance::options::broker_options;
 use hind_instance::variables;
 use management::ManagedFiles;
@@ -117,6 +118,8 @@ pub fn run(arguments: &Arguments) -> Outcome {
         return Ok(());
     }
     arguments.folders.apply_to(&mut configuration)?;
+    let checked = refuse_at_first_start(&instance, &configuration.loaded.settings, &mut notes);
+    checked.map_err(|errors| refusal(&errors, &notes))?;
     let json = arguments.log_format == LogFormat::Json;
     if GlobalMaxSize::of(&configuration.loaded.settings).is_low() {
         // Before the threads of the log start, or each would get an arena.
