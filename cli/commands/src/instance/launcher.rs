@@ -10,13 +10,17 @@ pub const SERVICE: &str = include_str!("../templates/artemis-service.sh");
 
 /// `bin/artemis` for this program. A relative `etc` folder is relative to the instance.
 pub fn text(etc: &str) -> Result<String, Failure> {
-    let etc = if etc.starts_with('/') {
-        shell(etc)
-    } else {
-        format!("\"$ARTEMIS_INSTANCE\"/{}", shell(etc))
+    let within = |instance: &str| match etc.starts_with('/') {
+        true => shell(etc),
+        false => format!("\"{instance}\"/{}", shell(etc)),
     };
+    let (etc, own_etc) = (
+        within("$ARTEMIS_INSTANCE"),
+        within("$(dirname \"$script\")/.."),
+    );
     let values = [
         ("etc", etc.as_str()),
+        ("own_etc", &own_etc),
         ("program", &shell(&program()?.to_string_lossy())),
     ];
     Ok(fill(include_str!("../templates/artemis.sh"), &values))

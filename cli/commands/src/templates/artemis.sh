@@ -2,16 +2,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # Written by `create` or `upgrade`: runs a command for this instance.
 
-if [ -z "$ARTEMIS_INSTANCE" ]; then
-    # This script may have been reached by links.
-    script="$0"
-    while [ -h "$script" ]; do
-        target=$(readlink "$script")
-        case "$target" in
-            /*) script="$target" ;;
-            *) script="$(dirname "$script")/$target" ;;
-        esac
-    done
+# This script may have been reached by links.
+script="$0"
+while [ -h "$script" ]; do
+    target=$(readlink "$script")
+    case "$target" in
+        /*) script="$target" ;;
+        *) script="$(dirname "$script")/$target" ;;
+    esac
+done
+# Only a copy of this script outside of an instance follows the environment.
+if [ -z "$ARTEMIS_INSTANCE" ] || [ -f @{own_etc}/artemis.profile ]; then
     ARTEMIS_INSTANCE=$(cd "$(dirname "$script")/.." && pwd)
 fi
 
