@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `log4j2.properties`: the levels of loggers and their appenders, as far as Hind supports them.
 
+#[doc(hidden)]
+pub mod date_format;
 mod file_pattern;
+#[doc(hidden)]
+pub mod layout;
 mod lookups;
 mod rollover;
 
@@ -139,6 +143,15 @@ const TOP_LEVEL: [&str; 20] = [
 
 /// The layout of an appender that writes none, as Log4j's own.
 const DEFAULT_PATTERN: &str = "%m%n";
+
+/// In lower case.
+const JSON_LAYOUTS: [&str; 5] = [
+    "jsonlayout",
+    "jsontemplatelayout",
+    "ecslayout",
+    "gelflayout",
+    "logstashlayout",
+];
 
 impl LogSettings {
     /// The effective level of a logger.
@@ -410,14 +423,7 @@ impl Reader<'_> {
                 return None;
             }
         };
-        if let Some(layout) =
-            get("layout.type").filter(|layout| !layout.eq_ignore_ascii_case("PatternLayout"))
-        {
-            let message = format!(
-                "appender.{id}.layout.type: {layout} has no effect; only PatternLayout is supported"
-            );
-            self.notes.push(FileError::at(line, 1, message));
-        }
+        let pattern = self.pattern(id, get("layout.type"), get("layout.pattern"), line);
         let mut unread = Unread {
             id,
             settings: group.iter().filter(|it| !is_common(it)).collect(),
@@ -430,13 +436,43 @@ impl Reader<'_> {
             Target::Stdout | Target::Stderr => None,
         };
         unread.finish(self);
-        let pattern = get("layout.pattern").unwrap_or(DEFAULT_PATTERN).to_owned();
         Some(Appender {
             name: get("name").unwrap_or(id).to_owned(),
             target,
             pattern,
             rollover,
         })
+    }
+
+    /// The pattern of an appender's layout.
+    fn pattern(
+        &mut self,
+        id: &str,
+        kind: Option<&str>,
+        pattern: Option<&str>,
+        line: u32,
+    ) -> String {
+        let (mut pattern, mut problems) = (pattern.unwrap_or(DEFAULT_PATTERN), Vec::new());
+        match kind.map(|it| (it, it.to_ascii_lowercase())) {
+            Some((kind, name)) if JSON_LAYOUTS.contains(&&*name) => {
+                pattern = "%json%n";
+                problems.push(format!(
+                    "{kind} writes Hind's JSON format, whatever its options are"
+                ));
+            }
+            Some((kind, name)) if name != "patternlayout" => {
+                problems.push(format!(
+                    "{kind} has no effect; use PatternLayout or a JSON layout"
+                ));
+            }
+            _ => {}
+        }
+        layout::Layout::parse(pattern, &mut problems);
+        let notes = problems
+            .iter()
+            .map(|it| FileError::at(line, 1, format!("appender.{id}.layout: {it}")));
+        self.notes.extend(notes);
+        pattern.to_owned()
     }
 
     fn drop_undefined_appenders(&mut self, groups: &Groups<'_>, logger: &mut Logger) {

@@ -36,7 +36,6 @@ use tracing_subscriber::Registry;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
 
-use super::catalogue;
 use super::line::{Line, Logger};
 
 /// How long a broker or a process that ends waits for its last lines.
@@ -307,35 +306,7 @@ impl Visit for Message {
 }
 
 fn json_line(log_event: &LogEvent<'_>) -> String {
-    let LogEvent {
-        now,
-        level,
-        logger,
-        message,
-    } = log_event;
-    let mut line = format!(
-        "{{\"timestamp\":\"{}.{:03}{}\",\"level\":\"{level}\",\"logger\":\"{logger}\"",
-        now.strftime("%Y-%m-%dT%H:%M:%S"),
-        now.millisecond(),
-        now.strftime("%:z")
-    );
-    let id = message.split_once(':').map(|(id, _)| id);
-    if let Some(id) = id.filter(|id| catalogue::is_id(id)) {
-        line.push_str(",\"id\":\"");
-        line.push_str(id);
-        line.push('"');
-    }
-    line.push_str(",\"message\":\"");
-    for c in message.chars() {
-        match c {
-            '"' => line.push_str("\\\""),
-            '\\' => line.push_str("\\\\"),
-            c if c.is_control() => line.push_str(&format!("\\u{:04x}", u32::from(c))),
-            c => line.push(c),
-        }
-    }
-    line.push_str("\"}\n");
-    line
+    log_event.json() + "\n"
 }
 
 #[cfg(test)]
