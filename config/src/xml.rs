@@ -12,6 +12,7 @@ pub(crate) mod normalize;
 pub(crate) mod reader;
 pub(crate) mod sections;
 pub(crate) mod syntax;
+pub(crate) mod utf_8_reader;
 mod variables;
 
 use std::cell::Cell;

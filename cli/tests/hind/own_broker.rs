@@ -401,6 +401,55 @@ fn an_export_of_artemis_is_imported_queue_by_queue() {
     assert_eq!(served.do_it("browser --destination news::yours --json"), "");
 }
 
+#[test]
+fn equal_xml_documents_import_equally_and_keep_their_address() {
+    let served = Served::start();
+    let text = JOURNAL.replace(
+        "<properties/>",
+        r#"<properties><property name="room" value="Küche" type="string"/></properties>"#,
+    );
+    let text = &text[text.find("<activemq-journal").expect("the root")..];
+    let body = |other| text.replace("<![CDATA[AQAAAARhAGIA]]>", other).into_bytes();
+    let utf_16 = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let latin_1 = format!("<?xml version='1.0' encoding='ISO-8859-1'?>{text}");
+    let files: [Vec<u8>; 4] = [
+        body("\n  AQAAAA&#82;hAGIA\n"),
+        body("<![CDATA[AQAAA]]><![CDATA[ARhAGIA]]>"),
+        utf_16.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        latin_1
+            .chars()
+            .map(|it| u8::try_from(it).expect("ISO-8859-1"))
+            .collect(),
+    ];
+    for file in files {
+        std::fs::write(served.place.path("exp.dmp"), file).expect("written");
+        assert_eq!(served.do_it("data imp"), "Imported 1 messages\n");
+    }
+    let mine = served.do_it("browser --destination news::mine --json");
+    assert_eq!(Vec::from_iter(mine.lines().map(self::body)), ["ab"; 4]);
+    assert!(
+        mine.matches("Küche").count() == 4 && !mine.contains("news::"),
+        "{mine}"
+    );
+    assert_eq!(served.do_it("browser --destination news::yours --json"), "");
+}
+
+#[test]
+fn a_file_that_is_no_export_is_refused() {
+    let served = Served::start();
+    let without_queue = "<messages><message id='1'/></messages>";
+    for (text, why) in [
+        ("", "no XML element"),
+        ("Error: full", "no XML element"),
+        ("<html/>", "root element"),
+        (without_queue, "names no queue"),
+    ] {
+        served.place.write("exp.dmp", text);
+        let done = served.try_it("data imp");
+        assert!(done.status != 0 && done.err.contains(why), "{done:?}");
+    }
+}
+
 /// What is expected is what Artemis 2.44 answered to the same commands in this order.
 #[test]
 fn queues_and_addresses_are_managed_as_with_artemis() {

@@ -3,6 +3,7 @@
 //!
 //! A small text stands as it is, and any other body in Base64 (its URL-safe alphabet). A large body is written in parts.
 
+mod body;
 mod export;
 mod import;
 

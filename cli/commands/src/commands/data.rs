@@ -15,7 +15,9 @@ use serde_json::json;
 
 use crate::client::connect;
 use crate::client::message_file::{Import, Item, StoredMessage};
-use crate::client::{Destination, Ids, Mode, OutgoingMessage, Producer, Session, create_address};
+use crate::client::{
+    Destination, Ids, Management, Mode, OutgoingMessage, Producer, Session, create_address,
+};
 use crate::failure::{Failure, Outcome};
 use crate::json;
 use crate::{print_line, terminal};
@@ -75,14 +77,17 @@ pub struct ImportArguments {
 }
 
 /// The state of a running import.
-struct Importer {
+struct Importer<'a> {
     session: Session,
+    /// `None` if the user may not manage the broker.
+    management: Option<Management<'a>>,
+    has_warned: bool,
     ids: Ids,
     legacy_prefixes: bool,
     /// `None`: commit only at the end.
     commit_interval: Option<NonZeroU64>,
-    /// Where each queue of the file is now: its fully qualified name, and whether its address is a topic.
-    queues: BTreeMap<String, Destination>,
+    /// How each queue of the file is reached: by its address and its id, or else by its fully qualified name.
+    queues: BTreeMap<String, (Destination, Option<u64>)>,
     producers: BTreeMap<String, Producer>,
     sent: u64,
 }
@@ -104,9 +109,15 @@ fn import(arguments: &ImportArguments) -> Outcome {
     if let Some(host) = &arguments.host {
         connect.set_host(host, arguments.port);
     }
-    let session = connect.broker(arguments.json)?.open(Mode::Transacted)?;
+    let mut broker = connect.broker(arguments.json)?;
+    let session = broker.open(Mode::Transacted)?;
+    let mut own_session = broker.open_another(Mode::AutoCommit).ok();
     let mut importer = Importer {
         session,
+        management: own_session
+            .as_mut()
+            .and_then(|it| Management::open(it).ok()),
+        has_warned: false,
         ids: Ids::new(),
         legacy_prefixes: arguments.legacy_prefixes,
         commit_interval: (!arguments.transaction).then_some(arguments.commit_interval),
@@ -139,7 +150,6 @@ fn import(arguments: &ImportArguments) -> Outcome {
             } => importer.bind(&name, &address, filter.as_deref(), &routing_type)?,
         }
     }
-    file.require_end()?;
     waiting.sort_by_key(|message| message.id);
     for message in &waiting {
         importer.send(message)?;
@@ -159,7 +169,7 @@ fn import(arguments: &ImportArguments) -> Outcome {
     Ok(())
 }
 
-impl Importer {
+impl Importer<'_> {
     fn make_address(&mut self, name: &str, routing_types: &str) -> Outcome {
         let types = ["MULTICAST", "ANYCAST"].map(|known| routing_types.contains(known));
         let name = self.renamed(name);
@@ -192,27 +202,51 @@ impl Importer {
             topic,
         };
         at.bind(&mut self.session, queue, filter)?;
-        at.name = format!("{}::{queue}", at.name);
-        self.queues.insert(name, at);
+        let id = (!syntax.is_wildcard(&at.name))
+            .then(|| self.id_of(queue))
+            .flatten();
+        if id.is_none() {
+            at.name = format!("{}::{queue}", at.name);
+        }
+        self.queues.insert(name, (at, id));
         Ok(())
+    }
+
+    /// With its id, a queue gets a message whose destination is the address alone, as applications expect it.
+    fn id_of(&mut self, queue: &str) -> Option<u64> {
+        let answer = self
+            .management
+            .as_mut()
+            .map(|it| it.attribute(&format!("queue.{queue}"), "ID"));
+        let id = answer.and_then(Result::ok);
+        if id.is_none() && !std::mem::replace(&mut self.has_warned, true) {
+            terminal::warn(format!(
+                "Warning: cannot read the id of the queue {queue}, so its messages get the destination ADDRESS::QUEUE. To keep their \
+                 addresses, import as a user with the permission manage"
+            ));
+        }
+        id
     }
 
     /// One copy for each queue that it was on, and for no other.
     fn send(&mut self, message: &StoredMessage) -> Outcome {
+        if message.queues.is_empty() {
+            return Err(Failure::new(format!(
+                "Message {} of the file names no queue. If `consumer --data` has written the file, send it with `producer --data`",
+                message.id
+            )));
+        }
         for (copy, queue) in message.queues.iter().enumerate() {
             let queue = self.renamed(queue);
-            let to = match self.queues.get(&queue) {
-                Some(at) => at.clone(),
+            let (to, id) = match self.queues.get(&queue) {
+                Some(known) => known.clone(),
                 None => {
                     let to = Destination::queue(&queue);
                     to.prepare(&mut self.session)?;
-                    to
+                    (to, None)
                 }
             };
-            let message = match copy {
-                0 => message.to_outgoing(&to, &mut self.ids)?,
-                _ => message.to_further_copy(&to, &mut self.ids)?,
-            };
+            let message = message.to_copy(&to, id, copy == 0, &mut self.ids)?;
             self.send_to(&to.name, message)?;
         }
         self.sent += 1;

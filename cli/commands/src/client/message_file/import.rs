@@ -2,14 +2,14 @@
 //! Reading messages, and the addresses and queues before them, from a file.
 
 use super::NULL;
+use super::body::{BodyReader, decode};
 use crate::client::{Destination, Ids, OutgoingMessage};
 use crate::failure::Failure;
-use base64::Engine as _;
-use base64::alphabet::{STANDARD, URL_SAFE};
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use hind_config::encoding::Utf8Reader;
 use hind_core::codec::{HeadBuilder, PropertiesBuilder, Uuid, Value, message_kind, text_body};
 use hind_model::message::content::COMPRESSED;
-use hind_model::message::properties::{DUPLICATE_ID, ROUTING_TYPE};
+use hind_model::message::properties::{DUPLICATE_ID, ROUTE_TO, ROUTING_TYPE};
+use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ pub struct StoredMessage {
     pub queues: Vec<String>,
     attributes: Attributes,
     properties: Vec<Attributes>,
-    /// `None`: the element has no CDATA section, as for a null text.
+    /// `None`: the element has no content, as for a null text.
     body: Option<Vec<u8>>,
     is_large: bool,
 }
@@ -54,105 +54,147 @@ pub enum Item {
 #[derive(Debug)]
 pub struct Import {
     path: PathBuf,
-    reader: Reader<BufReader<File>>,
+    reader: Reader<Utf8Reader<BufReader<File>>>,
     /// The elements that have begun and not ended.
     depth: usize,
+    has_root: bool,
+    /// The file's own lines end with CR LF. Otherwise a CR in a body is part of that body, as the export has written it.
+    has_carriage_returns: bool,
 }
 
 impl Import {
     /// # Errors
     /// The file cannot be opened.
     pub fn open(path: &Path) -> Result<Self, Failure> {
-        let file = File::open(path).map_err(|error| Failure::io("read", path, &error))?;
+        let file = File::open(path).and_then(|it| Utf8Reader::new(BufReader::new(it)));
+        let mut reader =
+            Reader::from_reader(file.map_err(|error| Failure::io("read", path, &error))?);
+        reader.config_mut().expand_empty_elements = true;
         Ok(Self {
             path: path.to_path_buf(),
-            reader: Reader::from_reader(BufReader::new(file)),
+            reader,
             depth: 0,
+            has_root: false,
+            has_carriage_returns: false,
         })
     }
 
-    /// Checks, after the last item, that the file has its end tags.
+    /// The next item; `None`: the file is at its end.
     ///
     /// # Errors
-    /// It does not.
-    pub fn require_end(&self) -> Result<(), Failure> {
-        const CUT: &str = "the file ends before its last end tag, so messages may be missing. Export again, and \
-            check the output of that command for errors";
-        match self.depth {
-            0 => Ok(()),
-            _ => Err(fault(&self.path, &self.reader, CUT)),
-        }
+    /// The file is no export, or is cut off.
+    pub fn next(&mut self) -> Result<Option<Item>, Failure> {
+        self.read_item().map_err(|why| {
+            let (path, position) = (self.path.display(), self.reader.buffer_position());
+            Failure::new(format!("{path} at byte {position}: {why}"))
+        })
     }
 
-    /// The next thing; `None`: the file is at its end.
-    ///
-    /// # Errors
-    /// The file is not what it should be there.
-    pub fn next(&mut self) -> Result<Option<Item>, Failure> {
+    fn read_item(&mut self) -> Result<Option<Item>, String> {
+        const AGAIN: &str = "Export again, and check the output of that command for errors";
         let mut buffer = Vec::new();
         loop {
             buffer.clear();
             let event = self.reader.read_event_into(&mut buffer);
-            let event =
-                event.map_err(|error| fault(&self.path, &self.reader, &error.to_string()))?;
-            match event {
-                Event::Start(_) => self.depth += 1,
-                Event::End(_) => self.depth = self.depth.saturating_sub(1),
+            let element = match event.map_err(|error| error.to_string())? {
+                Event::Start(element) => element,
+                Event::End(_) => {
+                    self.depth = self.depth.saturating_sub(1);
+                    continue;
+                }
+                Event::Text(text) => {
+                    self.has_carriage_returns |= text.contains('\r');
+                    continue;
+                }
+                Event::Eof if !self.has_root => {
+                    return Err(format!(
+                        "the file is no export, because it has no XML element. {AGAIN}"
+                    ));
+                }
+                Event::Eof if self.depth > 0 => {
+                    return Err(format!(
+                        "the file ends before its last end tag, so messages may be missing. {AGAIN}"
+                    ));
+                }
                 Event::Eof => return Ok(None),
-                _ => {}
-            }
-            let (Event::Start(element) | Event::Empty(element)) = &event else {
-                continue;
+                _ => continue,
             };
-            let mut given =
-                attributes(element).map_err(|why| fault(&self.path, &self.reader, &why))?;
+            (self.depth, self.has_root) = (self.depth + 1, true);
+            let mut given = attributes(&element)?;
             let mut take = |name: &str| given.remove(name).unwrap_or_default();
-            match element.local_name().as_ref() {
-                "address-binding" => {
-                    return Ok(Some(Item::Address {
-                        name: take("name"),
-                        routing_types: take("routing-types"),
-                    }));
-                }
-                "queue-binding" => {
-                    return Ok(Some(Item::Queue {
-                        name: take("name"),
-                        address: take("address"),
-                        filter: Some(take("filter-string")).filter(|filter| !filter.is_empty()),
-                        routing_type: take("routing-type"),
-                    }));
-                }
+            return Ok(Some(match element.local_name().as_ref() {
+                "address-binding" => Item::Address {
+                    name: take("name"),
+                    routing_types: take("routing-types"),
+                },
+                // Artemis 1.x and HornetQ write the second form.
+                "queue-binding" | "binding" => Item::Queue {
+                    name: take("name") + &take("queue-name"),
+                    address: take("address"),
+                    filter: Some(take("filter-string")).filter(|filter| !filter.is_empty()),
+                    routing_type: take("routing-type"),
+                },
                 "message" => {
+                    let id = take("id").parse().unwrap_or_default();
                     let mut message = StoredMessage {
-                        id: take("id").parse().unwrap_or_default(),
+                        id,
                         attributes: given,
                         ..StoredMessage::default()
                     };
                     self.read_message(&mut message)?;
-                    self.depth = self.depth.saturating_sub(1);
-                    return Ok(Some(Item::Message(Box::new(message))));
+                    self.depth -= 1;
+                    Item::Message(Box::new(message))
                 }
-                _ => {}
-            }
+                name if self.depth == 1 && name != "messages" && !name.ends_with("-journal") => {
+                    return Err(format!(
+                        "the file is no export, because its root element is <{name}>"
+                    ));
+                }
+                _ => continue,
+            }));
         }
     }
 
     /// Up to the end of the message.
-    fn read_message(&mut self, message: &mut StoredMessage) -> Result<(), Failure> {
-        let mut buffer = Vec::new();
+    fn read_message(&mut self, message: &mut StoredMessage) -> Result<(), String> {
+        let (mut buffer, mut body) = (Vec::new(), None::<BodyReader>);
         loop {
             buffer.clear();
             let event = self.reader.read_event_into(&mut buffer);
-            let event =
-                event.map_err(|error| fault(&self.path, &self.reader, &error.to_string()))?;
-            let taken = match &event {
-                Event::Start(element) | Event::Empty(element) => message.take_element(element),
-                Event::CData(text) => message.take_body(text),
-                Event::End(element) if element.local_name().as_ref() == "message" => return Ok(()),
-                Event::Eof => Err("the file ends within a message".to_owned()),
-                _ => Ok(()),
+            let lines = |text: &str| match self.has_carriage_returns {
+                true => text.replace("\r\n", "\n"),
+                false => text.to_owned(),
             };
-            taken.map_err(|why| fault(&self.path, &self.reader, &why))?;
+            match (event.map_err(|error| error.to_string())?, &mut body) {
+                (Event::Start(element), _) => {
+                    message.take_element(&element)?;
+                    if element.local_name().as_ref() == "body" {
+                        body = Some(BodyReader::new(!message.is_plain_text()));
+                    }
+                }
+                (Event::CData(text), Some(body)) => body.content(&lines(&text))?,
+                (Event::Text(text), Some(body)) => body.text(&lines(&text))?,
+                (Event::GeneralRef(name), Some(body)) => {
+                    let character = name.resolve_char_ref().map_err(|error| error.to_string())?;
+                    let text = character
+                        .map(String::from)
+                        .or_else(|| resolve_xml_entity(&name).map(String::from));
+                    body.content(
+                        &text.ok_or_else(|| format!("the entity &{}; is not defined", &*name))?,
+                    )?;
+                }
+                (Event::CData(_), None) => {
+                    return Err("a message has content outside of its <body>".to_owned());
+                }
+                (Event::End(element), _) if element.local_name().as_ref() == "message" => {
+                    return Ok(());
+                }
+                (Event::End(_), Some(_)) => {
+                    message.body = body.take().map_or(Ok(None), BodyReader::finish)?
+                }
+                (Event::Eof, _) => return Err("the file ends within a message".to_owned()),
+                _ => {}
+            }
         }
     }
 }
@@ -165,20 +207,10 @@ impl StoredMessage {
             "body" => {
                 self.is_large = attributes(element)?
                     .get("isLarge")
-                    .is_some_and(|it| it == "true");
+                    .is_some_and(|it| it == "true")
             }
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn take_body(&mut self, text: &str) -> Result<(), String> {
-        let is_plain_text = self.is_plain_text();
-        let body = self.body.get_or_insert_default();
-        if is_plain_text {
-            body.extend_from_slice(text.as_bytes());
-        } else {
-            body.extend(decode(text)?);
+            "properties" | "queues" => {}
+            name => return Err(format!("a message has the unknown element <{name}>")),
         }
         Ok(())
     }
@@ -211,28 +243,43 @@ impl StoredMessage {
     /// # Errors
     /// A property is not of its type, or a text is none.
     pub fn to_outgoing(&self, to: &Destination, ids: &mut Ids) -> Result<OutgoingMessage, Failure> {
-        self.build(to, ids, &[ROUTING_TYPE])
+        self.build(to, None, ids, &[ROUTING_TYPE])
     }
 
-    /// As [`Self::to_outgoing`], for another queue of the same address: with its duplicate id, the copy would be refused.
+    /// As [`Self::to_outgoing`], for one queue. Only the first copy keeps its duplicate id, or the others would be refused.
     ///
     /// # Errors
     /// As [`Self::to_outgoing`].
-    pub fn to_further_copy(
+    pub fn to_copy(
         &self,
         to: &Destination,
+        queue: Option<u64>,
+        is_first: bool,
         ids: &mut Ids,
     ) -> Result<OutgoingMessage, Failure> {
-        self.build(to, ids, &[ROUTING_TYPE, DUPLICATE_ID])
+        let without = [ROUTING_TYPE, ROUTE_TO, DUPLICATE_ID];
+        self.build(to, queue, ids, &without[..if is_first { 2 } else { 3 }])
     }
 
     fn build(
         &self,
         to: &Destination,
+        queue: Option<u64>,
         ids: &mut Ids,
         without: &[&str],
     ) -> Result<OutgoingMessage, Failure> {
-        let number = |name: &str| self.attributes.get(name).and_then(|text| text.parse().ok());
+        let number = |name: &str| {
+            let text = self
+                .attributes
+                .get(name)
+                .map(|it| it.trim().parse::<i64>().map_err(|_| it));
+            text.transpose().map_err(|text| {
+                Failure::new(format!(
+                    "message {}: its {name} '{text}' is not a number",
+                    self.id
+                ))
+            })
+        };
         let mut properties = PropertiesBuilder::default();
         for property in &self.properties {
             let text = |name: &str| property.get(name).map_or("", String::as_str);
@@ -250,6 +297,9 @@ impl StoredMessage {
             })?;
         }
         properties.push(ROUTING_TYPE, &Value::Byte(to.routing_type()));
+        if let Some(queue) = queue {
+            properties.push(ROUTE_TO, &Value::Bytes(&queue.to_be_bytes()));
+        }
         let user_id = self
             .attributes
             .get("user-id")
@@ -260,9 +310,9 @@ impl StoredMessage {
             user_id: user_id.or_else(|| Some(ids.next())),
             kind: self.kind(),
             durable: true,
-            expiration: number("expiration").unwrap_or(0),
-            timestamp: number("timestamp").unwrap_or(0),
-            priority: number("priority")
+            expiration: number("expiration")?.unwrap_or(0),
+            timestamp: number("timestamp")?.unwrap_or(0),
+            priority: number("priority")?
                 .and_then(|priority| i8::try_from(priority).ok())
                 .unwrap_or(4),
             properties,
@@ -311,20 +361,6 @@ fn push(to: &mut PropertiesBuilder, name: &str, value: &str, kind: &str) -> Opti
     Some(())
 }
 
-/// Base64 of either alphabet, with or without its padding.
-fn decode(text: &str) -> Result<Vec<u8>, String> {
-    let padding = DecodePaddingMode::Indifferent;
-    let lenient = GeneralPurposeConfig::new().with_decode_padding_mode(padding);
-    let text: String = text.split_whitespace().collect();
-    let alphabet = if text.contains(['+', '/']) {
-        &STANDARD
-    } else {
-        &URL_SAFE
-    };
-    let decoded = GeneralPurpose::new(alphabet, lenient).decode(&text);
-    decoded.map_err(|error| format!("a body is not Base64: {error}"))
-}
-
 fn attributes(element: &BytesStart<'_>) -> Result<Attributes, String> {
     let mut found = Attributes::new();
     for attribute in element.attributes() {
@@ -336,12 +372,4 @@ fn attributes(element: &BytesStart<'_>) -> Result<Attributes, String> {
         found.insert(name, value.into_owned());
     }
     Ok(found)
-}
-
-fn fault(path: &Path, reader: &Reader<BufReader<File>>, why: &str) -> Failure {
-    Failure::new(format!(
-        "{} at byte {}: {why}",
-        path.display(),
-        reader.buffer_position()
-    ))
 }
