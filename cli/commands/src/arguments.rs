@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The command line. Command names, flags and usage errors are those of the `artemis` command.
 
+mod forms;
+
 use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal, schema,
@@ -143,7 +145,21 @@ pub enum Request {
 
 /// Reads the words of a command line, the program's own name first.
 pub fn parse(words: &[OsString]) -> Request {
-    match Arguments::try_parse_from(with_dashes(words)) {
+    let words = &match forms::with_files(words) {
+        Ok(words) => words,
+        Err(text) => return Request::UsageError(text),
+    };
+    let mut parsed = Arguments::try_parse_from(with_dashes(words));
+    if parsed
+        .as_ref()
+        .is_err_and(|it| it.kind() == ErrorKind::TooManyValues)
+    {
+        match forms::with_bare_switches(words, &definition()) {
+            Ok(words) => parsed = Arguments::try_parse_from(with_dashes(&words)),
+            Err(text) => return Request::UsageError(text),
+        }
+    }
+    match parsed {
         Ok(arguments) if arguments.version => Request::Help(format!("{}\n", version::build())),
         Ok(arguments) => Request::Run(arguments.command.map(Box::new)),
         Err(error) => match error.kind() {
