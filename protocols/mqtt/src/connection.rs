@@ -231,7 +231,15 @@ impl Connection {
         let Some(version) = self.version() else {
             return self.connect(now, frame, &bytes[frame.header..frame.length], out);
         };
-        let packet = Packet::read(frame, bytes, whole, version)?;
+        let repaired;
+        let packet = match Packet::read(frame, bytes, whole, version) {
+            Err(malformed) if version < Version::V5 => {
+                repaired =
+                    codec::repaired(frame, &bytes[frame.header..frame.length]).ok_or(malformed)?;
+                Packet::read(repaired.0, &repaired.1, None, version)?
+            }
+            read => read?,
+        };
         let State::Connected(session) = &mut self.state else {
             return self.packet_before_connack(&packet, out);
         };

@@ -37,7 +37,12 @@ impl Connection {
         body: &[u8],
         out: &mut Outbound,
     ) -> Result<(), Fault> {
-        let connect = Connect::read(frame.flags, body).map_err(|refused| {
+        let read = Connect::read(frame.flags, body);
+        let repaired = read.err().and_then(|_| codec::repaired(frame, body));
+        let read = repaired
+            .as_ref()
+            .map_or(read, |it| Connect::read(frame.flags, &it.1));
+        let connect = read.map_err(|refused| {
             reject_malformed(refused.answer, out.bytes.head());
             Fault::from(refused.malformed)
         })?;

@@ -40,7 +40,6 @@ impl<'a> Acknowledge<'a> {
                 "reason code is not allowed in this type of packet",
             ))?;
         }
-        cursor.end()?;
         Ok(read)
     }
 }

@@ -98,13 +98,9 @@ impl Flags {
             let what = "the reserved connect flag is set";
             return Err(Malformed::packet("MQTT-3.1.2-3", what));
         }
-        if !self.will() && self.0 & 0x38 != 0 && version > Version::V3_1 {
+        if !self.will() && self.0 & 0x38 != 0 && version == Version::V5 {
             let what = "Will QoS or Will Retain is set without the Will Flag";
             return Err(Malformed::packet("MQTT-3.1.2-11", what));
-        }
-        if self.password() && !self.user() && version < Version::V5 {
-            let what = "CONNECT has a password but no user name";
-            return Err(Malformed::packet("MQTT-3.1.2-22", what));
         }
         Ok(())
     }
@@ -160,6 +156,11 @@ impl<'a> Connect<'a> {
             ..malformed
         })?;
         let will = match flags.will() {
+            // Some libraries send an empty topic for a will that the application has not set.
+            true if !has_properties && cursor.rest().starts_with(&[0, 0]) => cursor
+                .binary()
+                .and_then(|_| cursor.binary())
+                .map(|_| None)?,
             true => Some(Will::read(flags, has_properties, &mut cursor)?),
             false => None,
         };

@@ -51,12 +51,17 @@ impl<'a> Cursor<'a> {
 
     /// A Variable Byte Integer, which must be minimally encoded [MQTT-1.5.5-1].
     pub fn variable(&mut self) -> Result<u32, Malformed> {
+        self.padded_variable(false)
+    }
+
+    /// As [`Self::variable`]. With `may_be_padded`, it may have more bytes than it needs.
+    pub fn padded_variable(&mut self, may_be_padded: bool) -> Result<u32, Malformed> {
         let mut value = 0;
         for shift in [0, 7, 14, 21] {
             let byte = self.byte()?;
             value |= u32::from(byte & 0x7f) << shift;
             if byte & 0x80 == 0 {
-                return if byte == 0 && shift > 0 {
+                return if byte == 0 && shift > 0 && !may_be_padded {
                     Err(Malformed::packet(
                         "MQTT-1.5.5-1",
                         "Variable Byte Integer is not minimally encoded",

@@ -77,7 +77,7 @@ impl Frame {
         };
         let kind = Kind::check(*first, version)?;
         let mut cursor = Cursor::new(rest);
-        let remaining = match cursor.variable() {
+        let remaining = match cursor.padded_variable(version.is_some_and(|it| it < Version::V5)) {
             Ok(remaining) => remaining as usize,
             Err(_) if rest.len() < 4 && rest.iter().all(|byte| byte & 0x80 != 0) => {
                 return Ok(None);

@@ -6,7 +6,8 @@
 //!                                                    └─ cursor (numbers, text) ─ property ─ text
 //! ```
 //! A packet borrows from the bytes it was read from; only a large payload is kept, as a slice of them. Clause ids refer to
-//! MQTT 5.0 unless stated otherwise; the older versions have the same rules under other numbers.
+//! MQTT 5.0 unless stated otherwise; the older versions have the same rules under other numbers. Before MQTT 5.0, a
+//! mistake that Artemis serves is accepted if its meaning is clear.
 
 mod acknowledge;
 mod connect;
@@ -19,6 +20,7 @@ mod packet;
 mod property;
 mod publish;
 mod reason;
+mod repair;
 mod subscribe;
 mod text;
 
@@ -34,6 +36,7 @@ pub use packet::Packet;
 pub use property::{Carrier, Property, PropertyBlock};
 pub use publish::{Payload, Publish};
 pub use reason::Reason;
+pub(crate) use repair::repaired;
 pub use subscribe::{RetainHandling, Subscribe, SubscribeEntry, Unsubscribe};
 
 pub use crate::shared_subscription::{FilterParts, filter_parts};

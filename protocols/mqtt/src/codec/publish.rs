@@ -86,7 +86,7 @@ impl<'a> Publish<'a> {
             "MQTT-3.3.1-4",
             "PUBLISH has the invalid QoS 3",
         ))?;
-        if dup && qos == Qos::AtMostOnce && version > Version::V3_1 {
+        if dup && qos == Qos::AtMostOnce && version == Version::V5 {
             return Err(Malformed::packet(
                 "MQTT-3.3.1-2",
                 "PUBLISH with QoS 0 has the DUP flag set",

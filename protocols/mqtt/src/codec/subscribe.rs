@@ -40,7 +40,7 @@ pub struct Subscribe<'a> {
     pub packet_id: u16,
     /// The Subscription Identifier, sent with every delivery for these filters.
     pub identifier: Option<u32>,
-    /// The filters and their options; never empty.
+    /// The filters and their options; never empty in MQTT 5.0.
     pub entries: SmallVec<[SubscribeEntry<'a>; 4]>,
 }
 
@@ -58,10 +58,10 @@ impl<'a> Subscribe<'a> {
         }
         let mut entries = SmallVec::new();
         while !cursor.is_empty() {
-            let filter = text::filter(text::spaced_name(cursor.binary()?)?)?;
+            let filter = text::filter_of(version, text::spaced_name(cursor.binary()?)?)?;
             entries.push(entry(filter, cursor.byte()?, version)?);
         }
-        if entries.is_empty() {
+        if entries.is_empty() && version == Version::V5 {
             return Err(Malformed::protocol(
                 "MQTT-3.8.3-2",
                 "SUBSCRIBE has no topic filter",
@@ -85,9 +85,7 @@ impl<'a> Subscribe<'a> {
 fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'_>, Malformed> {
     let reserved = match version {
         Version::V5 => 0b1100_0000,
-        // MQTT 3.1 leaves the other bits unspecified.
-        Version::V3_1 => 0,
-        Version::V3_1_1 => 0b1111_1100,
+        Version::V3_1 | Version::V3_1_1 => 0,
     };
     if options & reserved != 0 {
         return Err(Malformed::packet(
@@ -139,7 +137,7 @@ fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'
 pub struct Unsubscribe<'a> {
     /// The packet identifier, which the UNSUBACK repeats.
     pub packet_id: u16,
-    /// The filters; never empty.
+    /// The filters; never empty in MQTT 5.0.
     pub filters: SmallVec<[&'a str; 4]>,
 }
 
@@ -152,9 +150,12 @@ impl<'a> Unsubscribe<'a> {
         }
         let mut filters = SmallVec::new();
         while !cursor.is_empty() {
-            filters.push(text::filter(text::spaced_name(cursor.binary()?)?)?);
+            filters.push(text::filter_of(
+                version,
+                text::spaced_name(cursor.binary()?)?,
+            )?);
         }
-        if filters.is_empty() {
+        if filters.is_empty() && version == Version::V5 {
             return Err(Malformed::protocol(
                 "MQTT-3.10.3-2",
                 "UNSUBSCRIBE has no topic filter",

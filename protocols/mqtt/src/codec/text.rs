@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Validation of strings, topic names and topic filters.
 
-use super::Malformed;
+use super::{Malformed, Version};
 use crate::printable::{self, WHITE_SPACE, is_disallowed};
 use crate::shared_subscription;
 
@@ -69,6 +69,14 @@ pub(super) fn filter(text: &str) -> Result<&str, Malformed> {
         .map_err(|invalid| Malformed::packet(invalid.clause, invalid.detail))?;
     plain_filter(parts.filter)?;
     Ok(text)
+}
+
+/// A [`filter`] of a client. As in Artemis, `#` may be any level before MQTT 5.0.
+pub(super) fn filter_of(version: Version, text: &str) -> Result<&str, Malformed> {
+    match filter(text) {
+        Err(_) if version < Version::V5 => filter(&text.replace('#', "+")).map(|_| text),
+        checked => checked,
+    }
 }
 
 fn plain_filter(text: &str) -> Result<&str, Malformed> {

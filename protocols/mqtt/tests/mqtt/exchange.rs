@@ -134,7 +134,7 @@ fn mqtt_3_4_to_3_7_answers_that_cannot_be_read_are_malformed() {
             assert_eq!(driver.violated(), [0xe0, 1, reason], "{first:#x} {body}");
         }
         let mut driver = Driver::v3_1_1();
-        driver.sends(first, "0001 00");
+        driver.sends(first, "01");
         assert_eq!(driver.violated(), [0_u8; 0]);
     }
 }

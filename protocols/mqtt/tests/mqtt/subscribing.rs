@@ -175,7 +175,7 @@ fn mqtt_3_8_3_an_invalid_subscribe_is_malformed() {
         driver.sends(0x82, body);
         assert_eq!(driver.violated(), [0xe0, 1, reason], "{body}");
     }
-    for options in ["03", "04", "08", "10", "80"] {
+    for options in ["03", "83"] {
         let mut driver = Driver::v3_1_1();
         driver.sends(0x82, &format!("0001 <a> {options}"));
         assert_eq!(driver.violated(), [0_u8; 0]);
