@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Encodes a delivery as a MESSAGE frame. The opposite direction is in `convert`.
 
+use std::fmt;
+
 use bytes::BytesMut;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Delivery;
@@ -109,6 +111,12 @@ fn other_headers(
     for (name, value) in &standard.others {
         match value {
             Value::Null => writer.foreign(name, ""),
+            Value::Float(number) if number.is_finite() => {
+                writer.foreign(name, &java_number(*number))
+            }
+            Value::Double(number) if number.is_finite() => {
+                writer.foreign(name, &java_number(*number))
+            }
             value => writer.foreign(name, &value.to_text()),
         }
     }
@@ -122,6 +130,19 @@ fn other_headers(
         writer.number("content-length", content.body.len());
     }
     writer.finish();
+}
+
+/// A finite number as Java prints it: always with a decimal point, and with an exponent outside of 0.001 to 10^7.
+fn java_number<T: Copy + Into<f64> + fmt::Display + fmt::UpperExp>(number: T) -> String {
+    let size = number.into().abs();
+    let mut text = match size == 0.0 || (1e-3..1e7).contains(&size) {
+        true => number.to_string(),
+        false => format!("{number:E}"),
+    };
+    if !text.contains('.') {
+        text.insert_str(text.find('E').unwrap_or(text.len()), ".0");
+    }
+    text
 }
 
 /// Starts a frame with the subscription and the ids for acknowledging [1.2 §MESSAGE].
@@ -256,4 +277,16 @@ fn is_reserved(name: &str) -> bool {
             | "receipt-id"
             | "transaction"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn floating_point_numbers_are_printed_as_in_java() {
+        let texts = [2.0, -0.0, 2.5, 0.001, 1e7, 1.25e-4].map(java_number::<f64>);
+        assert_eq!(texts, ["2.0", "-0.0", "2.5", "0.001", "1.0E7", "1.25E-4"]);
+        assert_eq!(java_number(0.1_f32), "0.1");
+    }
 }

@@ -25,6 +25,10 @@ impl RequestedHeartBeat {
     /// Reads a `heart-beat` header [1.2 §Heart-beating].
     pub fn parse(header: &str) -> Result<Self, Fault> {
         let number = |text: &str| {
+            // Artemis takes a negative interval for none.
+            if text.parse::<i64>().is_ok_and(i64::is_negative) {
+                return Some(0);
+            }
             let digits = !text.is_empty() && text.bytes().all(|octet| octet.is_ascii_digit());
             // Longer intervals are capped at `u32::MAX` milliseconds, about 49 days.
             digits.then(|| text.parse::<u32>().unwrap_or(u32::MAX).into())

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::address::name::QUALIFIER;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::subscription_name;
 use hind_model::command::{
@@ -220,6 +221,10 @@ impl Subscriptions {
             return Err(Fault::limit("subscriptions", Self::OPEN));
         }
         let mut resolved = Destination::resolve(destination, options);
+        // An FQQN without an address names the queue alone.
+        if let Some(queue) = resolved.address.strip_prefix(QUALIFIER) {
+            resolved.address = queue.into();
+        }
         let is_stream = stream::resolve(frame, &mut resolved).map_err(|it| refusal::fault(&it))?;
         let mut subscription = subscription(frame, id.clone(), &resolved, options, client_id)?;
         if is_stream && subscription.durable_queue.is_some() {
@@ -374,7 +379,7 @@ fn subscription(
     options: &Options,
     client_id: Option<&str>,
 ) -> Result<Subscription, Fault> {
-    let ack = ack_mode(frame)?;
+    let ack = ack_mode(frame);
     let routing = match frame.header("subscription-type") {
         Some(value) => Some(routing_type("subscription-type", value)?),
         None => destination.routing,
@@ -383,7 +388,11 @@ fn subscription(
         id,
         routing,
         destination: frame.header("destination").unwrap_or_default().to_owned(),
-        durable_queue: durable_queue(frame, client_id)?,
+        durable_queue: match routing {
+            // A durable name means nothing for a queue.
+            Some(RoutingType::Anycast) if client_id.is_none() => None,
+            _ => durable_queue(frame, client_id)?,
+        },
         ack,
         window: window(frame, ack, options)?,
         unsettled: Unsettled::default(),
@@ -424,17 +433,13 @@ fn consumer_open(
     }
 }
 
-fn ack_mode(frame: &Frame<'_>) -> Result<AckMode, Fault> {
-    match frame.header("ack") {
-        None | Some("auto") => Ok(AckMode::Auto),
-        Some("client") => Ok(AckMode::Client),
-        Some("client-individual") => Ok(AckMode::ClientIndividual),
-        Some(other) => Err(Fault::header_value(
-            "STOMP 1.2 §SUBSCRIBE ack Header",
-            "ack",
-            other,
-            "auto, client or client-individual",
-        )),
+/// As in Artemis, a mode that is not known waits for acknowledgements, so that no message is lost.
+fn ack_mode(frame: &Frame<'_>) -> AckMode {
+    let mode = frame.header("ack").unwrap_or("auto").trim();
+    match &*mode.to_ascii_lowercase().replace('_', "-") {
+        "auto" => AckMode::Auto,
+        "client-individual" => AckMode::ClientIndividual,
+        _ => AckMode::Client,
     }
 }
 
@@ -487,6 +492,7 @@ fn durable_queue(frame: &Frame<'_>, client_id: Option<&str>) -> Result<Option<Ar
     match (name, client_id) {
         (None, _) => Ok(None),
         (Some(name), Some(_)) => Ok(Some(subscription_name::unescaped(client_id, name).into())),
+        (Some(""), None) => Ok(None),
         (Some(_), None) => {
             let text = "AMQ339027: Cannot create a subscriber on the durable subscription if the client-id of the \
                         connection is not set";

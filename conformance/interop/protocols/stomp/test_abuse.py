@@ -121,8 +121,6 @@ def oversized(broker, randomness):
         ("a negative content-length", [send + b"content-length:-5\n\nx\0"]),
         ("a content-length shorter than the body", [send + b"content-length:2\n\nabcdef\0"]),
         ("a content-length beyond 64 bits", [send + b"content-length:99999999999999999999999\n\nx\0"]),
-        ("a header without a colon", [send + b"nothing\n\nx\0"]),
-        ("a header that is not UTF-8", [send + b"bad:\xff\xfe\xc3\x28\n\nx\0"]),
         ("an undefined escape", [send + b"bad:a\\tb\n\nx\0"]),
         ("an unknown command", [b"EXPLODE\n\n\0"]),
         ("a lower-case command", [b"send\ndestination:a\n\nx\0"]),

@@ -45,6 +45,7 @@ pub struct Decoder {
     body: Bytes,
     /// The octets of a streamed body that have been returned.
     streamed: usize,
+    has_had_frame: bool,
 }
 
 /// Shows no headers, since one may be a passcode.
@@ -108,6 +109,7 @@ impl Decoder {
             content_length: None,
             body: Bytes::new(),
             streamed: 0,
+            has_had_frame: false,
         }
     }
 
@@ -168,6 +170,7 @@ impl Decoder {
             Stage::HeadReady => true,
             other => panic!("a frame is taken after poll found it, not in {other:?}"),
         };
+        self.has_had_frame = true;
         self.stage = match body_follows {
             true => Stage::Streaming,
             false => Stage::Frame,
@@ -196,12 +199,13 @@ impl Decoder {
     }
 
     /// Line ends between frames: heart-beats, what a NUL may be followed by, and what a person at a terminal types
-    /// before the first frame.
+    /// before the first frame. Some clients end a frame with a second NUL.
     fn skip_line_ends(&mut self, input: &mut BytesMut) -> Result<bool, Malformed> {
         let mut at = 0;
         loop {
             match input.get(at) {
                 Some(b'\n') => at += 1,
+                Some(0) if self.has_had_frame => at += 1,
                 Some(b'\r') => match input.get(at + 1) {
                     Some(b'\n') => at += 2,
                     Some(_) => {
@@ -275,6 +279,12 @@ impl Decoder {
                     start = from;
                 }
                 b'\\' => self.has_backslash = true,
+                // The blank line is missing. In a SEND, the last line could be meant as the body.
+                _ if at == start && self.command != ClientCommand::Send => {
+                    input.advance(at);
+                    self.finish_head()?;
+                    return Ok(true);
+                }
                 _ => return Err(Malformed::NulInHead),
             }
         }
@@ -295,12 +305,13 @@ impl Decoder {
             self.spans.len() + 1,
             self.limits.headers,
         )?;
+        let has_backslash = mem::take(&mut self.has_backslash);
         // A name is short: looking at its octets one by one is quicker than calling a vectorised search.
         let colon = match line.iter().position(|octet| *octet == b':') {
-            None | Some(0) => return Err(Malformed::HeaderName),
+            // As in Artemis, a line without a name is ignored.
+            None | Some(0) => return Ok(()),
             Some(colon) => colon,
         };
-        let has_backslash = mem::take(&mut self.has_backslash);
         let escaped = has_backslash && self.version >= Version::V1_1 && self.command.is_escaped();
         let span = if escaped {
             self.append_escaped(&line[..colon], &line[colon + 1..])?
@@ -347,8 +358,10 @@ impl Decoder {
     /// The length is checked as soon as its header is read, before the body is buffered.
     fn note_content_length(&mut self, span: Span) -> Result<(), Malformed> {
         let is_length = &self.growing[span.name()] == b"content-length";
-        if is_length && self.content_length.is_none() {
-            let length = octets(&self.growing[span.value()])?;
+        let value = &self.growing[span.value()];
+        // Artemis takes -1 for a missing length.
+        if is_length && self.content_length.is_none() && value != b"-1" {
+            let length = octets(value.strip_prefix(b"+").unwrap_or(value))?;
             self.check_body(length)?;
             self.content_length = Some(length);
         }
@@ -356,13 +369,8 @@ impl Decoder {
     }
 
     fn finish_head(&mut self) -> Result<(), Malformed> {
-        match String::from_utf8(mem::take(&mut self.growing)) {
-            Ok(whole) => self.whole = whole,
-            Err(error) => {
-                self.growing = error.into_bytes();
-                return Err(Malformed::NotUtf8);
-            }
-        }
+        self.whole = String::from_utf8(mem::take(&mut self.growing))
+            .or_else(|it| self.with_latin_1(it.into_bytes()))?;
         // Before 1.2 a carriage return is an octet like any other, except before a line feed.
         if self.version >= Version::V1_2 && self.command.is_escaped() {
             let returns = self.whole.bytes().filter(|octet| *octet == b'\r').count();
@@ -373,6 +381,31 @@ impl Decoder {
         self.stage = Stage::Body;
         self.scanned = 0;
         Ok(())
+    }
+
+    /// A head in which each name or value that is not UTF-8 is read as ISO-8859-1.
+    fn with_latin_1(&mut self, head: Vec<u8>) -> Result<String, Malformed> {
+        let (mut text, mut spans) = (String::new(), Vec::new());
+        for span in &self.spans {
+            let mut append = |part: &[u8], end| {
+                match std::str::from_utf8(part) {
+                    Ok(part) => text.push_str(part),
+                    Err(_) => text.extend(part.iter().copied().map(char::from)),
+                }
+                text.push(end);
+                text.len() - 1
+            };
+            let name = spans.last().map_or(0, |it: &Span| it.value().end + 1);
+            let colon = append(&head[span.name()], ':');
+            let end = append(&head[span.value()], '\n');
+            if end - name > self.limits.line {
+                self.growing = head;
+                return Err(Malformed::NotUtf8);
+            }
+            spans.push(Span::new(name, colon, colon + 1, end));
+        }
+        self.spans = spans;
+        Ok(text)
     }
 }
 

@@ -50,16 +50,20 @@ pub(super) fn unescape(
     let mut returns = 0;
     while let Some(at) = memchr::memchr(b'\\', rest) {
         text.extend_from_slice(&rest[..at]);
-        let escaped = rest.get(at + 1).copied();
+        // Artemis serves a backslash at the end, as in the path of a folder.
+        let Some(&escaped) = rest.get(at + 1) else {
+            rest = &rest[at..];
+            break;
+        };
         text.push(match escaped {
-            Some(b'n') => b'\n',
-            Some(b'c') => b':',
-            Some(b'\\') => b'\\',
-            Some(b'r') if version >= Version::V1_2 => {
+            b'n' => b'\n',
+            b'c' => b':',
+            b'\\' => b'\\',
+            b'r' if version >= Version::V1_2 => {
                 returns += 1;
                 b'\r'
             }
-            _ => return Err(Malformed::UndefinedEscape(escaped)),
+            _ => return Err(Malformed::UndefinedEscape(Some(escaped))),
         });
         rest = &rest[at + 2..];
     }

@@ -69,7 +69,7 @@ impl Limits {
 pub enum Malformed {
     /// The first line is not a client command.
     UnknownCommand(String),
-    /// A header line without a colon, or with nothing before it.
+    /// A header line without a colon, or with nothing before it. The decoder ignores such a line, and does not return this.
     HeaderName,
     /// An escape that the version does not define; the octet behind the backslash.
     UndefinedEscape(Option<u8>),
@@ -77,7 +77,7 @@ pub enum Malformed {
     CarriageReturn,
     /// A NUL comes before the blank line that ends the headers.
     NulInHead,
-    /// The head is not UTF-8.
+    /// A header is not UTF-8, and would be too long if it were read as ISO-8859-1.
     NotUtf8,
     /// The `content-length` is not a number.
     ContentLength(String),

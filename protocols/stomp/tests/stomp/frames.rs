@@ -59,7 +59,7 @@ fn stomp_1_2_header_names_are_unescaped_too() {
 
 #[test]
 fn stomp_1_1_undefined_escape_is_fatal() {
-    for escape in ["\\t", "\\r", "\\", "\\\\\\x", "\\N"] {
+    for escape in ["\\t", "\\r", "\\\\\\x", "\\N"] {
         let message = refused("1.1", &format!("SEND\ndestination:q\nh:{escape}\n\n^@"));
         assert!(
             message.starts_with("AMQ339040: Undefined escape sequence: "),
@@ -70,7 +70,7 @@ fn stomp_1_1_undefined_escape_is_fatal() {
 
 #[test]
 fn stomp_1_2_undefined_escape_is_fatal() {
-    for escape in ["\\t", "\\", "x\\", "\\\\\\x", "\\C", "\\0"] {
+    for escape in ["\\t", "\\\\\\x", "\\C", "\\0"] {
         let message = refused("1.2", &format!("SEND\ndestination:q\nh:{escape}\n\n^@"));
         assert!(
             message.starts_with("AMQ339040: Undefined escape sequence: "),
@@ -186,16 +186,17 @@ fn a_carriage_return_between_frames_without_line_feed_is_an_error() {
 }
 
 #[test]
-fn stomp_1_2_a_header_without_colon_or_name_is_an_error() {
+fn a_header_without_colon_or_name_is_ignored() {
     for version in VERSIONS {
         for line in ["nocolon", ":noname", ":", "a\\cb"] {
-            let message = refused(version, &format!("SEND\ndestination:q\n{line}\n\n^@"));
-            assert!(
-                message.starts_with("AMQ339023: "),
-                "{version} {line}: {message}"
-            );
+            assert_eq!(received(version, &format!("v\n{line}")), "v");
         }
     }
+}
+
+#[test]
+fn a_backslash_at_the_end_of_a_value_stands_for_itself() {
+    assert_eq!(received("1.2", "x\\"), "x\\");
 }
 
 #[test]
@@ -284,7 +285,7 @@ fn stomp_1_2_a_body_shorter_than_content_length_is_an_error_once_more_arrives() 
 #[test]
 fn stomp_1_2_a_content_length_that_is_no_number_is_an_error() {
     for version in VERSIONS {
-        for length in ["abc", "-1", "+5", "5x", "0x5", "", "5 ", "1.0", "٣"] {
+        for length in ["abc", "-2", "++5", "5x", "0x5", "", "5 ", "1.0", "٣"] {
             let message = refused(
                 version,
                 &format!("SEND\ndestination:q\ncontent-length:{length}\n\nhello^@"),
@@ -312,20 +313,32 @@ fn stomp_1_2_a_nul_in_the_head_is_an_error() {
 }
 
 #[test]
-fn stomp_1_2_headers_that_are_not_utf_8_are_an_error() {
+fn a_header_that_is_not_utf_8_is_read_as_iso_8859_1() {
     for version in VERSIONS {
-        for value in [
-            &b"\xff"[..],
-            b"\xc3",
-            b"\xed\xa0\x80",
-            b"\xc0\xaf",
-            b"\xf5\x80\x80\x80",
-        ] {
-            let mut driver = Driver::connected(version);
-            driver.writes(&[b"SEND\ndestination:q\nreceipt:r\nh:", value, b"\n\n\0"].concat());
-            let error = driver.violated();
-            assert!(summary(&error).contains("not UTF-8"), "{error}");
-            assert_eq!(header(&error, "receipt-id"), Some("r"));
+        let mut driver = Driver::connected(version);
+        driver.writes(b"SEND\ndestination:q\nh:K\xfcche\nu:K\xc3\xbcche\no:\xc0\xaf\n\n\0");
+        let properties = &driver.asked_send().message.properties;
+        let values = ["h", "u", "o"].map(|it| properties.text(it));
+        assert_eq!(values, ["Küche", "Küche", "À¯"].map(Some));
+    }
+}
+
+#[test]
+fn a_miscounted_body_arrives_however_its_bytes_are_split() {
+    let rows = [
+        ("2", "hi\n", "hi"),
+        ("+2", "hi\r\n", "hi"),
+        ("-1", "hi", "hi"),
+        ("5", "Küche", "Küche"),
+        ("3", "a😀", "a😀"),
+    ];
+    for (length, written, body) in rows {
+        let frame = format!("SEND\ndestination:q\ncontent-length:{length}\n\n{written}\0\0");
+        for size in 1..frame.len() {
+            let mut driver = Driver::connected("1.2");
+            (frame.as_bytes().chunks(size)).for_each(|it| driver.writes(it));
+            let message = driver.asked_send().message;
+            assert_eq!(message.body, body, "{frame:?}");
         }
     }
 }
@@ -333,9 +346,6 @@ fn stomp_1_2_headers_that_are_not_utf_8_are_an_error() {
 #[test]
 fn stomp_1_2_headers_are_utf_8() {
     assert_eq!(received("1.2", "grüße ✓"), "grüße ✓");
-    let mut driver = Driver::connected("1.2");
-    driver.writes(b"SEND\ndestination:q\na\xc3\n\xa9:v\n\n\0");
-    driver.violated();
 }
 
 #[test]

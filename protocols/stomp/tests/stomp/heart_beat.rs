@@ -78,7 +78,7 @@ fn artemis_acceptor_parameters_bound_the_time_to_live() {
 
 #[test]
 fn stomp_1_2_a_heart_beat_header_must_contain_two_numbers() {
-    for requested in ["", "1", "1,", ",1", "a,b", "-1,0", "1,2,3", "1.5,0", "+1,0"] {
+    for requested in ["", "1", "1,", ",1", "a,b", "-,0", "1,2,3", "1.5,0", "+1,0"] {
         let mut driver = Driver::new();
         driver.types(&format!(
             "CONNECT\naccept-version:1.2\nhost:h\nheart-beat:{requested}\n\n^@"

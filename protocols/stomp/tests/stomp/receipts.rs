@@ -144,7 +144,7 @@ fn stomp_1_2_an_error_carries_the_receipt_id_of_its_frame() {
 
 #[test]
 fn an_error_after_a_frame_does_not_carry_its_receipt() {
-    for junk in ["\rX", "NONSENSE\n", "SEND\nbad\n"] {
+    for junk in ["\rX", "NONSENSE\n", "SEND\nbad:\\t\n"] {
         let mut driver = Driver::connected("1.2");
         driver.types(&format!("SEND\ndestination:q\nreceipt:good\n\n^@{junk}"));
         assert_eq!(header(&driver.violated(), "receipt-id"), None, "{junk:?}");

@@ -178,18 +178,18 @@ fn stomp_1_2_an_id_is_free_again_after_unsubscribe() {
 
 #[test]
 fn stomp_1_2_ack_is_auto_client_or_client_individual() {
-    for ack in ["", "ack:auto\n", "ack:client\n", "ack:client-individual\n"] {
-        opened(ack);
-    }
-    for ack in ["ack:", "ack:Auto", "ack:individual", "ack:none"] {
-        let message = refused(
-            "1.2",
-            &format!("SUBSCRIBE\ndestination:q\nid:1\n{ack}\n\n^@"),
-        );
-        assert!(
-            message.starts_with("AMQ339023: Invalid STOMP frame: ack: "),
-            "{message}"
-        );
+    let mode = |ack: &str| opened(ack).credit;
+    assert_ne!(mode("ack:auto\n"), mode("ack:client\n"));
+    let rows = [
+        ("", "auto"),
+        ("ack:Auto\n", "auto"),
+        ("ack:client_individual\n", "client-individual"),
+        // A mode that is not known must not lose a message.
+        ("ack:\n", "client"),
+        ("ack:none\n", "client"),
+    ];
+    for (written, meant) in rows {
+        assert_eq!(mode(written), mode(&format!("ack:{meant}\n")), "{written}");
     }
 }
 

@@ -45,11 +45,18 @@ impl Decoder {
     }
 
     pub(super) fn read_body(&mut self, input: &mut BytesMut) -> Result<bool, Malformed> {
+        let mut uncounted = 0;
         let length = match self.content_length {
             Some(length) if self.is_streamed(length) => return Ok(self.announce()),
             Some(length) => match input.get(length) {
                 Some(0) => length,
-                Some(_) => return Err(Malformed::Unterminated(length)),
+                Some(_) => {
+                    let Some((body, end)) = self.miscounted(input, length)? else {
+                        return Ok(false);
+                    };
+                    uncounted = end - body;
+                    body
+                }
                 None => return Ok(false),
             },
             None => match memchr::memchr(0, &input[self.scanned..]) {
@@ -64,7 +71,7 @@ impl Decoder {
                 }
             },
         };
-        if self.is_streamed(length) {
+        if self.content_length.is_none() && self.is_streamed(length) {
             return Ok(self.announce());
         }
         self.check_body(length)?;
@@ -78,9 +85,39 @@ impl Decoder {
         } else {
             input.split_to(length).freeze()
         };
-        input.advance(1);
+        input.advance(uncounted + 1);
         self.stage = Stage::FrameReady;
         Ok(true)
+    }
+
+    /// The length of a body after whose `content-length` no NUL follows, and the place of its NUL; `None` until that has come.
+    /// The client may have left a line end uncounted, or have counted the characters of a text.
+    fn miscounted(
+        &mut self,
+        input: &[u8],
+        length: usize,
+    ) -> Result<Option<(usize, usize)>, Malformed> {
+        let error = Malformed::Unterminated(length);
+        let is_line_end = |rest: &[u8]| b"\r\n\0".starts_with(rest) || b"\n\0".starts_with(rest);
+        let is_first_look = self.scanned == 0;
+        let window = &input[..input.len().min(4 * length + 3)];
+        let from = self.scanned.max(length);
+        let Some(end) = memchr::memchr(0, &window[from..]).map(|it| from + it) else {
+            // A text whose characters outnumber the length has one beyond ASCII among them.
+            let is_hopeless =
+                is_first_look && input[..length].is_ascii() && !is_line_end(&window[length..]);
+            self.scanned = window.len();
+            return match is_hopeless || window.len() == 4 * length + 3 {
+                true => Err(error),
+                false => Ok(None),
+            };
+        };
+        if is_line_end(&input[length..=end]) && !has_characters(&input[..end], length) {
+            return Ok(Some((length, end)));
+        }
+        has_characters(&input[..end], length)
+            .then_some(Some((end, end)))
+            .ok_or(error)
     }
 
     /// Switches to streaming: the head is returned now, and the body follows in parts.
@@ -128,6 +165,12 @@ impl Decoder {
     fn end_stream(&mut self, input: &mut BytesMut) -> Result<Found, Malformed> {
         match input.first() {
             None => Ok(Found::Nothing),
+            // A line end that `content-length` does not count.
+            Some(b'\r' | b'\n') if self.scanned < 2 => {
+                input.advance(1);
+                self.scanned += 1;
+                self.end_stream(input)
+            }
             Some(0) => {
                 input.advance(1);
                 self.stage = Stage::Frame;
@@ -136,4 +179,10 @@ impl Decoder {
             Some(_) => Err(Malformed::Unterminated(self.streamed)),
         }
     }
+}
+
+/// Whether a body is a text of so many characters, as Python or JavaScript counts them.
+fn has_characters(body: &[u8], count: usize) -> bool {
+    std::str::from_utf8(body)
+        .is_ok_and(|it| it.chars().count() == count || it.encode_utf16().count() == count)
 }
