@@ -13,14 +13,15 @@ pub(crate) fn condition(refusal: &Refusal) -> &'static str {
         | Refusal::NotAuthorized { .. }
         | Refusal::NotOwner(_)
         | Refusal::NoValidatedUser => condition::UNAUTHORIZED_ACCESS,
-        Refusal::AddressMissing(_) | Refusal::QueueMissing(_) | Refusal::NoHistory(_) => {
-            condition::NOT_FOUND
-        }
+        Refusal::AddressMissing(_)
+        | Refusal::QueueMissing(_)
+        | Refusal::NoHistory(_)
+        | Refusal::RoutingTypeMismatch(_) => condition::NOT_FOUND,
         Refusal::SessionLimit { .. }
         | Refusal::QueueLimit { .. }
         | Refusal::AddressFull(_)
         | Refusal::LimitReached(_) => condition::RESOURCE_LIMIT_EXCEEDED,
-        Refusal::RoutingTypeMismatch(_) | Refusal::TransactionOpen => condition::ILLEGAL_STATE,
+        Refusal::TransactionOpen => condition::ILLEGAL_STATE,
         Refusal::QueueInUse(_)
         | Refusal::MaxConsumers(_)
         | Refusal::SubscriptionInUse(_)

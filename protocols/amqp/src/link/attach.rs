@@ -306,9 +306,12 @@ impl Attaching {
         self.find_source(open, attach, source, endpoint, cx)
     }
 
-    /// Opens the consumer of a queue or topic, after a check of the routing type that it asks for.
+    /// Opens the consumer of a queue or topic. As in Artemis, the address must have the routing type of a capability, but may
+    /// get that of a prefix.
     fn open_node(&mut self, open: Box<ConsumerOpen>, endpoint: Endpoint, cx: &mut Context<'_>) {
-        if open.routing.is_some() && !open.address.contains(QUALIFIER) {
+        let has_capability = (read(&self.encoded).source)
+            .is_some_and(|it| wanted_routing(&it.capabilities).is_some());
+        if has_capability && open.routing.is_some() && !open.address.contains(QUALIFIER) {
             let address = Arc::clone(&open.address);
             let query = ResourceCommand::QueryAddress { address };
             cx.submit_resource(endpoint.session, query, endpoint.request());

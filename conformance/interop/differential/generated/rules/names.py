@@ -114,9 +114,6 @@ RULES = [
          lambda it: it.action == "subscribe" and it.by == "openwire" and "MULTICAST" not in address_types(it)
          and refused(it) == (False, True)
          and (it.has("auto-create-addresses", False) or it.has("permission", "createAddress")), ends=True),
-    Rule("AMQP prefix against the address", "An AMQP consumer is refused if its prefix asks for a", "result",
-         lambda it: it.by == "amqp" and it.action != "send" and (prefix_type(it) or "") not in address_types(it)
-         and refused(it) == (False, True), ends=True),
     Rule("type of a forwarding address", "A divert creates its missing forwarding address or", "address|*|routingTypes",
          lambda it: is_forwarded_to(it) and it.hind == "ANYCAST,MULTICAST" and it.artemis == it.before(it.field) != ABSENT
          and it.subject not in values(it, "queue", "address")[0].values(), ends=True),
