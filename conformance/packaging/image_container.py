@@ -26,6 +26,7 @@ class Container:
         folder.mkdir()
         subprocess.run(["cp", "-a", f"{self.root}{INSTANCE}", self.volume], check=True)
         self.read_only: dict[str, Path] = {}
+        self.has_dev_fd = True
 
     def entered(self, words: list[str]) -> list[str]:
         uid, gid = self.user.split(":")
@@ -35,7 +36,8 @@ class Container:
     def start(self, *arguments: str) -> None:
         root = str(self.root)
         steps = [["mount", "--bind", "-o", "ro", root, root], ["mount", "-t", "proc", "proc", f"{root}/proc"]]
-        steps += [["mount", "-t", "tmpfs", "-o", "mode=755", "dev", f"{root}/dev"], ["ln", "-s", "/proc/self/fd", f"{root}/dev/fd"]]
+        steps += [["mount", "-t", "tmpfs", "-o", "mode=755", "dev", f"{root}/dev"]]
+        steps += [["ln", "-s", "/proc/self/fd", f"{root}/dev/fd"]] if self.has_dev_fd else []
         steps += [["cp", "-a", "/dev/null", "/dev/urandom", f"{root}/dev"], ["mount", "--bind", str(self.volume), root + INSTANCE]]
         for target, source in self.read_only.items():
             steps += [["mkdir", "-p", root + target]] if source.is_dir() else []

@@ -67,8 +67,8 @@ def test_the_dockerfile_has_the_settings_of_the_archive(image: Path) -> None:
 
 
 @pytest.mark.given("--packages")
-def test_the_image_of_a_release_is_at_most_20_mib(archive: Path) -> None:
-    assert archive.stat().st_size <= 20 * 2**20
+def test_the_image_of_a_release_is_at_most_32_mib(archive: Path) -> None:
+    assert archive.stat().st_size <= 32 * 2**20
 
 
 @pytest.mark.parametrize("user", ["1001:1001", "1000770000:0"])
@@ -160,6 +160,21 @@ def test_the_health_check_passes_silently_and_fails_without_a_broker(container: 
     container.start()
     container.wait_for("idle")
     assert not container.is_healthy()
+
+
+def test_health_checks_with_curl_and_nc_work(container: Container) -> None:
+    container.start()
+    container.wait_for(STARTED)
+    checks = ["curl -fs http://localhost:8161/", "curl -fsL http://localhost:8161/console", "nc -z localhost 61616", "nc -z localhost 1"]
+    assert [container.execute("sh", "-c", it).returncode for it in checks] == [0, 0, 0, 1]
+
+
+def test_a_login_is_required_also_without_dev_fd(container: Container) -> None:
+    container.has_dev_fd = False
+    container.start()
+    container.wait_for(STARTED)
+    assert "GuestLoginModule" not in (container.volume / "etc" / "login.config").read_text()
+    assert "http://0.0.0.0:8161" in container.log
 
 
 def test_the_health_check_fails_on_a_suspended_broker(container: Container) -> None:

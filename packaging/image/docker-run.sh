@@ -3,7 +3,7 @@
 # The image's entry point: creates the instance at the first start, then passes the arguments to its bin/artemis.
 
 set -euo pipefail
-shopt -s nullglob
+shopt -s nullglob inherit_errexit
 
 # The kernel drops the signals for which process 1 has no handler, so a SIGTERM during the start would be lost.
 if (($$ == 1)); then exec tini -- "$0" "$@"; fi
@@ -84,7 +84,10 @@ stage() {
         if [[ $options != *"${option% *}"* ]]; then options="$option $options"; fi
     done
     if [[ $password == artemis ]]; then echo "The user $user gets the image's public default password. Set ARTEMIS_PASSWORD to choose one."; fi
-    IFS=$' \t\n' read -rd '' -a extra < <(printf %s "$options") || true
+    set -f
+    # shellcheck disable=SC2206 # The options are separated by white space. A redirection would need /dev/fd or a writable /tmp.
+    extra=($options)
+    set +f
     hind create --user "$user" --password "$password" --silent "${extra[@]}" "$PWD/$staging" |
         sed "s|/$staging||g"
     find "$staging" -type f -exec sed -i "s|/$staging||g" {} +
