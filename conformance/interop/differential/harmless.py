@@ -29,4 +29,9 @@ HARMLESS: dict[str, str] = {
     "JSON results have a few more members": "One form serves several operations.",
     "`clearDuplicateIdCache` returns": "It says whether the cache held an id, because an empty cache is not kept.",
     "prints an XID": "The log uses the same form.",
+    "Hind serves some mistakes that Artemis refuses": "Their meaning is clear. Artemis refuses them, ignores them or drops the message.",
+    "Hind refuses at once where Artemis": "Artemis does not serve the client either: it stays silent, or closes without a return code.",
+    "A QoS 2 publication is delivered before its PUBREL": "The specification allows both orders.",
+    "A STOMP header without a name": "It is left out. No client can ask for it.",
+    "Hind keeps every character": "Artemis drops a bare colon, a last backslash, or the end of a body whose length counts characters.",
 }

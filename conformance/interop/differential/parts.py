@@ -4,11 +4,11 @@
 import json
 from pathlib import Path
 
-from differential import management, messages, openwire
+from differential import management, messages, mistakes, openwire
 from differential.part import Answer, Part, Run, matches
 from support.broker import Broker
 
-PARTS = {part.name: part for part in (messages.PART, management.PART, openwire.PART)}
+PARTS = {part.name: part for part in (messages.PART, management.PART, openwire.PART, mistakes.PART)}
 
 
 def answers_of(part: Part, broker: Broker, artemis: Path, only: str) -> dict[str, Answer]:
