@@ -33,9 +33,15 @@ pub fn load(instance: &Instance, settings: &Settings, notes: &mut Vec<Remark>) -
 fn read(instance: &Instance, names: Names, notes: &mut Vec<Remark>) -> Result<Access, Vec<Remark>> {
     let variable = |name: &str| variables::variable(instance, name);
     let management = instance.etc.join("management.xml");
+    let mut has_connector = false;
     let roles = parse(&management, notes, |file, text| {
+        has_connector = RoleAccess::has_connector(file, text, &variable);
         RoleAccess::parse(file, text, &variable)
     })?;
+    if has_connector {
+        let text = "<connector> is ignored: Hind has no JMX over RMI, so that port stays closed. Use Jolokia or the Prometheus metrics";
+        notes.push(Remark::about(&management, text));
+    }
     let restrictions = match policy_file(instance) {
         Some(path) => parse(&path, notes, |file, text| {
             Restrictions::parse(file, text, &variable)

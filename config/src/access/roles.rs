@@ -128,6 +128,13 @@ impl RoleAccess {
         )
     }
 
+    /// Whether management.xml asks for a port for JMX over RMI.
+    #[doc(hidden)]
+    pub fn has_connector(file: &str, text: &str, variables: Variables<'_>) -> bool {
+        let has_one = |root: &Element, _: &mut Findings| root.all("connector").next().is_some();
+        parse((file, text), variables, "management-context", has_one).is_ok_and(|it| it)
+    }
+
     fn read(authorisation: &Element, findings: &mut Findings) -> Self {
         let sections = ["allowlist", "whitelist", "default-access", "role-access"];
         check(authorisation, &sections, &[], findings);
@@ -205,6 +212,18 @@ mod tests {
             Ok(None)
         ));
         assert!(matches!(parsed("<authorisation/>"), Ok(Some(_))));
+    }
+
+    #[test]
+    fn a_connector_counts_unless_it_is_a_comment() {
+        let has = |it| {
+            let text = format!("<management-context>{it}</management-context>");
+            RoleAccess::has_connector("management.xml", &text, &|_| None)
+        };
+        assert_eq!(
+            ["<connector/>", "<!--<connector/>-->"].map(has),
+            [true, false]
+        );
     }
 
     #[test]

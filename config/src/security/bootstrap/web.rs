@@ -193,6 +193,7 @@ impl Reader<'_> {
     }
 
     fn app(&mut self, app: Node<'_, '_>) -> Option<App> {
+        self.warn_of_unknown(app, &["name", "url", "war"], &[]);
         let (url, war) = (self.attribute(app, "url")?, self.attribute(app, "war")?);
         let file = war.rsplit('/').next().unwrap_or_default().to_lowercase();
         let has = |words: &[&str]| words.iter().any(|word| file.contains(word));
@@ -310,12 +311,19 @@ impl Reader<'_> {
     }
 
     fn request_log(&mut self, log: Node<'_, '_>) -> Option<RequestLog> {
-        for name in ["format", "filenameDateFormat"] {
-            if log.has_attribute(name) {
-                self.warn(
-                    log,
-                    format!("{name} is ignored: the request log has the default format"),
-                );
+        const READ: [&str; 5] = [
+            "filename",
+            "extended",
+            "append",
+            "retainDays",
+            "ignorePaths",
+        ];
+        for name in log.attributes().map(|it| it.name()) {
+            if !READ.contains(&name) {
+                let meant = hint(name, READ);
+                let text =
+                    format!("{name} is ignored: the request log has the default format{meant}");
+                self.warn(log, text);
             }
         }
         let ignored = self.optional(log, "ignorePaths").unwrap_or_default();
@@ -394,6 +402,14 @@ mod tests {
         let variable = |name: &str| (name == "port").then(|| "81".to_owned());
         let web = Web::examine(&format!("<broker>{web}</broker>"), &variable, &mut warnings);
         (web, warnings.into_iter().map(|it| it.message).collect())
+    }
+
+    #[test]
+    fn each_attribute_of_the_request_log_that_has_no_effect_is_named() {
+        let log = "<request-log filename='a' extended='true' logTimeZone='CET' format='%m'/>";
+        let (_, warnings) = read(&format!("<web bind='http://h:1'>{log}</web>"));
+        let names = warnings.iter().map(|it| it.split(" is ignored").next());
+        assert_eq!(Vec::from_iter(names), ["logTimeZone", "format"].map(Some));
     }
 
     fn tls(attributes: &str) -> Options {
