@@ -240,6 +240,15 @@ fn a_damaged_packet_that_hind_accepts_reads_the_same_in_rumqttd() {
                     assert_eq!(Ok(packet), decode(&intact, it.version));
                     true
                 }
+                // As in Artemis, the QoS and retain flag of an absent will are ignored before MQTT 5.0.
+                Ok(packet)
+                    if bytes[..place].ends_with(b"\0\x04MQTT\x04")
+                        && bytes[place] & 0x04 == 0
+                        && bytes[place] & 0x38 != 0 =>
+                {
+                    assert_eq!(Ok(packet), decode(&intact, it.version));
+                    true
+                }
                 // `faults::refuses_a_binary_password`
                 Ok(Packet::Connect(.., Some(login))) => {
                     login.password.contains(char::REPLACEMENT_CHARACTER)

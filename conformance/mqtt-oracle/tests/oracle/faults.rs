@@ -73,7 +73,8 @@ fn takes_empty_credentials_for_none() {
         password: "p".into(),
     };
     let packet = Packet::Connect(connect, None, None, None, Some(login));
-    assert!(decoding::decode(&written(packet, V3_1_1), V3_1_1).is_err());
+    let flags = written(packet, V3_1_1)[9];
+    assert_eq!(flags & 0xc0, 0x40);
 }
 
 /// So a packet that Hind refuses is not compared.
