@@ -97,6 +97,9 @@ pub(crate) enum Target {
     Anonymous,
 }
 
+/// The property that keeps a priority above 9 for AMQP consumers (int). Queues treat such a priority as 9.
+pub(crate) const HIGH_PRIORITY: &str = "_HIND_AMQP_PRIORITY";
+
 /// Why a message cannot be converted.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum InvalidMessage {
@@ -253,6 +256,9 @@ fn engine_properties(
             .is_some_and(|it| it.content_type.is_some());
     let mut builder = PropertiesBuilder::with_capacity(if has_properties { 256 } else { 0 });
     annotations(sections, known, now, &mut builder);
+    if let Some(priority @ 10..) = sections.header.as_ref().and_then(|it| it.priority) {
+        builder.push(HIGH_PRIORITY, message::Value::Int(priority.into()));
+    }
     if let Some(properties) = &sections.properties {
         standard(properties, known, &mut builder);
     }

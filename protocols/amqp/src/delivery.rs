@@ -24,7 +24,7 @@ use smallvec::SmallVec;
 use crate::body::{self, Remainder};
 use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Symbol};
 use crate::convert::message_id::Id;
-use crate::convert::{JAVA_OBJECT, TYPE, annotation, pairs};
+use crate::convert::{HIGH_PRIORITY, JAVA_OBJECT, TYPE, annotation, pairs};
 
 const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
 const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
@@ -91,7 +91,7 @@ pub(crate) fn header(message: &Message, attempts: u32, now: Now, out: &mut Bytes
     let left = message.expiration.saturating_sub(now.wall).max(1);
     let header = Header {
         durable: message.durable,
-        priority: (message.priority != 4).then_some(message.priority),
+        priority: (message.priority != 4).then(|| priority(message)),
         ttl: (message.expiration > 0).then(|| u32::try_from(left).unwrap_or(u32::MAX)),
         first_acquirer: false,
         delivery_count: (attempts > 0).then_some(attempts),
@@ -117,6 +117,13 @@ pub(crate) fn header(message: &Message, attempts: u32, now: Now, out: &mut Bytes
     } else {
         header.write(&mut Encoder::new(out));
     }
+}
+
+/// The priority that the sender has set, unless an operator has changed it.
+fn priority(message: &Message) -> u8 {
+    let sent = (message.priority == 9).then(|| message.properties.get(HIGH_PRIORITY)?.as_integer());
+    let sent = sent.flatten().and_then(|it| u8::try_from(it).ok());
+    message.priority.max(sent.unwrap_or(0))
 }
 
 /// Appends the sender's annotations and those that the broker has added.
@@ -275,7 +282,7 @@ impl<'a> MappedProperties<'a> {
                     .map(i32::cast_unsigned);
             }
             (VALIDATED_USER, Value::Text(text)) => self.user = Some(text),
-            (TEXT_IS_NULL | ORIGINAL_ENCODING, _) => {}
+            (TEXT_IS_NULL | ORIGINAL_ENCODING | HIGH_PRIORITY, _) => {}
             (SCHEDULED_DELIVERY, value) => self
                 .annotations
                 .push((annotation::DELIVERY_TIME, amqp_value(value))),

@@ -270,11 +270,13 @@ fn amqp_3_2_1_a_durable_message_outlives_a_restart() {
 }
 
 #[test]
-fn amqp_3_2_1_priorities_above_9_are_9() {
+fn amqp_3_2_1_priorities_above_9_are_queued_as_9_and_delivered_as_sent() {
     for (output, priority) in [(0, 0), (4, 4), (9, 9), (10, 9), (255, 9)] {
         let sent = octets(&format!("00 53 70 c0 04 02 40 50 {output:02x} 00 53 77 40"));
-        let (message, _) = round_trip(&sent);
+        let (message, came) = round_trip(&sent);
         assert_eq!(message.priority, priority);
+        let delivered = header(&came).and_then(|it| it.priority);
+        assert_eq!(delivered.unwrap_or(4), output);
     }
 }
 
