@@ -211,7 +211,8 @@ def test_audited(broker):
         client.settle(client.message())
     expected = [
         ("AMQ601767", "STOMP connection"), ("AMQ601715", f"User {USER}(amq)@127.0.0.1:"), ("AMQ601265", "looked.at"),
-        ("AMQ601500", "sent a message", "looked.at"), ("AMQ601501", "from looked.at"), ("AMQ601502", "acknowledged"), ("AMQ601768", "destroyed"),
+        ("AMQ601500", "sent a message", "looked.at"), ("AMQ601501", "from looked.at"), ("AMQ601502", "acknowledged"),
+        ("AMQ601768", "STOMP connection", f"for user {USER}(amq)@127.0.0.1:"),
     ]
     for words in expected:
         wait_until(lambda words=words: broker.audited("[AUDIT]", *words), 5, f"the audit log has {words}", pause=0.05)

@@ -46,6 +46,16 @@ pub(crate) fn caller_of(clients: &Clients, client: ConnectionId) -> String {
     caller(session.map(|session| &session.identity), remote.as_deref())
 }
 
+/// Keeps the identity of a connection before it closes a session, for the line about the connection's end.
+pub(crate) fn remember_caller(store: &Store, clients: &mut Clients, client: ConnectionId) {
+    if store.settings().audit.resource {
+        let caller = caller_of(clients, client);
+        if let Some(client) = clients.get_mut(client) {
+            client.last_caller = Some(caller.into());
+        }
+    }
+}
+
 /// Audits the opening or closing of a connection.
 pub(crate) fn audit_connection(
     store: &Store,
@@ -67,7 +77,10 @@ pub(crate) fn audit_connection(
             format!("AMQ601767: {protocol} connection {client} from {remote} created")
         }
         false => {
-            let caller = caller_of(clients, client);
+            let caller = match &of.last_caller {
+                Some(last) if of.sessions.is_empty() => last.to_string(),
+                _ => caller_of(clients, client),
+            };
             format!("AMQ601768: {protocol} connection {client} for user {caller} destroyed")
         }
     };

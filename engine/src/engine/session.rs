@@ -7,6 +7,7 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId};
 
 use super::Engine;
 use super::deferred::ClosingSession;
+use crate::audit_log::remember_caller;
 use crate::clients::Clients;
 use crate::clients::session::Session;
 use crate::clients::session::role::Role;
@@ -130,6 +131,7 @@ impl Engine {
         let change = Change::Closed { failed: lost };
         log_session(&self.store, &self.clients, from, id, change, turn);
         router!(self).notify_of_session(from, id, false, turn);
+        remember_caller(&self.store, &mut self.clients, from);
         let client = self.clients.get_mut(from);
         if let Some(session) = client.and_then(|client| client.sessions.remove(&id)) {
             self.metadata.forget(*session);

@@ -88,6 +88,8 @@ pub struct Client {
     pub(crate) rights: Vec<Rights>,
     /// The name that it gave in its latest login, if that is not its user's.
     pub(crate) given_name: Option<Arc<str>>,
+    /// For the audit log: its identity when it last closed a session.
+    pub(crate) last_caller: Option<Box<str>>,
     /// The common name in its certificate.
     pub(crate) common_name: Option<Arc<str>>,
     /// Its first refusal. The later messages of a Hind bridge get it too, so that none overtakes the refused one.
