@@ -150,6 +150,17 @@ def upstream_of(start_broker, policy, *of_target):
     return Site(source), Site(start_broker(offset=second, configure=changes(common, federated(second, first, inside), *of_target)))
 
 
+def test_a_divert_is_demand_on_an_address_that_is_created_after_the_queue(start_broker):
+    policy = '<address-policy name="p" enable-divert-bindings="true"><include address-match="#"/></address-policy>'
+    divert = DIVERT.replace("news.diverted", "late").replace("sink", "orders")
+    source, target = upstream_of(start_broker, policy, subscription, core_settings(diverts=divert))
+    source.await_consumers("federated.f.u.news.multicast", 1)
+    target.manage("broker", "createAddress", "late", "MULTICAST")
+    source.await_consumers("federated.f.u.late.multicast", 1)
+    source.send("late", "diverted", routing="MULTICAST")
+    target.await_count("orders", 1)
+
+
 def subscription(xml):
     return xml.replace('<address name="news"><multicast/>', '<address name="news"><multicast><queue name="copy"/></multicast>')
 

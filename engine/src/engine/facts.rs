@@ -21,7 +21,8 @@ impl Engine {
             let Some(fact) = self.store.facts_mut().take() else {
                 return;
             };
-            self.sites.note(&mut self.cluster, &fact);
+            self.sites
+                .note(&mut self.cluster, &self.routing.diverts, &fact);
             self.routing
                 .carriers
                 .note(&mut self.store, &fact, turn.now.monotonic);

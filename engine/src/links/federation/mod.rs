@@ -21,6 +21,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::site::{BrokerConnection, Direction, Policy, Scope, SiteCommand, SiteSettings};
 use hind_model::time::{Instant, Now};
 
+use crate::address::divert::Diverts;
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
 use crate::cluster::Cluster;
@@ -105,13 +106,23 @@ impl Sites {
     }
 
     /// Notes a change that may start or end a link.
-    pub(crate) fn note(&mut self, cluster: &mut Cluster, fact: &Fact) {
+    pub(crate) fn note(&mut self, cluster: &mut Cluster, diverts: &Diverts, fact: &Fact) {
         if matches!(fact, Fact::QueueCreated { queue, .. } if queue.is_durable && queue.record.routing == RoutingType::Multicast)
         {
             cluster.note_subscription();
         }
         if self.is_in_use() {
             self.changed.extend(fact.subject());
+            // The demand on a divert's address belongs to the queues of its forwarding addresses.
+            if let Fact::AddressPut { record, .. } | Fact::AddressDeleted { record, .. } = fact
+                && (diverts.of(&record.name).iter()).any(|it| it.deployment.address == record.name)
+            {
+                let follows = |it: &&mut Peer| it.policies.iter().any(|it| it.divert_bindings);
+                self.peers
+                    .values_mut()
+                    .filter(follows)
+                    .for_each(Peer::rescan);
+            }
         }
     }
 
