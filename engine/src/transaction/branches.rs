@@ -103,8 +103,11 @@ impl Branches {
 
 impl Transactions {
     /// The XA branches that are not prepared.
-    pub(crate) fn open_branches(&self) -> impl Iterator<Item = &Transaction> {
-        self.branches.by_xid.values().map(|it| &it.transaction)
+    pub(crate) fn open_branches(&self) -> impl Iterator<Item = (&Xid, &Transaction)> {
+        self.branches
+            .by_xid
+            .iter()
+            .map(|(xid, it)| (xid, &it.transaction))
     }
 
     /// Associates a session with a branch, under a transaction id that must be unused on its connection.

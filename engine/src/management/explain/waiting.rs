@@ -128,7 +128,7 @@ fn resolve(of: Scene<'_>, xid: &Xid) -> String {
 fn open(of: Subject<'_>, report: &mut Report) {
     let clients = of.clients.iter().take(of.examined_max());
     let local = clients.flat_map(|(id, it)| it.transactions.values().map(move |it| (Some(id), it)));
-    let branches = of.transactions.open_branches().map(|it| (None, it));
+    let branches = of.transactions.open_branches().map(|(_, it)| (None, it));
     let mut budget = EXAMINED_MAX;
     for (client, transaction) in local.chain(branches) {
         let Some(what) = of.part_in(transaction) else {

@@ -36,25 +36,23 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     }),
     get("isDurable", |of| of.at.is_durable().into()),
     get("getDurableDeliveringCount", |of| {
-        of.at.delivering().durable.messages.into()
+        if_durable(of, of.at.delivering().durable.messages)
     }),
     get("getDurableDeliveringSize", |of| {
-        of.at.delivering().durable_whole_size().into()
+        if_durable(of, of.at.delivering().durable_whole_size())
     }),
-    get("getDurableMessageCount", |of| match of.at.is_durable() {
+    get("getDurableMessageCount", |of| {
         // All paged messages are counted as durable.
-        true => (of.at.held().durable.messages + in_pages(of)).into(),
-        false => 0_u64.into(),
+        if_durable(of, of.at.held().durable.messages + in_pages(of))
     }),
-    get("getDurablePersistentSize", |of| match of.at.is_durable() {
-        true => of.at.held().durable_whole_size().into(),
-        false => 0_u64.into(),
+    get("getDurablePersistentSize", |of| {
+        if_durable(of, of.at.held().durable_whole_size())
     }),
     get("getDurableScheduledCount", |of| {
-        of.at.waiting().durable.messages.into()
+        if_durable(of, of.at.waiting().durable.messages)
     }),
     get("getDurableScheduledSize", |of| {
-        of.at.waiting().durable_whole_size().into()
+        if_durable(of, of.at.waiting().durable_whole_size())
     }),
     get("isEnabled", |of| of.at.options().enabled.into()),
     get("isExclusive", |of| of.at.options().exclusive.into()),
@@ -151,6 +149,11 @@ fn or_null(text: &str) -> Json {
 
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// No message of a non-durable queue counts as durable.
+fn if_durable(of: Look<'_, Queue>, amount: u64) -> Json {
+    (if of.at.is_durable() { amount } else { 0 }).into()
 }
 
 /// Messages that are on the queue and not in memory.

@@ -4,11 +4,14 @@
 //! As in Artemis, a filter is applied to the first `management-browse-page-size` messages only. The reply to a listing that
 //! stopped at a limit is marked as truncated.
 
+use std::fmt;
+
 use hind_model::address::settings::AddressSettings;
-use hind_model::id::QueueId;
+use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
 
 use crate::failure::Failure;
+use crate::management::broker::xid_name;
 use crate::management::bulk_operation::{Form, Listing, Task};
 use crate::management::filter;
 use crate::management::handler::{Handler, operation, overload};
@@ -16,6 +19,7 @@ use crate::management::message::to_map;
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ROWS_MAX;
 use crate::queue::Queue;
+use crate::transaction::{Operation, Transaction};
 
 pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     operation("listMessages", |call, id, with| {
@@ -180,23 +184,57 @@ impl Call<'_, '_> {
         listing.result(self.turn.wall())
     }
 
-    /// The unsettled messages of each consumer, by the consumer's name.
+    /// The messages that each consumer has not settled, and those that each open transaction has, by the name of their holder.
     fn delivering_messages(&mut self, id: QueueId) -> Result<Vec<(String, Vec<Json>)>, Failure> {
         let (queue, settings) = self.queue_and_settings(id)?;
         let limit = settings.management_message_attribute_size_limit;
         let (mut held, mut left, mut is_truncated) = (Vec::new(), ROWS_MAX, false);
-        for ((client, consumer), of) in queue.consumers() {
-            let held_ids = self.router.store.state().unsettled_of(id, of);
-            let mut entries = held_ids.filter_map(|id| queue.entry(id));
+        let mut show = |name: fmt::Arguments<'_>, ids: &mut dyn Iterator<Item = MessageId>| {
+            let mut entries = ids.filter_map(|id| queue.entry(id));
             let shown = entries.by_ref().take(left);
             let maps: Vec<Json> = shown.map(|entry| to_map(&entry.message, limit)).collect();
             left -= maps.len();
             is_truncated |= entries.next().is_some();
             if !maps.is_empty() {
-                held.push((format!("consumer {consumer} of connection {client}"), maps));
+                held.push((name.to_string(), maps));
+            }
+        };
+        let mut budget = EXAMINED_MAX;
+        let mut show_transaction = |name: fmt::Arguments<'_>, of: &Transaction| {
+            let operations = &of.operations[..of.operations.len().min(budget)];
+            budget -= operations.len();
+            show(name, &mut settled_on(id, operations));
+        };
+        for (client, of) in self.router.clients.iter().take(EXAMINED_MAX) {
+            for (number, it) in &of.transactions {
+                show_transaction(
+                    format_args!("transaction {} of connection {client}", number.0),
+                    it,
+                );
             }
         }
-        self.is_truncated = is_truncated;
+        for (xid, it) in self.transactions.open_branches().take(EXAMINED_MAX) {
+            show_transaction(format_args!("XA transaction {}", xid_name(xid)), it);
+        }
+        for ((client, consumer), of) in queue.consumers() {
+            let mut ids = self.router.store.state().unsettled_of(id, of);
+            show(
+                format_args!("consumer {consumer} of connection {client}"),
+                &mut ids,
+            );
+        }
+        self.is_truncated = is_truncated || budget == 0;
         Ok(held)
     }
+}
+
+/// The messages of a queue that these operations of a transaction settle.
+fn settled_on(id: QueueId, operations: &[Operation]) -> impl Iterator<Item = MessageId> {
+    let settled = operations.iter().filter_map(move |it| match it {
+        Operation::Settle {
+            queue, messages, ..
+        } if *queue == id => Some(messages),
+        _ => None,
+    });
+    settled.flatten().copied()
 }

@@ -4,6 +4,8 @@
 use hind_ha::Settings;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::{Outcome, TransactionCommand};
+use hind_model::id::TransactionId;
 use hind_model::message::properties::Value;
 use serde_json::Value as Read;
 
@@ -281,4 +283,23 @@ fn a_count_with_a_filter_examines_all_messages() {
     let mut broker = with_orders(300);
     let count = broker.on_orders("countMessages", r#"["colour IS NOT NULL"]"#);
     assert_eq!(count, "300");
+}
+
+#[test]
+fn the_delivering_messages_include_those_of_an_open_transaction() {
+    let mut broker = with_orders(3);
+    broker.connect(2, "bob");
+    broker.consume(2, 1, "orders", Some(Anycast));
+    broker.transaction(2, 7, TransactionCommand::Begin(SESSION));
+    broker.settle_in(2, 1, 1, Outcome::Accepted, Some(TransactionId(7)));
+    let listed = parsed(&broker.on_orders("listDeliveringMessages", "[]"));
+    let holders = listed.as_object().expect("an object").iter();
+    let held = holders.map(|(name, held)| (name.as_str(), held.as_array().map_or(0, Vec::len)));
+    let mut held = Vec::from_iter(held);
+    held.sort_unstable();
+    let expected = [
+        ("consumer 1 of connection 2", 2),
+        ("transaction 7 of connection 2", 1),
+    ];
+    assert_eq!(held, expected);
 }
