@@ -166,7 +166,7 @@ impl Announcement {
 
     /// The properties of a notification about the binding.
     pub fn binding_properties(&self) -> PropertiesBuilder {
-        let mut properties = self.common_properties(&self.filter);
+        let mut properties = self.common_properties(&self.address, &self.filter);
         properties.push(BINDING_ID, Value::Long(self.id.cast_signed()));
         if let Some(routing) = self.routing {
             properties.push(ANYCAST, Value::Boolean(routing == RoutingType::Anycast));
@@ -190,14 +190,20 @@ impl Announcement {
     }
 
     /// The properties of a notification about a consumer with this selector, which is empty for none.
-    pub fn consumer_properties(&self, selector: &str) -> PropertiesBuilder {
-        self.common_properties(selector)
+    ///
+    /// `is_qualified`: the consumer is new, and has given an FQQN. Artemis redistributes from the queue of that FQQN, and
+    /// otherwise only from a queue that has the routing name as its name.
+    pub fn consumer_properties(&self, selector: &str, is_qualified: bool) -> PropertiesBuilder {
+        match is_qualified {
+            true => self.common_properties(&fqqn(&self.address, self.queue_name()), selector),
+            false => self.common_properties(&self.address, selector),
+        }
     }
 
-    fn common_properties(&self, filter: &str) -> PropertiesBuilder {
+    fn common_properties(&self, address: &str, filter: &str) -> PropertiesBuilder {
         const NAMES_AND_NUMBERS: usize = 240;
         let mut properties = PropertiesBuilder::with_capacity(NAMES_AND_NUMBERS + self.text_len());
-        properties.push(ADDRESS, Value::Text(&self.address));
+        properties.push(ADDRESS, Value::Text(address));
         let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
         properties.push(DISTANCE, Value::Int(distance));
         properties.push(CLUSTER_NAME, Value::Text(&self.cluster_name));
@@ -212,6 +218,11 @@ impl Announcement {
     pub fn text_len(&self) -> usize {
         self.address.len() + self.cluster_name.len() + self.routing_name.len() + self.filter.len()
     }
+}
+
+/// The fully qualified name of a queue.
+pub(crate) fn fqqn(address: &str, queue: &str) -> String {
+    format!("{address}::{queue}")
 }
 
 /// Whether a name ends with a UUID.

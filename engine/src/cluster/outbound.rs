@@ -48,6 +48,9 @@ const LIST_ENTRY: u64 = 20;
 /// The queues of the feeds that get a notification.
 pub(crate) type Recipients = SmallVec<[QueueId; 8]>;
 
+/// The selector of a consumer, and whether it is known to have given an FQQN.
+type ListedConsumer = (Arc<str>, bool);
+
 /// The address of an anycast queue, and the name of a multicast one.
 pub(crate) fn routing_name(queue: &Queue) -> &Arc<str> {
     match queue.routing() {
@@ -143,7 +146,9 @@ impl Cluster {
     ) {
         if let Some(announced) = self.announcement_of(store, &consumer.queue) {
             let to = self.followers(ListPosition::Local(consumer.queue.record.id), 0);
-            let properties = announced.consumer_properties(&consumer.announced_selector);
+            let is_qualified = consumer.is_qualified && kind == CONSUMER_CREATED;
+            let properties =
+                announced.consumer_properties(&consumer.announced_selector, is_qualified);
             self.send_to_feeds(store, &to, kind, properties, turn);
         }
     }
@@ -240,7 +245,7 @@ impl Cluster {
             let feed = &mut self.feeds[index];
             feed.position = position;
             let (queue, follows_changes) = (feed.queue, feed.follows_changes);
-            if let Some((announced, selectors)) = self.list_entry(store, clients, position) {
+            if let Some((announced, consumers)) = self.list_entry(store, clients, position) {
                 store.spend(LIST_ENTRY);
                 let to = [queue];
                 self.send_to_feeds(
@@ -250,8 +255,8 @@ impl Cluster {
                     announced.binding_properties(),
                     turn,
                 );
-                for selector in selectors {
-                    let properties = announced.consumer_properties(&selector);
+                for (selector, is_qualified) in consumers {
+                    let properties = announced.consumer_properties(&selector, is_qualified);
                     self.send_to_feeds(store, &to, CONSUMER_CREATED, properties, turn);
                 }
             } else if position == ListPosition::End {
@@ -278,13 +283,13 @@ impl Cluster {
         }
     }
 
-    /// The binding at a position and the selectors of its consumers, if the list includes it.
+    /// The binding at a position and its consumers, if the list includes it.
     fn list_entry(
         &self,
         store: &Store,
         clients: &Clients,
         position: ListPosition,
-    ) -> Option<(Announcement, Vec<Arc<str>>)> {
+    ) -> Option<(Announcement, Vec<ListedConsumer>)> {
         match position {
             ListPosition::Local(id) => {
                 let announced = self.announcement_of(store, &*Binding::of(store.state(), id)?)?;
@@ -293,13 +298,16 @@ impl Cluster {
                 let consumers = consumers.filter(|(key, _)| !clients.role(key.0).is_outgoing());
                 Some((
                     announced,
-                    consumers.map(|(_, it)| selector_of(it)).collect(),
+                    consumers
+                        .map(|(_, it)| (selector_of(it), it.is_qualified))
+                        .collect(),
                 ))
             }
             ListPosition::Remote(id) => {
                 let bindings = &self.bindings;
                 let binding = bindings.get(id).filter(|it| bindings.is_nearest(it))?;
-                Some((binding.passed_on(), binding.consumers.selectors().collect()))
+                let consumers = binding.consumers.selectors().map(|it| (it, false));
+                Some((binding.passed_on(), consumers.collect()))
             }
             ListPosition::End => None,
         }

@@ -267,6 +267,7 @@ impl Consumers {
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
         (consumer.roles, consumer.browses) = (roles, open.browse);
         consumer.standby = standby;
+        consumer.is_qualified = split_fqqn(&open.address).1.is_some();
         consumer.since = turn.wall().stamp();
         consumer.opened_at = turn.now.monotonic;
         consumer.stopped = stopped;

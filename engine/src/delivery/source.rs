@@ -18,6 +18,7 @@ use crate::bindings::{
     MissingQueue, NewQueue, auto_create_queue, check_queue_limit, try_create_queue,
 };
 use crate::clients::Clients;
+use crate::cluster::notification::fqqn;
 use crate::keys::SessionKey;
 use crate::routing::Router;
 use crate::routing::plan::naming::Requested;
@@ -33,6 +34,15 @@ pub(super) fn find_source(
     open: &ConsumerOpen,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
+    // An FQQN without an address names the queue wherever it is.
+    let completed = match split_fqqn(&open.address) {
+        ("", Some(name)) => router.store.queues().named(name).map(|queue| ConsumerOpen {
+            address: fqqn(queue.address_name(), name).into(),
+            ..open.clone()
+        }),
+        _ => None,
+    };
+    let open = completed.as_ref().unwrap_or(open);
     // A temporary topic has a queue of its own name, which stands for its owner.
     let address = split_fqqn(&open.address).0;
     let who = SessionKey::new(from, open.session);

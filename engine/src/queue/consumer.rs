@@ -49,6 +49,8 @@ pub struct Consumer {
     pub(crate) keeps_on_rollback: bool,
     /// It was opened as a browser of its own subscription, with the permission to browse.
     pub(crate) browses: bool,
+    /// It has named its queue by an FQQN.
+    pub(crate) is_qualified: bool,
     /// The remaining credit.
     pub credit: Credit,
     /// How deliveries are settled.
@@ -106,6 +108,7 @@ impl Consumer {
             is_exclusive: false,
             keeps_on_rollback: false,
             browses: false,
+            is_qualified: false,
             credit,
             settling: Settling::ByDelivery,
             client_session: None,

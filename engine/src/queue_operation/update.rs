@@ -9,7 +9,7 @@ use crate::journal::record::Record;
 use crate::queue::update::QueueUpdate;
 use crate::store::Store;
 use crate::store::causes::Cause;
-use crate::store::facts::Subject;
+use crate::store::facts::{Fact, Subject};
 use crate::turn::Turn;
 
 /// Unpins a message group from its consumer, or all groups if `group` is `None`.
@@ -59,6 +59,9 @@ pub(crate) fn update_queue(
     let durable = queue.is_stored();
     if record == *queue.record() {
         return Ok(());
+    }
+    if record.filter != queue.record().filter {
+        store.note(Fact::FilterChanged(id));
     }
     match durable {
         true => store.write(None, &[Record::Queue(record)], true, turn),

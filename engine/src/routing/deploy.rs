@@ -317,9 +317,13 @@ fn redeploy(
         record.routing = queue.routing;
     }
     if record != *existing.record() {
+        let has_new_filter = record.filter != existing.record().filter;
         match existing.is_durable() {
             true => store.write(None, &[Record::Queue(record)], true, turn),
             false => store.state_mut().put_queue(record, false),
+        }
+        if has_new_filter {
+            store.note(Fact::FilterChanged(id));
         }
         store.mark_dirty(id);
         store.note(Fact::QueueChanged(id));

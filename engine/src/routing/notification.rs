@@ -3,6 +3,7 @@
 //! Management).
 
 use bytes::Bytes;
+use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
@@ -13,7 +14,7 @@ use super::{Router, Target};
 use crate::audit::AuditLogger;
 use crate::audit_log::audit;
 use crate::clients::Clients;
-use crate::cluster::notification::{CONSUMER_CREATED, TYPE};
+use crate::cluster::notification::{BINDING_UPDATED, CONSUMER_CREATED, TYPE, fqqn};
 use crate::cluster::outbound::cluster_name;
 use crate::keys::ConsumerKey;
 use crate::notice::Notice;
@@ -33,7 +34,7 @@ impl Router<'_> {
         let Some(to) = self.store.notification_address() else {
             return;
         };
-        let mut properties = queue_properties(self.store, queue, &queue.record.filter);
+        let mut properties = queue_properties(self.store, queue, false, &queue.record.filter);
         let number = i64::try_from(queue.record.id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_Binding_ID", Value::Long(number));
         if added {
@@ -47,6 +48,15 @@ impl Router<'_> {
             "BINDING_REMOVED"
         };
         self.notify(to, kind, properties, turn);
+    }
+
+    /// Sends `BINDING_UPDATED` for a queue that has another filter.
+    pub(super) fn notify_of_filter(&mut self, id: QueueId, turn: &mut Turn<'_>) {
+        let queue = Binding::of(self.store.state(), id);
+        if let (Some(to), Some(queue)) = (self.store.notification_address(), queue) {
+            let properties = queue_properties(self.store, &queue, false, &queue.record.filter);
+            self.notify(to, BINDING_UPDATED, properties, turn);
+        }
     }
 
     /// Sends `BINDING_ADDED` for a new divert. Artemis reports neither the diverts of its start nor the removal of one.
@@ -74,7 +84,19 @@ impl Router<'_> {
         let Some(to) = self.store.notification_address() else {
             return;
         };
-        let mut properties = queue_properties(self.store, &consumer.queue, &consumer.selector);
+        // Artemis shows an FQQN only in these cases, and programs filter on the address.
+        let shows_fqqn = match self.clients.get(client).map(|it| it.facts.protocol) {
+            Some("AMQP") => false,
+            Some("STOMP") => true,
+            _ => consumer.queue.record.routing == RoutingType::Anycast,
+        };
+        let is_qualified = consumer.is_qualified && kind == CONSUMER_CREATED && shows_fqqn;
+        let mut properties = queue_properties(
+            self.store,
+            &consumer.queue,
+            is_qualified,
+            &consumer.selector,
+        );
         let count = i32::try_from(consumer.consumers).unwrap_or(i32::MAX);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_ConsumerCount", Value::Int(count));
@@ -82,6 +104,8 @@ impl Router<'_> {
         add_client_properties(self.clients, client, consumer.session, &mut properties);
         if kind == CONSUMER_CREATED {
             properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
+        } else if consumer.selector.is_empty() {
+            properties.push("_AMQ_FilterString", Value::Null);
         }
         self.notify(to, kind, properties, turn);
     }
@@ -257,9 +281,16 @@ impl Router<'_> {
 }
 
 /// The properties that notifications about a queue have in common. `filter` is the queue's, or a consumer's selector.
-fn queue_properties(store: &Store, queue: &Binding, filter: &str) -> PropertiesBuilder {
+fn queue_properties(
+    store: &Store,
+    queue: &Binding,
+    is_qualified: bool,
+    filter: &str,
+) -> PropertiesBuilder {
     let cluster_name = cluster_name(store, &queue.record.name);
-    binding_properties(&queue.address, queue.routing_name(), &cluster_name, filter)
+    let qualified = is_qualified.then(|| fqqn(&queue.address, &queue.record.name));
+    let address = qualified.as_deref().unwrap_or(&queue.address);
+    binding_properties(address, queue.routing_name(), &cluster_name, filter)
 }
 
 fn binding_properties(

@@ -84,6 +84,7 @@ impl Router<'_> {
                 self.cluster
                     .announce_queue(self.store, id, BINDING_UPDATED, turn);
             }
+            Fact::FilterChanged(id) => self.notify_of_filter(id, turn),
             Fact::QueueDeleted { queue, from } => {
                 self.notify_of_binding(&queue, false, turn);
                 self.own

@@ -191,6 +191,10 @@ fn facts_of(store: &Store, queue: &Queue) -> QueueFacts {
 
 fn address_facts(store: &Store, cluster: &Cluster, asked: &Arc<str>) -> AddressFacts {
     let (name, qualified) = split_fqqn(asked);
+    // A JMS consumer of the topic `::QUEUE` would otherwise try to create an address without a name.
+    let alone = qualified.filter(|_| name.is_empty());
+    let alone = alone.and_then(|it| store.queues().named(it));
+    let name = alone.map_or(name, |it| it.address_name());
     let address = store.addresses().named(name);
     let mut queues: OrderedSet<QueueId> = OrderedSet::new();
     queues.extend(address.into_iter().flat_map(|address| &address.queues));

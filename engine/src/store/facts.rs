@@ -37,6 +37,8 @@ pub(crate) enum Fact {
     },
     /// The filter, routing type, durability or precedence of a queue may have changed.
     QueueChanged(QueueId),
+    /// An operator or the configuration has given a queue another filter.
+    FilterChanged(QueueId),
     QueueDeleted {
         queue: Box<Binding>,
         from: Option<ConnectionId>,
@@ -70,6 +72,8 @@ pub(crate) struct Subscriber {
     /// Its own selector, and the one that other brokers are told; empty for none.
     pub selector: Arc<str>,
     pub announced_selector: Arc<str>,
+    /// It has named its queue by an FQQN.
+    pub is_qualified: bool,
     /// The queue's consumers after the change.
     pub consumers: usize,
 }
@@ -138,7 +142,7 @@ impl Fact {
             Self::ConsumerOpened(_, _, it) | Self::ConsumerClosed(_, it) => {
                 Some(Subject::Queue(it.as_ref()?.queue.record.id))
             }
-            Self::Denied { .. } => None,
+            Self::FilterChanged(_) | Self::Denied { .. } => None,
         }
     }
 }
@@ -173,6 +177,7 @@ impl Subscriber {
             session: consumer.session,
             selector: text(consumer.selector.as_ref()),
             announced_selector: text(consumer.announced_selector()),
+            is_qualified: consumer.is_qualified,
             consumers: state.queues.get(queue)?.consumers().len(),
         }))
     }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
 use hind_model::message::{Properties, Value};
@@ -16,8 +17,8 @@ use crate::cluster::client_ids::SESSION_CREATED;
 use crate::cluster::grouping_handler::{PROPOSAL, PROPOSAL_RESPONSE, Proposal, UNPROPOSAL};
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{
-    Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CLUSTER_NAME, CONSUMER_CLOSED,
-    CONSUMER_CREATED, FILTER, LATEST_CLAIM, RESET, RESET_COMPLETE, TYPE,
+    ADDRESS, Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CLUSTER_NAME,
+    CONSUMER_CLOSED, CONSUMER_CREATED, FILTER, LATEST_CLAIM, RESET, RESET_COMPLETE, TYPE,
 };
 use crate::cluster::outbound::is_announced;
 use crate::cluster::split::mark_missed;
@@ -113,7 +114,12 @@ fn apply(
             }
         }
         (BINDING_REMOVED, Some(id)) => remove_binding(router, id, turn),
-        (CONSUMER_CREATED, Some(id)) => add_consumer(router, id, filter, turn),
+        (CONSUMER_CREATED, Some(id)) => {
+            let is_qualified = properties
+                .text(ADDRESS)
+                .is_some_and(|it| split_fqqn(it).1.is_some());
+            add_consumer(router, id, filter, is_qualified, turn);
+        }
         (CONSUMER_CLOSED, Some(id)) => remove_consumer(router, id, filter, turn),
         _ => {}
     }
@@ -225,7 +231,7 @@ fn clear_consumers(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
         return;
     };
     for selector in std::mem::take(&mut binding.consumers).selectors() {
-        pass_on(router, id, CONSUMER_CLOSED, Some(&selector), turn);
+        pass_on(router, id, CONSUMER_CLOSED, Some((&selector, false)), turn);
     }
 }
 
@@ -300,17 +306,29 @@ fn remove_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     }
 }
 
-fn add_consumer(router: &mut Router<'_>, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
+fn add_consumer(
+    router: &mut Router<'_>,
+    id: QueueId,
+    selector: &str,
+    is_qualified: bool,
+    turn: &mut Turn<'_>,
+) {
     if let Some(binding) = router.cluster.bindings.get_mut(id) {
         let selector = binding.consumers.add(selector);
-        pass_on(router, id, CONSUMER_CREATED, Some(selector), turn);
+        pass_on(
+            router,
+            id,
+            CONSUMER_CREATED,
+            Some((selector, is_qualified)),
+            turn,
+        );
     }
 }
 
 fn remove_consumer(router: &mut Router<'_>, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
     let binding = router.cluster.bindings.get_mut(id);
     if let Some(selector) = binding.and_then(|it| it.consumers.remove(selector)) {
-        pass_on(router, id, CONSUMER_CLOSED, Some(selector), turn);
+        pass_on(router, id, CONSUMER_CLOSED, Some((selector, false)), turn);
     }
 }
 

@@ -11,12 +11,12 @@ use crate::cluster::outbound::{NOTIFICATION, Recipients};
 use crate::routing::Router;
 use crate::turn::Turn;
 
-/// Passes on a change of a remote binding or, with a selector, of one of its consumers.
+/// Passes on a change of a remote binding or, with its selector and whether it has given an FQQN, of one of its consumers.
 pub(super) fn pass_on(
     router: &mut Router<'_>,
     id: QueueId,
     kind: &str,
-    selector: Option<&str>,
+    consumer: Option<(&str, bool)>,
     turn: &mut Turn<'_>,
 ) {
     router.store.spend(1);
@@ -31,8 +31,8 @@ pub(super) fn pass_on(
         return;
     }
     let announced = binding.passed_on();
-    let properties = || match selector {
-        Some(selector) => announced.consumer_properties(selector),
+    let properties = || match consumer {
+        Some((selector, is_qualified)) => announced.consumer_properties(selector, is_qualified),
         None => announced.binding_properties(),
     };
     router
@@ -65,7 +65,7 @@ pub(super) fn pass_on_path_change(
             .followers(ListPosition::Remote(id), nearest.distance());
         pass_on(router, id, BINDING_ADDED, None, turn);
         for selector in selectors {
-            pass_on(router, id, CONSUMER_CREATED, Some(&selector), turn);
+            pass_on(router, id, CONSUMER_CREATED, Some((&selector, false)), turn);
         }
     }
     let Some(former) = former else {

@@ -169,3 +169,25 @@ fn a_queue_is_announced_and_withdrawn_only_once_that_is_durable() {
         assert_eq!(notified(&mut broker).len(), 1);
     }
 }
+
+#[test]
+fn a_new_consumer_of_an_fqqn_is_announced_with_it_because_artemis_redistributes_by_that() {
+    let mut broker = broker_with(|_| {});
+    broker.add_queue(CLIENT, durable_queue("orders", "fast", Anycast));
+    broker.consume(CLIENT, 1, "orders::fast", None);
+    broker.follow_bindings(MEMBER, FILTER);
+    broker.consume(CLIENT, 2, "orders::fast", None);
+    broker.close_own_consumer(2);
+    let deliveries = broker.deliveries_to(MEMBER);
+    let told = deliveries.iter().filter_map(|it| {
+        let text = |name| it.message.properties.text(name);
+        Some((text("_AMQ_NotifType")?, text("_AMQ_Address")?))
+    });
+    let expected = [
+        ("BINDING_ADDED", "orders"),
+        ("CONSUMER_CREATED", "orders::fast"),
+        ("CONSUMER_CREATED", "orders::fast"),
+        ("CONSUMER_CLOSED", "orders"),
+    ];
+    assert_eq!(Vec::from_iter(told), expected);
+}
