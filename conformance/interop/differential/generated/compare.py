@@ -11,6 +11,9 @@ from differential.generated.observe import COUNTERS
 from differential.generated.rules import RULES
 from differential.part import Answer
 
+# The attributes of a queue on which the results of reads depend.
+READ = ["durable", "messageCount", "deliveringCount", "scheduledCount", "consumerCount"]
+
 
 @dataclass
 class Verdict:
@@ -31,10 +34,18 @@ def mismatches(history: History, number: int, artemis: list[Answer], hind: list[
     left, right = artemis[number], hind[number]
     shared = {name.rpartition("|")[0] for name in left} & {name.rpartition("|")[0] for name in right}
 
+    def is_alike(owner: str) -> bool:
+        """Whether the lists show no difference in this queue, or in the queues of this address, that a read would only repeat."""
+        queues = [name.rpartition("|")[0] for side in (left, right) for name, on in side.items()
+                  if name.startswith("queue|") and name.endswith("|address") and owner == f"address|{on}"]
+        return all(left.get(f"{it}|{name}") == right.get(f"{it}|{name}") for it in [owner, *queues] for name in READ)
+
     def is_new(name: str) -> bool:
         owner, _, last = name.rpartition("|")
-        if name.startswith(("message|", "stored|")):
+        if name.startswith(("message|", "stored|", "notification|")):
             return owner in shared
+        if name.startswith("read|"):
+            return owner in shared and is_alike(owner.removeprefix("read|"))
         if not name.startswith(("queue|", "address|")):
             return True
         has_changed = number == 0 or last in COUNTERS or any(it[number].get(name) != it[number - 1].get(name) for it in (artemis, hind))

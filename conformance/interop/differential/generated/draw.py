@@ -5,15 +5,17 @@ from collections.abc import Callable
 from random import Random
 from typing import Any, TypeVar
 
-from differential.generated import values
+from differential.generated import reads, values
 from differential.generated.history import NOTIFICATIONS, History, Step
 from differential.generated.values import FILTERS, ROUTING_TYPES, Choices
 
 T = TypeVar("T")
 MAIN, OTHER, UNDECLARED = "~.w.a", "~.w.b", "~.w.c"
 KINDS = {"ANYCAST": "queue", "MULTICAST": "topic"}
+FIXED = {"do": "setting", "match": "~.*.a", "auto-create-queues": False, "auto-create-addresses": False}
 # Each gives a history further kinds of step, or further options of a step.
-FEATURES = ["names", "queues", "updates", "diverts", "moves", "properties", "transactions", "subscriptions", "refusals", "attributes"]
+FEATURES = ["names", "queues", "updates", "diverts", "moves", "properties", "transactions", "subscriptions", "refusals", "attributes",
+            "forms"]
 
 
 def draw(seed: int) -> History:
@@ -26,13 +28,16 @@ class Drawing:
 
     def __init__(self, random: Random) -> None:
         self.random = random
-        self.protocols = self.some(list(values.MODES), 1, 2)
         self.features = self.some(FEATURES, 1, 2)
+        # Properties differ in their conversion, which takes two protocols.
+        self.protocols = self.some(list(values.MODES), 1 + ("properties" in self.features), 2)
+        self.reads = self.some(list(reads.GROUPS), 0, 3)
         self.groups = [self.one([*values.SETTINGS, "dead letters", "expiry address"])] if self.chance(0.7) else []
         self.fields = self.some(list(values.QUEUE_FIELDS), 1, 2)
         self.headers = self.some(list(values.HEADERS), 0, 2)
         self.headers += [header for group, header in [("groups", "group"), ("last value", "key"), ("duplicates", "duplicate"),
                                                       ("expiry limits", "ttl")] if group in self.groups]
+        self.headers += ["priority"] * ("properties" in self.features)
         self.usual_type = "MULTICAST" if "mqtt" in self.protocols or "subscriptions" in self.features or self.chance(0.2) else "ANYCAST"
         self.undeclared = self.one([UNDECLARED, "~.w.grün 1"]) if "names" in self.features else UNDECLARED
         self.entries: list[Step] = []
@@ -73,8 +78,13 @@ class Drawing:
             self.entries.append({"do": "divert", **self.divert()})
         if self.has("refusals", 0.7):
             self.entries.append({"do": "deny", "match": self.one([MAIN, self.undeclared]), "permission": self.one(values.PERMISSIONS[:-1])})
+        if self.has("names", 0.3) or self.has("forms", 0.3):
+            self.entries.append(FIXED)
         if self.chance(0.03):
             self.collect_notifications()
+        elif self.chance(0.25):
+            self.entries.append({"do": "watch"})
+        self.entries += [{"do": "read", "name": group} for group in self.reads]
         return list(self.entries)
 
     def setting(self, group: str) -> Step:
@@ -144,7 +154,11 @@ class Drawing:
 
     def destination(self, protocol: str, consumes: bool) -> Step:
         name, kind, queue = self.address(), KINDS[self.usual_type], self.queue()
-        if self.has("names", 0.6):
+        if FIXED in self.entries and self.chance(0.25):
+            kind = "topic" if kind == "queue" else "queue"
+        elif protocol != "mqtt" and self.has("forms", 0.5):
+            name = self.unusual_form(name, queue, kind)
+        elif self.has("names", 0.6):
             wildcards = ["~.w.#", "~.w.*"] * consumes
             if protocol == "mqtt":
                 return {"name": self.one([name, *wildcards])}
@@ -156,6 +170,13 @@ class Drawing:
         elif "routing types" in self.groups and protocol in ("amqp", "stomp"):
             kind = ""
         return {"name": name} | ({"kind": kind} if kind and protocol != "mqtt" else {})
+
+    def unusual_form(self, address: str, queue: str, kind: str) -> str:
+        fqqn, prefix = f"{self.queues.get(queue, address)}::{queue}", "any" if kind == "queue" else "multi"
+        forms = [f"{prefix}/{fqqn}", f"{kind}://{address}", f"/{kind}/{address}", f"jms.{kind}.{address}", f"{address}?max-consumers=5",
+                 f"{address},{OTHER}", f"{address}.", f"{address}..x", address.replace("w", "W")]
+        # Without its queue, this would name the empty address, which all histories share.
+        return self.one(forms + [f"::{queue}"] * 3 * (queue in self.queues and "queues" not in self.features))
 
     def send(self) -> Step:
         protocol = self.one(self.protocols)
@@ -172,7 +193,9 @@ class Drawing:
         message: Step = {"id": f"m{self.number()}"} | self.members(values.HEADERS, 0.6, self.headers)
         if "properties" in self.features:
             choices = values.PROPERTIES[protocol]
-            message["properties"] = self.members(choices, 1, self.some(list(choices), 1, 3))
+            message["properties"] = self.members(choices, 1, self.some(list(choices), 1, 6))
+        if protocol == "amqp" and "priority" in message and self.chance(0.4):
+            message["priority"] = self.one(values.HIGH_PRIORITIES)
         if protocol == "mqtt":
             return {name: it for name, it in message.items() if name in ("id", "correlation", "reply", "large", "binary", "properties")
                     or (name == "ttl" and it > 1000)}
@@ -190,7 +213,12 @@ class Drawing:
     def subscribe(self) -> Step:
         protocol = self.one(self.protocols)
         step = {"do": "subscribe", "id": f"c{self.number()}", "by": protocol, **self.destination(protocol, True)}
-        step["mode"] = self.one([mode for mode in values.MODES[protocol] if mode != "xa" or "transactions" in self.features])
+        modes = [mode for mode in values.MODES[protocol] if mode != "xa" or "transactions" in self.features]
+        step["mode"] = self.one([mode for mode in modes if values.MODES[protocol][mode] or "delivering" not in self.reads])
+        step |= self.members({"unbatched": [True]}, 0.6 * (protocol == "core" and step["mode"] in ("transacted", "xa")))
+        if protocol == "stomp" and step.get("kind") == "queue" and (self.has("forms", 0.5) or self.has("names", 0.3)):
+            # Neither a subscription's name nor a client id has a meaning for a queue.
+            step |= self.members({"named": [True], "anonymous": [True]}, 0.7)
         step |= self.members({"version": [4]} if protocol == "mqtt" else {"selector": FILTERS}, 0.2)
         if (step.get("kind") == "topic" or protocol == "mqtt") and "::" not in step["name"] and self.has("subscriptions", 0.8):
             step |= self.members({"shared": [True]}, 0.4 * (protocol in ("core", "amqp", "mqtt")))

@@ -3,7 +3,7 @@
 
 from typing import Any
 
-from differential.generated.draw import MAIN, manage
+from differential.generated.draw import FIXED, MAIN, manage
 from differential.generated.history import NOTIFICATIONS, SOON, History, Step
 
 QUEUE = {"do": "queue", "name": MAIN, "address": MAIN, "routing-type": "ANYCAST"}
@@ -11,6 +11,7 @@ BLUE = QUEUE | {"name": "~.sub", "routing-type": "MULTICAST", "filter-string": "
 EVENTS = {"do": "queue", "name": "~.events", "address": "~.events", "routing-type": "MULTICAST"}
 COLLECT = {"name": "~.collect", "address": NOTIFICATIONS, "forwarding-address": "~.events",
            "filter-string": "_AMQ_NotifType = 'CONSUMER_CREATED' AND _AMQ_Address LIKE '~.w.%'"}
+WATCH = {"do": "watch"}
 PASS = {"name": "~.divert", "address": MAIN, "forwarding-address": "~.w.b", "routing-type": "PASS"}
 
 
@@ -86,4 +87,23 @@ FAULTS = [
     fault("an expired retained message reaches the expiry address",
           [EVENTS, setting({"match": MAIN, "expiry-address": "~.events", "expiry-delay": SOON})],
           {"do": "send", "by": "mqtt", "name": MAIN, "retain": True, "messages": [{"id": "m1"}]}),
+    fault("an AMQP priority above 9 arrives as it was sent", [QUEUE],
+          send("amqp", {"id": "m1", "priority": 9}, {"id": "m2", "priority": 200}, {"id": "m3", "priority": 10, "large": True}),
+          subscribe("amqp")),
+    fault("a missing routing type is not found", [QUEUE, FIXED], send("amqp", {"id": "m1"}, kind="topic")),
+    fault("STOMP shows floating-point numbers as Java does", [QUEUE],
+          send("core", {"id": "m1", "properties": {"float": "7.0", "double": "1e7"}}), subscribe("stomp")),
+    fault("a subscription's name means nothing for a STOMP queue", [QUEUE], BACKLOG, subscribe("stomp", named=True, anonymous=True)),
+    *(fault(f"messages acknowledged in mode {mode} are listed as delivering", [QUEUE, {"do": "read", "name": "delivering"}], BACKLOG,
+            subscribe("core", mode=mode, unbatched=True)) for mode in ("transacted", "xa")),
+    fault("a non-durable queue has no durable deliveries", [QUEUE | {"durable": False}, {"do": "read", "name": "delivering"}], BACKLOG,
+          subscribe("stomp", mode="client")),
+    *(fault(f"a consumer over {by} names its queue without an address{' in vain' * len(denied)}", [QUEUE, *denied], BACKLOG,
+            subscribe(by, name=f"::{MAIN}"))
+      for by in ("core", "openwire", "stomp") for denied in ([], [{"do": "deny", "match": MAIN, "permission": "consume"}])),
+    fault("a Core subscriber names its queue without an address", [BLUE], subscribe("core", name="::~.sub", kind="topic")),
+    *(fault(f"the notifications about a consumer of an FQQN over {by}", [QUEUE, WATCH], subscribe(by, name=f"{MAIN}::{MAIN}"),
+            {"do": "close", "id": "c1"}) for by in ("core", "openwire", "amqp", "stomp")),
+    fault("a new filter is reported", [QUEUE, WATCH], manage("broker", "updateQueue", {"name": MAIN, "filter-string": "colour = 'red'"}),
+          {"do": "reload", "put": QUEUE | {"filter-string": "colour = 'blue'"}}),
 ]

@@ -55,7 +55,8 @@ class Mismatch:
     @property
     def subject(self) -> str:
         """The queue, address or consumer that the field is about."""
-        return self.field.partition("|")[2].partition("|")[0]
+        parts = [*self.field.split("|"), ""]
+        return parts[2 if parts[0] in ("read", "told", "notification") else 1]
 
     @property
     def name(self) -> str:

@@ -2,13 +2,15 @@
 """What management shows of one history, and the words for whatever rightly differs from run to run: ids, times and generated names.
 
 A field is `queue|NAME|ATTRIBUTE`, `address|NAME|ATTRIBUTE`, `got|CONSUMER`, `message|CONSUMER|MESSAGE|FIELD`, `holds|QUEUE`,
-`stored|QUEUE|MESSAGE|FIELD`, `ended|CONSUMER`, `result` or `restless`.
+`stored|QUEUE|MESSAGE|FIELD`, `ended|CONSUMER`, `result` or `restless`. reads.py and watcher.py add theirs.
 """
 
 import json
 import re
+from collections import Counter
 from typing import Any
 
+from differential.generated import reads, watcher
 from differential.generated.history import NOTIFICATIONS, PREFIX
 from differential.management.client import Client
 from differential.messages.cell import HOUR_MS, OPENWIRE_ID, UUID, digest, now_ms
@@ -77,6 +79,21 @@ class Observer:
                     names.append(message.get("mark") or message.get("_AMQ_NotifType") or "unmarked")
                     answer |= {f"stored|{queue}|{names[-1]}|{field}": str(message[field]) for field in STORED if field in message}
         return answer
+
+    def read(self, client: Client, queues: Rows, group: str) -> Answer:
+        answer: Answer = {}
+        subjects = {"queue": queues, "address": self.addresses(client)}
+        for read in reads.GROUPS[group]:
+            for name in subjects[read.subject]:
+                value = read(client, name)
+                if isinstance(value, list):
+                    value = [self.stable_text(it) for it in value]
+                answer[f"read|{read.subject}|{name}|{read}"] = sorted(value) if read.summary is sorted else value
+        return answer
+
+    def notifications(self, received: list[Answer]) -> Answer:
+        answer: Answer = dict(Counter(self.stable_text(f"told|{watcher.subject(it)}") for it in received))
+        return answer | {field: value for it in received for field, value in watcher.described(it).items()}
 
     def stable(self, answer: Answer) -> Answer:
         return {self.stable_text(field): "<id>" if IDS.search(field) else self.stable_text(value) if isinstance(value, str) else value

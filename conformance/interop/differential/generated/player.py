@@ -19,6 +19,7 @@ from differential.generated.clients.stomp import Stomp
 from differential.generated.configuration import SCAN_MS, reloaded
 from differential.generated.history import SOON, History, Step, has_timer
 from differential.generated.observe import Observer, Rows, deliveries
+from differential.generated.watcher import Watcher
 from differential.management.client import Client as Manager
 from differential.part import Answer
 
@@ -57,11 +58,14 @@ class Player:
         self.consumers: dict[str, Client] = {}
         self.answers: list[Answer] = []
         self.queues: Rows = {}
+        self.watcher: Watcher | None = None
         self.has_timer = has_timer(self.entries)
 
     def play(self, manager: Manager) -> None:
         """Observes the start or the last event, and plays up to the next event or to the end."""
         self.manager = manager
+        if self.watcher is None and any(entry["do"] == "watch" for entry in self.entries):
+            self.watcher = Watcher(manager, self.prefix)
         self.observe({"do": "event"}, "ok")
         for step in self.history.steps[len(self.answers) - 1:]:
             self.has_timer |= has_timer(step)
@@ -83,6 +87,10 @@ class Player:
         state = self.observer.state(self.manager, self.queues, step.get("id") or step["do"])
         if step["do"] == "list":
             answer |= self.observer.contents(self.manager, self.queues)
+        for group in [entry["name"] for entry in self.entries if entry["do"] == "read"]:
+            answer |= self.observer.read(self.manager, self.queues, group)
+        if self.watcher:
+            answer |= self.observer.notifications(self.watcher.receive())
         self.answers.append(self.observer.stable(answer) | state)
 
     def rest(self) -> Answer:
@@ -169,6 +177,9 @@ class Player:
         """`observe` lists the messages, once the broker is at rest."""
 
     def close_consumers(self) -> None:
+        if self.watcher:
+            self.watcher.close()
+            self.watcher = None
         while self.consumers:
             self.consumers.popitem()[1].close()
 

@@ -92,8 +92,8 @@ def stage(program: Path, artemis: Path) -> Iterator[Stage]:
         return xml if program == artemis else core_settings(login_throttling_enabled="false")(xml)
 
     jars = artemis.resolve().parents[1] / "lib"
-    # The JVM must start before the threads do.
-    java_class(jars, "java.lang.Object")
+    # The JVM must start before the threads do. Two threads that initialise the client's JSON classes at once would deadlock.
+    java_class(jars, "org.apache.activemq.artemis.api.core.JsonUtil").readJsonArray("[{}]")
     with Broker(program, ARTEMIS_FLAGS, start_seconds=300, configure=configure, anonymous=False) as broker:
         started = Stage(broker, jars)
         yield started

@@ -74,20 +74,24 @@ QUEUE_FIELDS: Choices = {
     "delay-before-dispatch": [-1, HOUR_MS], "ring-size": [-1, 1, 1, 2, 3], "enabled": BOTH, "user": ["a", "b"],
 }
 
-TEXTS = ["plain", "", " a: b\\c\n", "grün ☃", "x" * 3000]
+TEXTS = ["plain", "", " a: b\\c\n", "grün ☃", "𝄞", "null", "x" * 3000]
 HEADERS: Choices = {
     "durable": [False], "priority": [0, 3, 7, 9], "ttl": [SOON, HOUR_MS // 2, 2 * HOUR_MS, 500 * HOUR_MS],
     "delay": [HOUR_MS], "group": ["g1", "g1", "g2"], "sequence": [1, -1, 2**31 - 1], "correlation": [*TEXTS, "ID:7"], "type": TEXTS,
     "reply": ["~.replies"], "duplicate": ["d1", "d2"], "key": ["k1", "k2"], "large": [True], "binary": [True],
 }
+# The field has eight bits in AMQP.
+HIGH_PRIORITIES = [10, 127, 128, 200, 255]
 JMS_PROPERTIES: Choices = {
     "string": TEXTS, "boolean": BOTH, "byte": [-128, 7, 127], "short": [-2**15, 7, 2**15 - 1], "int": [-2**31, 0, 2**31 - 1],
-    "long": [-2**63, 0, 2**63 - 1], "float": ["1.5", "-0.0", "3.4e38", "1e-5", "nan", "inf"], "null": [None],
-    "double": ["1.5", "-0.0", "1.7e308", "1e-5", "1e7", "nan", "-inf"],
+    "long": [-2**63, 0, 2**63 - 1], "null": [None],
+    "float": ["1.5", "7.0", "-0.0", "3.4028234e38", "1.4e-45", "1e-5", "nan", "inf"],
+    "double": ["1.5", "2.0", "-0.0", "1.7976931348623157e308", "5e-324", "1e-5", "0.001", "9999999.0", "1e7", "nan", "-inf"],
 }
 AMQP_PROPERTIES: Choices = JMS_PROPERTIES | {
-    "ubyte": [0, 255], "ushort": [0, 2**16 - 1], "uint": [0, 2**32 - 1], "ulong": [0, 2**64 - 1], "timestamp": [0, 10**12],
-    "symbol": ["", "name"], "char": ["a", "☃"], "uuid": ["0a1b2c3d-0000-4000-8000-000000000001"], "binary": ["", "00ff"],
+    "ubyte": [0, 255], "ushort": [0, 2**16 - 1], "uint": [0, 2**32 - 1], "ulong": [0, 2**64 - 1], "symbol": ["", "name"],
+    "timestamp": [-2**63, 0, 10**12, 2**63 - 1], "char": ["a", "☃", "𝄞"], "uuid": ["0a1b2c3d-0000-4000-8000-000000000001"],
+    "binary": ["", "00ff"], "decimal32": [0, 2**32 - 1], "decimal64": [0, 2**64 - 1], "decimal128": ["00" * 16, "ff" * 16],
 }
 PROPERTIES = {"core": JMS_PROPERTIES, "openwire": JMS_PROPERTIES, "amqp": AMQP_PROPERTIES, "stomp": {"string": TEXTS},
               "mqtt": {"string": [text for text in TEXTS if text.isprintable()]}}

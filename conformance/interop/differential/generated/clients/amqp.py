@@ -30,6 +30,7 @@ OUTCOMES = {"release": described(RELEASED), "reject": described(REJECTED), "fail
             "elsewhere": described(MODIFIED, truth(True), truth(True))}
 TYPES: dict[str, Callable[[Any], Any]] = {
     "int": proton.int32, "float": lambda it: proton.float32(float(it)), "double": float, "uuid": UUID, "binary": bytes.fromhex,
+    "decimal128": lambda it: proton.decimal128(bytes.fromhex(it)), "decimal32": proton.decimal32, "decimal64": proton.decimal64,
     **{name: getattr(proton, name) for name in ("byte", "short", "ubyte", "ushort", "uint", "ulong", "timestamp", "symbol", "char")}}
 
 

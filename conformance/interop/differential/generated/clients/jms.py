@@ -35,8 +35,10 @@ class Core(Client):
         return java_class(self.run.jars, f"org.apache.activemq.{name}")
 
     def factory(self) -> Any:
+        # Otherwise the client keeps the acknowledgements of a transaction until its end.
+        batch = "&transactionBatchSize=0" * self.step.get("unbatched", 0)
         return factory(self.run.jars, f"tcp://{self.run.broker.host}:{self.port}?useTopologyForLoadBalancing=false"
-                                      f"&blockOnNonDurableSend=true&callTimeout={TIMEOUT_SECONDS * 1000}")
+                                      f"&blockOnNonDurableSend=true&callTimeout={TIMEOUT_SECONDS * 1000}{batch}")
 
     def connect(self) -> None:
         if transaction := self.step.get("transaction"):

@@ -21,7 +21,7 @@ class Stomp(Client):
         self.arrived: list[Answer] = []
         self.held: list[str] = []
         self.wire = RawStomp(self.port, TIMEOUT_SECONDS)
-        self.wire.send(login(f"client-id:{self.client_id}", password=self.password))
+        self.wire.send(login(*[f"client-id:{self.client_id}"] * ("anonymous" not in self.step), password=self.password))
         self.expect("CONNECTED")
 
     def expect(self, command: str) -> None:
@@ -56,7 +56,7 @@ class Stomp(Client):
         self.request("SUBSCRIBE", {
             "id": "s", "destination": self.step["name"], "subscription-type": self.routing_type, "selector": self.step.get("selector"),
             "ack": "client-individual" if self.mode == "individual" else self.mode,
-            "durable-subscription-name": SUBSCRIPTION if self.step.get("durable") else None})
+            "durable-subscription-name": SUBSCRIPTION if self.step.get("durable") or self.step.get("named") else None})
 
     def receive(self) -> list[Answer]:
         # An empty transaction is the only request without an effect.

@@ -2,7 +2,7 @@
 """Choices that either broker may make as it likes."""
 
 from differential.generated.mismatch import Mismatch, Rule
-from differential.generated.rules.conditions import values
+from differential.generated.rules.conditions import has_last_values, opens, values
 
 
 def chose_another_consumer(it: Mismatch) -> bool:
@@ -21,7 +21,9 @@ def chose_another_queue(it: Mismatch) -> bool:
 def has_copies(it: Mismatch) -> bool:
     """Whether the consumer or queue has the message more than once. An answer describes only the last copy."""
     names = it.both(f"{'got' if it.receiver else 'holds'}|{it.subject}")[0]
-    return bool(names.count(it.field.split("|")[2]) > 1)
+    # A last-value queue keeps the copy that came last.
+    diverts = [step for step in it.entries + it.steps if "forwarding-address" in str(step)]
+    return bool(names.count(it.field.split("|")[2]) > 1) or (has_last_values(it) and len(diverts) > 1 and "divert" in str(it.hind))
 
 
 RULES = [
@@ -30,6 +32,11 @@ RULES = [
          chose_another_queue, ends=True),
     Rule("order of copies", "Copies from several diverts, or expired from several",
          "*ORIG*, *|JMSDestination, *|to, *|header destination, *|topic, *|address", has_copies),
+    Rule("order of a composite's queues", "The queues of a composite subscription may be created", "queue|<*>|address",
+         lambda it: opens(it, "openwire") and {it.artemis, it.hind} <= set(it.step["name"].split(",")), ends=True),
+    Rule("order among a composite's queues", "The queues of a composite subscription may be created", "got|*",
+         lambda it: it.receiver == "openwire" and "," in it.consumer(it.subject)["name"] and sorted(it.artemis) == sorted(it.hind),
+         ends=True),
     Rule("order of expiry", "Copies from several diverts, or expired from several", "holds|*, got|*",
          lambda it: "expired" in (it.queue("address") or it.consumer(it.subject)["name"]) and sorted(it.artemis) == sorted(it.hind)),
 ]

@@ -120,6 +120,8 @@ RULES = [
          lambda it: it.subject == it.queue("address") and it.queue("routingType") == "MULTICAST" and it.hind > it.artemis
          and any(on == it.subject and it.queue("routingType", name) == "ANYCAST"
                  for name, on in values(it, "queue", "address")[0].items()), ends=True),
+    Rule("commit of a composite consumer", "The commit of a composite destination's consumer", "queue|*|messagesAcked",
+         lambda it: it.action == "settle" and it.by == "openwire" and "," in it.client["name"] and it.hind > it.artemis, ends=True),
     Rule("non-destructive after a direct delivery", "A non-destructive queue keeps a message that it", "got|*",
          lambda it: is_non_destructive(it) and it.action == "subscribe" and misses(it)
          and all(any(message["id"] in got for answer in it.of_artemis[:it.number] for field, got in answer.items()

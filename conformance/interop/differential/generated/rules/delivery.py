@@ -148,8 +148,6 @@ RULES = [
     Rule("limits in a transaction", "The sends of a transaction count towards the limits of", EFFECTS,
          lambda it: it.action in ("send", "decide") and it.has("max-size-messages") and it.has("transaction")
          and (added(it)[1] > added(it)[0] or refused(it) == (True, False)), ends=True),
-    Rule("missing routing type", "A routing type that an address lacks and cannot get is", "result",
-         lambda it: conditions(it) == ("detach amqp:not-found", "detach amqp:illegal-state") and address_types(it) != ABSENT),
     Rule("ring at a restart", "A ring queue that is longer than its size keeps its", "queue|*|messageCount",
          lambda it: it.action == "restart" and it.has("ring-size") and it.hind > it.artemis, ends=True),
     Rule("non-durable pages", "A non-durable message may not survive a restart", "queue|*|messageCount, holds|*, got|*",

@@ -42,7 +42,7 @@ def reaches_mqtt(it: Mismatch) -> bool:
         return adds(it, known.get(name))
     value = sent.get("properties", {}).get(name.removeprefix("a_"))
     if name in ("a_float", "a_double"):
-        return "309 bytes" in it.hind if value == "1.7e308" else number(it.hind) == number(value)
+        return "bytes with" in it.hind if value.endswith(("e308", "e-324")) else number(it.hind) == number(value)
     return adds(it, str(value).lower() if isinstance(value, bool) else value)
 
 
@@ -78,8 +78,17 @@ RULES = [
     Rule("STOMP sender headers", "A STOMP message also has the headers `JMSXGroupID` and",
          "*|header JMSXGroupID, *|header destination-type",
          lambda it: adds(it, it.message.get("group") if key(it) == "JMSXGroupID" else "CAST")),
-    Rule("floats as text", "In a STOMP header, a floating-point number has no", "*|header a_float, *|header a_double",
-         lambda it: number(it.artemis) == number(it.hind) and "inf" not in it.hind),
+    Rule("high priority", "A priority above 9 counts as 9", "* _HIND_AMQP_PRIORITY", lambda it: adds(it, it.message.get("priority"))),
+    Rule("decimals", "A decimal property reaches only AMQP consumers", "* a_decimal*",
+         lambda it: it.hind == ABSENT and it.artemis.endswith("0.0")),
+    Rule("four-byte characters", "A character above U+FFFF arrives unchanged", "message|*",
+         lambda it: ("openwire" in (it.sender, it.receiver) or key(it) == "a_char") and "𝄞" in str(it.hind)
+         and "𝄞" not in str(it.artemis)),
+    Rule("FQQN with a prefix", "An FQQN with a prefix names its queue", "*|JMSDestination, *|address, *|to, *|header destination",
+         lambda it: re.search("/.*::", it.message.get("name", ""))
+         and re.sub(r"(::|\\c\\c)[^\]]+", "", it.hind) == it.artemis),
+    Rule("duplicate id of a copy", "A dead-lettered or expired copy has no duplicate id", "* _AMQ_DUPL_ID",
+         lambda it: it.hind == ABSENT and any(word in it.consumer(it.subject).get("name", "") for word in ("~.dead", "~.expired"))),
     Rule("binary as text", "A binary property is a hexadecimal header in STOMP", "*|header *",
          lambda it: it.artemis == "<Java_array>" and it.hind != ABSENT),
     Rule("AMQP reply-to", "The `reply-to` of an AMQP message", "*|header reply-to",
@@ -102,8 +111,6 @@ RULES = [
     Rule("prefix of the consumer", "For a Core or OpenWire consumer with a prefix, a", "*|JMSDestination",
          lambda it: re.sub("(any|multi)/", "", it.hind) == re.sub("(any|multi)/", "", it.artemis)
          and "/" in it.consumer(it.subject)["name"]),
-    Rule("address in a notification", "`_AMQ_Address` of a notification is the address alone", "stored|*|_AMQ_Address",
-         lambda it: it.artemis.startswith(f"{it.hind}::")),
     Rule("address in a retroactive ring", "A message in a retroactive ring keeps the address of", "stored|*.retro|*|address",
          lambda it: it.hind.endswith(".retro")),
     Rule("no expiry on the expiry address", "`expiry-delay` does not apply on the expiry address",

@@ -20,7 +20,9 @@ from differential.part import ABSENT
 
 
 def names_foreign_queue(it: Mismatch) -> bool:
-    return it.before(f"queue|{named_queue(it) or address(it)}|address") not in (ABSENT, address(it))
+    """A consumer may leave out the address of an FQQN."""
+    return (it.before(f"queue|{named_queue(it) or address(it)}|address") not in (ABSENT, address(it))
+            and bool(address(it) or it.action == "send"))
 
 
 def contradicts_queue(it: Mismatch) -> bool:
@@ -126,6 +128,19 @@ RULES = [
     Rule("divert in place of a queue", "An address that has a divert needs no queue", "result",
          lambda it: it.action == "send" and refused(it)[0] and has_only_diverts(it)
          and (it.has("auto-create-queues", False) or it.has("auto-create-addresses", False)), ends=True),
+    Rule("parameters of an AMQP target", "The address of an AMQP sender ends before a `?`", EFFECTS,
+         lambda it: it.action == "send" and it.by == "amqp" and "?" in it.step["name"] and loses_nothing(it), ends=True),
+    Rule("FQQN that Artemis misses", "A consumer's FQQN may have a prefix, or lack its address", "result",
+         lambda it: it.action != "send" and opens(it) and named_queue(it) and (prefix_type(it) or not address(it))
+         and refused(it) == (True, False) and it.before(f"queue|{named_queue(it)}|address") != ABSENT, ends=True),
+    Rule("effect of an FQQN with a prefix", "An FQQN with a prefix names its queue", EFFECTS,
+         lambda it: opens(it) and prefix_type(it) and named_queue(it) and not refused(it)[1] and loses_nothing(it), ends=True),
+    Rule("OpenWire queue beside a topic", "The address that an OpenWire subscriber creates", "result",
+         lambda it: opens(it, "openwire") and asked_type(it) == "ANYCAST" and refused(it) == (True, False)
+         and any(step["do"] == "subscribe" and step["name"] == it.step["name"] and step.get("kind") == "topic" for step in it.steps),
+         ends=True),
+    Rule("name of a composite destination", "A composite destination of OpenWire creates no queue", f"{BINDINGS}, told|BINDING_ADDED|*",
+         lambda it: opens(it, "openwire") and "," in it.subject and it.hind == ABSENT),
     Rule("AMQP FQQN without auto-creation", "An AMQP subscriber of a missing FQQN is refused unless", "result",
          lambda it: it.action == "subscribe" and it.by == "amqp" and named_queue(it) and it.has("auto-create-queues", False)
          and it.before(f"queue|{named_queue(it)}|address") == ABSENT and refused(it) == (False, True), ends=True),
