@@ -34,11 +34,11 @@ pub enum Reason {
     NotOrdered,
     /// `=` and `<>` between two literals of different types, or with the literal `NULL`
     NotComparable,
-    /// an arithmetic operator got a text or boolean operand
+    /// no longer returned
     NotNumeric,
     /// `[NOT] IN` needs an identifier on its left
     InWithoutIdentifier,
-    /// `LIKE` got a condition on its left
+    /// no longer returned
     LikeWithoutText,
     EscapeNotOneCharacter,
     /// no longer returned

@@ -137,7 +137,7 @@ impl Selector {
         }
         let prefixes = Prefixes::of(text);
         let lexer = Lexer::new(text, prefixes.length, prefixes.hyphenated);
-        let condition = Parser::new(lexer, prefixes.converts_text)?.selector()?;
+        let condition = Parser::new(lexer)?.selector()?;
         let parsed = Parsed {
             text: text.into(),
             condition,

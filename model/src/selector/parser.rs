@@ -39,21 +39,18 @@ pub(super) struct Parser<'s> {
     start: usize,
     /// calls of `operand` under way
     nesting: usize,
-    /// `convert_string_expressions:` lets a text literal stand for a number
-    converts_text: bool,
 }
 
 const OPERAND: &str = "an identifier, a literal, a sign, NOT or '('";
 
 impl<'s> Parser<'s> {
-    pub fn new(mut lexer: Lexer<'s>, converts_text: bool) -> Result<Parser<'s>, SelectorError> {
+    pub fn new(mut lexer: Lexer<'s>) -> Result<Parser<'s>, SelectorError> {
         let (start, token) = lexer.next()?;
         Ok(Parser {
             lexer,
             token,
             start,
             nesting: 0,
-            converts_text,
         })
     }
 
@@ -175,13 +172,9 @@ impl<'s> Parser<'s> {
                 height: 1,
             });
         }
-        let operand = self.operand(Binding::Sign)?;
-        if operand.expression.kind() == Kind::Text {
-            return Err(self.error(operand.start, Reason::NotNumeric));
-        }
         let Operand {
             expression, height, ..
-        } = self.numeric(operand)?;
+        } = self.operand(Binding::Sign)?;
         match expression {
             Expression::Literal(Literal::Float(value)) if minus => {
                 let expression = Expression::Literal(Literal::Float(-value));
@@ -248,14 +241,6 @@ impl<'s> Parser<'s> {
         } else {
             Binding::Sign
         })?;
-        let takes_text = arithmetic == Arithmetic::Add || self.converts_text;
-        for operand in [&left, &right] {
-            if !takes_text && operand.expression.kind() == Kind::Text {
-                return Err(self.error(operand.start, Reason::NotNumeric));
-            }
-        }
-        let left = self.numeric(left)?;
-        let right = self.numeric(right)?;
         let operands = Box::new([left.expression, right.expression]);
         self.node(
             left.start,
@@ -366,9 +351,6 @@ impl<'s> Parser<'s> {
 
     fn like(&mut self, left: Operand, negated: bool) -> Result<Operand, SelectorError> {
         self.advance()?;
-        if matches!(left.expression.kind(), Kind::Boolean | Kind::Number) {
-            return Err(self.error(left.start, Reason::LikeWithoutText));
-        }
         let pattern = self.text("a pattern in single quotes after LIKE")?;
         let pattern = delivery_mode(field_name(&left.expression), pattern);
         let mut escape = None;
@@ -446,13 +428,6 @@ impl<'s> Parser<'s> {
             Kind::Number | Kind::Text | Kind::Sum => {
                 Err(self.error(operand.start, Reason::NotBoolean))
             }
-        }
-    }
-
-    fn numeric(&self, operand: Operand) -> Result<Operand, SelectorError> {
-        match operand.expression.kind() {
-            Kind::Boolean => Err(self.error(operand.start, Reason::NotNumeric)),
-            _ => Ok(operand),
         }
     }
 

@@ -616,19 +616,22 @@ fn a_refusal_says_what_to_write_instead() {
             8,
             "these can never be equal; NULL is tested by IS NULL or IS NOT NULL",
         ),
-        ("'a' * 2 = 2", 1, "expected a numeric operand"),
-        ("(a = 1) + 2 = 3", 2, "expected a numeric operand"),
-        ("-'a' = 1", 2, "expected a numeric operand"),
         (
             "a + 1 IN ('x')",
             1,
             "expected an identifier on the left of IN",
         ),
-        (
-            "(a = 1) LIKE 'x'",
-            2,
-            "expected an identifier on the left of LIKE",
-        ),
+    ]);
+}
+
+#[test]
+fn an_operand_of_the_wrong_type_is_accepted_as_in_artemis_and_matches_nothing() {
+    check(&[
+        ("'a' * 2 = 2", U),
+        ("(1 = 1) + 2 = 3", U),
+        ("-'a' = 1", U),
+        ("1 LIKE '1'", F),
+        ("(1 = 1) LIKE 'x' OR TRUE", T),
     ]);
 }
 
