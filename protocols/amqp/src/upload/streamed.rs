@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Separates the content of a large body from the sections around it, as the bytes arrive.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::message::{ApplicationProperties, Kind, Message, Original};
 use hind_model::time::Now;
@@ -26,11 +26,15 @@ pub(crate) struct Streamed {
     /// The bytes that have arrived after the current section.
     trailing: BytesMut,
     boundaries: SectionBoundaries,
+    /// Bytes beyond a limit were not taken.
+    is_cut: bool,
 }
 
 impl Streamed {
     /// The limit for the bytes after the body, which stay in memory.
     const TRAILING_MAX: usize = 4 << 20;
+    /// No `data` section has more bytes before its content.
+    const SECTION_HEAD_MAX: usize = 32;
 
     /// Reads the first bytes of a message, and splits off what [`Streamed::append`] must get first. `None`: the body has
     /// not begun, or cannot be streamed.
@@ -73,6 +77,7 @@ impl Streamed {
             is_data: body.is_data,
             trailing: BytesMut::new(),
             boundaries: SectionBoundaries::default(),
+            is_cut: false,
         };
         Ok(Some((streamed, received.split_off(body.content).freeze())))
     }
@@ -89,19 +94,28 @@ impl Streamed {
                 content(part);
                 continue;
             }
-            if self.trailing.len() + payload.len() > Self::TRAILING_MAX {
+            // Copying all that follows each section would cost the square of their number.
+            let known = self.trailing.len();
+            let copied = match Self::SECTION_HEAD_MAX.saturating_sub(known) {
+                0 => payload.len(),
+                missing => missing.min(payload.len()),
+            };
+            if known + copied > Self::TRAILING_MAX {
+                self.is_cut = true;
                 return false;
             }
-            self.trailing.extend_from_slice(&payload);
-            payload = Bytes::new();
-            if let Some(next) = self.next_section() {
-                let mut between = std::mem::take(&mut self.trailing);
-                payload = between.split_off(next.content).freeze();
-                if !self.boundaries.push(whole, &between) {
-                    return false;
-                }
-                self.section = (next.length, next.length);
+            self.trailing.extend_from_slice(&payload[..copied]);
+            let Some(next) = self.next_section() else {
+                payload.advance(copied);
+                continue;
+            };
+            if !self.boundaries.push(whole, &self.trailing[..next.content]) {
+                self.is_cut = true;
+                return false;
             }
+            payload.advance(next.content - known);
+            self.trailing.clear();
+            self.section = (next.length, next.length);
         }
         true
     }
@@ -119,7 +133,7 @@ impl Streamed {
 
     /// Whether the last body section is complete, and the bytes after it are valid sections.
     pub fn is_whole(&self) -> bool {
-        self.section.1 == 0 && Sections::read(&self.trailing).is_ok()
+        !self.is_cut && self.section.1 == 0 && Sections::read(&self.trailing).is_ok()
     }
 
     /// The message, without the content of its body.
@@ -131,5 +145,38 @@ impl Streamed {
         let has_properties = ApplicationProperties::of(&self.head).size() > 0;
         message.original = Some(original.with_properties_in_place(has_properties));
         message
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_content_of_many_sections_is_not_copied_however_it_is_split() {
+        let sections = Bytes::from(b"\0\x53\x75\xa0\x01x".repeat(100));
+        for size in [1, 4, 7, 33, sections.len()] {
+            let mut streamed = Streamed {
+                message: Message::new("a".into(), Kind::Bytes, Bytes::new()),
+                routing: None,
+                head: Bytes::new(),
+                annotations: Bytes::new(),
+                section: (0, 0),
+                is_data: true,
+                trailing: BytesMut::new(),
+                boundaries: SectionBoundaries::default(),
+                is_cut: false,
+            };
+            let mut parts = Vec::new();
+            for chunk in sections.chunks(size) {
+                assert!(streamed.append(sections.slice_ref(chunk), |it| parts.push(it)));
+            }
+            assert!(streamed.is_whole());
+            assert_eq!(parts.concat(), [b'x'; 100]);
+            let received = sections.as_ptr_range();
+            assert!(parts.iter().all(|it| received.contains(&it.as_ptr())));
+            assert!(!streamed.append(sections.repeat(1000).into(), drop));
+            assert!(!streamed.is_whole());
+        }
     }
 }
