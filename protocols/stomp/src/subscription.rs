@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_model::address::name::QUALIFIER;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::subscription_name;
 use hind_model::command::{
@@ -221,10 +220,6 @@ impl Subscriptions {
             return Err(Fault::limit("subscriptions", Self::OPEN));
         }
         let mut resolved = Destination::resolve(destination, options);
-        // An FQQN without an address names the queue alone.
-        if let Some(queue) = resolved.address.strip_prefix(QUALIFIER) {
-            resolved.address = queue.into();
-        }
         let is_stream = stream::resolve(frame, &mut resolved).map_err(|it| refusal::fault(&it))?;
         let mut subscription = subscription(frame, id.clone(), &resolved, options, client_id)?;
         if is_stream && subscription.durable_queue.is_some() {
