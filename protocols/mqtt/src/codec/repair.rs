@@ -18,7 +18,7 @@ pub(crate) fn repaired(frame: Frame, body: &[u8]) -> Option<(Frame, Vec<u8>)> {
     };
     match frame.kind {
         Kind::Connect => copy.connect()?,
-        Kind::Publish => copy.name(|it| it)?,
+        Kind::Publish => copy.name(str::to_owned)?,
         Kind::Subscribe | Kind::Unsubscribe => {
             copy.bytes(2)?;
             while !copy.from.is_empty() {
@@ -48,11 +48,11 @@ impl Repair<'_> {
         Some(())
     }
 
-    fn name(&mut self, change: fn(String) -> String) -> Option<()> {
+    fn name(&mut self, change: fn(&str) -> String) -> Option<()> {
         let bytes = self.from.binary().ok()?;
         let bytes = bytes.strip_suffix(b"\0").unwrap_or(bytes);
         let latin_1 = |_| bytes.iter().copied().map(char::from).collect();
-        let text = change(String::from_utf8(bytes.to_vec()).unwrap_or_else(latin_1));
+        let text = change(&String::from_utf8(bytes.to_vec()).unwrap_or_else(latin_1));
         self.to
             .extend(u16::try_from(text.len()).ok()?.to_be_bytes());
         self.to.extend(text.into_bytes());
@@ -68,15 +68,15 @@ impl Repair<'_> {
             return None;
         }
         self.bytes(2 + protocol.len() + 4)?;
-        self.name(|it| it)?;
+        self.name(str::to_owned)?;
         match flags & 0x04 {
             0 => Some(()),
-            _ => self.name(|it| it),
+            _ => self.name(str::to_owned),
         }
     }
 }
 
-fn filter(text: String) -> String {
+fn filter(text: &str) -> String {
     let plain = |level: &str| match level {
         "#" | "+" => level.to_owned(),
         _ => (PLAIN_WILDCARDS.iter()).fold(level.to_owned(), |it, (wildcard, plain)| {
