@@ -217,7 +217,8 @@ fn companions_in_utf16_or_latin1_and_with_any_line_end_are_read() {
                 .collect::<Vec<u8>>(),
         );
     }
-    write("i/etc/broker.properties", b"\xef\xbb\xbfname=marked\r\n");
+    let properties = b"\xef\xbb\xbf# Saved on Windows\r\nname=marked\r\n";
+    write("i/etc/broker.properties", properties);
     let users = "i/etc/artemis-users.properties";
     write(users, b"# caf\xe9\r\nbob = b\xe4r\r\n");
     let done = place.hind(&["check", "config", "i", "--strict", "--print-effective"]);

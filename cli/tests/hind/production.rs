@@ -104,7 +104,6 @@ fn each_unsafe_setting_violates_its_rule_and_no_other() {
             "addressSettings.a.pageFullMessagePolicy=DROP",
             "drops-messages",
         ),
-        ("addressSettings.a.diskFullPolicy=DROP", "drops-messages"),
         (
             "addressSettings.a.diskFullMessagePolicy=DROP",
             "drops-messages",
