@@ -46,6 +46,14 @@ def columns(*names: str) -> Callable[[Any], list[str]]:
     return summary
 
 
+def members(*names: str) -> Callable[[Any], list[str]]:
+    return lambda value: columns(*names)([value])
+
+
+def routing_types(value: str) -> list[str]:
+    return [it for it in ("ANYCAST", "MULTICAST") if it in value]
+
+
 def is_set(value: Any) -> bool:
     return value is not None
 
@@ -85,6 +93,8 @@ GROUPS: dict[str, list[Read]] = {
     "browsing": [Read("queue", "browse", parameters, marks) for parameters in [(), (RED,), (2, 1), (1, 2, RED)]],
     "counts": [
         *(Read("queue", "countMessages", parameters) for parameters in [(), (RED,), ("", "colour")]),
+        Read("queue", "listMessageCounter", (), members("destinationDurable")),
+        *(Read("queue", name, (), bool) for name in ("listMessageCounterHistory", "listMessageCounterAsHTML", "listMessageCounterHistoryAsHTML")),
         *attributes("queue", "durableMessageCount"), *attributes("queue", "persistentSize durablePersistentSize", bool)],
     "scheduled": [
         *(Read("queue", name, (), unordered_marks) for name in ("listScheduledMessages", "listScheduledMessagesAsJSON")),
@@ -103,9 +113,13 @@ GROUPS: dict[str, list[Read]] = {
     "settings": [
         *attributes("queue", "deadLetterAddress expiryAddress configurationManaged persistedPause internalQueue retroactiveResource"),
         *attributes("address", "temporary internal retroactiveResource"),
-        Read("address", "getRolesAsJSON", (NAME,), columns("name", "send", "consume", "browse", "createAddress", "deleteDurableQueue"))],
+        Read("address", "getRolesAsJSON", (NAME,), columns("name", "send", "consume", "browse", "createAddress", "deleteDurableQueue")),
+        Read("address", "getRoles", (NAME,), len),
+        Read("address", "getAddressSettingsAsJSON", (NAME,),
+             members("deadLetterAddress", "expiryAddress", "maxDeliveryAttempts", "addressFullMessagePolicy", "autoCreateQueues"))],
     "bindings": [
-        *attributes("address", "queueNames allQueueNames remoteQueueNames bindingNames", sorted), *attributes("address", "queueCount")],
+        *attributes("address", "queueNames allQueueNames remoteQueueNames bindingNames", sorted), *attributes("address", "queueCount"),
+        Read("address", "getAddressInfo", (NAME,), routing_types), Read("address", "listBindingsForAddress", (NAME,), bool)],
     "traffic": [
         *attributes("address", "messageCount numberOfMessages routedMessageCount unRoutedMessageCount currentDuplicateIdCacheSize")],
 }

@@ -105,6 +105,15 @@ impl Call<'_, '_> {
     }
 
     fn bindings(&self, address: &str) -> String {
+        let diverts = self.router.own.diverts.iter().map(|it| &it.deployment);
+        let diverts = diverts.filter(|it| *it.address == *address).map(|divert| {
+            let (name, exclusive) = (&divert.name, divert.exclusive);
+            let (routing_name, to) = (divert.routing_name.as_ref().unwrap_or(name), divert.forwarding.join(","));
+            format!(
+                "DivertBinding [address={address}, divert=DivertImpl [routingName={routing_name}, uniqueName={name}, \
+                 forwardAddress={to}, exclusive={exclusive}]]"
+            )
+        });
         let state = self.router.store.state();
         let address = state.addresses().named(address);
         let queues = address.into_iter().flat_map(|address| &address.queues);
@@ -113,7 +122,7 @@ impl Call<'_, '_> {
             let (address, name, temporary) = (queue.address_name(), queue.name(), queue.is_temporary());
             format!("LocalQueueBinding [address={address}, queue=QueueImpl[name={name}, temp={temporary}]]")
         });
-        bindings.collect::<Vec<_>>().join(",")
+        Vec::from_iter(bindings.chain(diverts)).join(",")
     }
 
     /// The address names, sorted case-insensitively.

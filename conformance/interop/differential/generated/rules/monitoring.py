@@ -59,6 +59,8 @@ RULES = [
          lambda it: it.action == "browse" and len(it.artemis) == len(it.hind) + 1),
     Rule("wildcard queues of an address", "An address lists and counts only its own queues", "read|address|*Names, read|*|queueCount",
          lacks_only_wildcard_queues),
+    Rule("wildcard bindings of an address", "An address lists and counts only its own queues", "read|address|*listBindingsForAddress/1",
+         lambda it: bool(wildcard_queues(it)) and it.artemis and not it.hind),
     Rule("routed at the commit", "The sends of a transaction are routed at its commit,", "read|*outedMessageCount",
          lambda it: has_uncommitted_sends(it) and it.hind < it.artemis),
     Rule("routed to no queue", "A message that no queue takes counts as unrouted", "read|*outedMessageCount",
