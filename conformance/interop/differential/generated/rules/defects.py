@@ -35,7 +35,7 @@ RULES = [
          lambda it: is_paging(it) and set(it.hind) <= set(it.artemis) and it.queue("deliveringCount") + it.queue("scheduledCount") > 0),
     Rule("killed without a move", "A message counts as killed only if it leaves its", "queue|*|messagesKilled",
          lambda it: it.action == "sendMessagesToDeadLetterAddress" and it.hind == 0
-         and it.beside("messageCount")[1] == it.before(f"queue|{it.subject}|messageCount")),
+         and (is_non_destructive(it) or it.beside("messageCount")[1] == it.before(f"queue|{it.subject}|messageCount"))),
     Rule("update ends the configuration", "A configured queue stays configured after",
          "queue|*|routingType, queue|~.sub|address, queue|~.sub|filter",
          lambda it: any(step.get("operation") == "updateQueue" and step["parameters"][0]["name"] == it.subject for step in it.steps)

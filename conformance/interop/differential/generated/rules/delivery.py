@@ -89,7 +89,7 @@ RULES = [
          and (refused(it)[0] or added(it)[1] > added(it)[0]), ends=True),
     Rule("routing at the commit", "The sends of a transaction are routed at its commit,", "queue|*|messagesAdded",
          lambda it: it.action == "decide" and it.step["how"] == "commit"
-         and (it.hind > it.artemis or it.has("operation", "destroyDivert", "createDivert")), ends=True),
+         and (it.hind > it.artemis or it.has("operation", "destroyDivert", "createDivert") or it.has("enabled", False)), ends=True),
     Rule("expiry while scheduled", "A scheduled message expires before its delivery time", "queue|*|messagesExpired",
          lambda it: it.hind > it.artemis and it.beside("scheduledCount")[0] > it.beside("scheduledCount")[1], ends=True),
     Rule("no route of that type", "`send-to-dla-on-no-route` also takes a message whose", "queue|*|messagesAdded",
@@ -142,6 +142,9 @@ RULES = [
     Rule("place of a due message", "A scheduled or returned message keeps its place in the", "got|*, holds|*",
          lambda it: sorted(it.artemis) == sorted(it.hind)
          and (it.has("operation", "deliverScheduledMessages", "changeMessagesPriority") or it.has("redelivery-delay")), ends=True),
+    Rule("place of a selected message", "A scheduled or returned message keeps its place in the", "holds|*",
+         lambda it: sorted(it.artemis) == sorted(it.hind)
+         and any(step["do"] == "close" and "selector" in it.consumer(step["id"]) for step in it.steps), ends=True),
     Rule("disabled anycast queue", "Anycast routing skips a queue that is disabled or", "queue|*|messagesAdded",
          lambda it: it.queue("routingType") == "ANYCAST" and it.hind > it.artemis
          and (any_queue(it, "enabled", False) or any_queue(it, "purgeOnNoConsumers")), ends=True),

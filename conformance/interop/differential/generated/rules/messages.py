@@ -130,6 +130,9 @@ RULES = [
          and it.hind == TYPES.get(it.consumer(it.subject).get("kind", ""), ABSENT)),
     Rule("attempts in a browser", "A browser sees no earlier delivery attempts", "*|delivery-count, *|JMSRedelivered, *JMSXDeliveryCount",
          lambda it: it.action == "browse" and it.subject == it.step["id"] and it.hind in (ABSENT, "False", "Integer 0")),
+    Rule("overtaken in the prefetch", "When an OpenWire consumer closes, a message that one of higher priority", "*JMSXDeliveryCount",
+         lambda it: it.has("priority") and it.hind == "Integer 2" < it.artemis
+         and any(step["do"] == "close" and it.consumer(step["id"]).get("by") == "openwire" for step in it.steps)),
     Rule("kind of an MQTT message", "A message from MQTT counts as sent to a topic, or over",
          "*|annotation x-opt-jms-dest, *|JMSDestination",
          lambda it: it.sender == "mqtt" and (it.hind == "byte 1" or it.hind == it.artemis.replace("Topic", "Queue"))),
