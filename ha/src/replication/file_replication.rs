@@ -170,6 +170,10 @@ impl Replication {
             let none = Message::File(file, FileMessage::Copy { offset, bytes });
             return effects.peers.push(PeerRequest::Say(link, none));
         }
+        // D17. An empty answer would tell that no copy exists; without one, the other broker asks again.
+        if !self.stream.offer(file) {
+            return;
+        }
         self.reads
             .read_for(Remote::Repair(link, length), file, offset, effects);
     }

@@ -186,6 +186,11 @@ impl Stream {
         }
     }
 
+    /// The active broker cannot read its file. Returns whether the local one may be sent in its place.
+    pub fn offer(&mut self, file: File) -> bool {
+        self.files.offer(file)
+    }
+
     /// The disk has read a part of a file that is being verified.
     pub fn part_read(&mut self, read: FileRead<'_>, effects: &mut Effects) {
         self.files.part_read(read, effects);
@@ -251,7 +256,10 @@ impl Stream {
         }
         match self.arrived.pop_front() {
             Some(Message::Records(pieces)) => match storage.read_ahead(concat(pieces)) {
-                Ok(units) => self.await_files(units, effects),
+                Ok(units) => {
+                    (self.files).name_orphans(units.records(), storage.branch(), effects);
+                    self.await_files(units, effects);
+                }
                 // A power loss has left segments without a complete record. They would pass for the lost beginning of a
                 // journal that starts after position 1, and are deleted so that their numbers can be used again.
                 Err(error)

@@ -6,6 +6,7 @@
 //! begun before                   Fetched ── last piece ─▶ Checked ───▶ Sealing ─▶ Complete
 //!                                    └───── released ───▶ Gone
 //! found on the disk                                       Checked ──────────────▶ Complete
+//! found, and lost by the active broker (D17)              Checked ───▶ Sealing ─▶ Complete
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -13,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::{Bytes, BytesMut};
 use hind_engine::journal::Branch;
 use hind_engine::journal::file::File;
+use hind_engine::journal::record::{HistoryRecord, Record};
 use hind_engine::journal::request::{FileRead, FileRequest, Request};
 use hind_engine::state::State;
 
@@ -106,6 +108,17 @@ impl Fetch {
     }
 }
 
+/// D17: a file that was found on the disk, although the journal did not name it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Orphan {
+    /// No record has named it.
+    Unnamed,
+    /// A record of the journal's last epoch waits for it; its size, if the record states it.
+    Named(Option<u64>),
+    /// The active broker lacks the file, so this copy is being verified in place of a fetched one.
+    Adopted,
+}
+
 /// The pages and large bodies of a replica.
 ///
 /// *Invariant*: a record is appended only when no file is [lacking](Self::is_lacking) for it, so the journal never refers to a
@@ -115,6 +128,7 @@ pub(super) struct ReplicaFiles {
     files: BTreeMap<File, FileState>,
     /// Copies from an earlier link that no record has needed on this one yet. None of them is in `files`.
     leftovers: BTreeMap<File, FileState>,
+    orphans: BTreeMap<File, Orphan>,
     /// The active broker's epoch when the current link began.
     epoch: Option<Branch>,
     /// The files that records wait for.
@@ -163,8 +177,8 @@ impl ReplicaFiles {
         self.taken = 0;
     }
 
-    /// Starts from the files `found` on the disk: deletes those that are not needed, verifies the others once, and fetches
-    /// those that are missing. T4: if the active broker's `epoch` is that of the last link, what came over that link stays.
+    /// Starts from the files `found` on the disk: verifies those that are needed once, and fetches those that are
+    /// missing. T4: if the active broker's `epoch` is that of the last link, what came over that link stays.
     pub fn begin(
         &mut self,
         epoch: Option<Branch>,
@@ -184,10 +198,14 @@ impl ReplicaFiles {
         }
         self.delete_staged(effects);
         self.queue.clear();
+        self.orphans.clear();
         let before = std::mem::take(&mut self.files);
         for file in found.iter().filter(|it| !self.leftovers.contains_key(it)) {
             let copy = match before.get(file) {
-                _ if !needed.contains(file) => None,
+                _ if !needed.contains(file) => {
+                    self.orphans.insert(*file, Orphan::Unnamed);
+                    continue;
+                }
                 Some(FileState::Mirrored(_)) => None,
                 Some(FileState::Complete) => Some(FileState::Complete),
                 _ => {
@@ -213,6 +231,63 @@ impl ReplicaFiles {
     /// Deletes the copies from earlier links that no record has needed since.
     pub fn delete_leftovers(&mut self, effects: &mut Effects) {
         while let Some((file, _)) = self.leftovers.pop_first() {
+            effects.disk.push(file.delete());
+        }
+        let is_unused = |file: &File, _: &mut Orphan| !self.lacking.contains(file);
+        let unused = self.orphans.extract_if(.., is_unused);
+        effects.disk.extend(unused.map(|(file, _)| file.delete()));
+    }
+
+    /// Notes which orphans these records name. They follow a record of `epoch`.
+    pub fn name_orphans<'a>(
+        &mut self,
+        records: impl Iterator<Item = &'a Record>,
+        epoch: Option<Branch>,
+        effects: &mut Effects,
+    ) {
+        if self.orphans.is_empty() {
+            return;
+        }
+        for record in records {
+            // A later epoch may use their ids for other content.
+            if matches!(record, Record::Branch(start) if Some(start.branch) != epoch) {
+                let unnamed = self.orphans.extract_if(.., |_, it| *it == Orphan::Unnamed);
+                return effects.disk.extend(unnamed.map(|(file, _)| file.delete()));
+            }
+            for file in record.files() {
+                let size = match (file, record) {
+                    (File::Page(_), Record::Page(page)) => Some(page.size),
+                    (File::Page(_), Record::History(HistoryRecord::Page(page))) => Some(page.size),
+                    _ => None,
+                };
+                if let Some(orphan @ Orphan::Unnamed) = self.orphans.get_mut(&file) {
+                    *orphan = Orphan::Named(size);
+                }
+            }
+        }
+    }
+
+    /// The active broker cannot read its file. Returns whether the local one may be sent in its place.
+    pub fn offer(&mut self, file: File) -> bool {
+        let Some(orphan) = self.orphans.get_mut(&file) else {
+            return true;
+        };
+        if let Orphan::Named(size) = *orphan
+            && let Some(copy @ FileState::Fetched(_)) = self.files.get_mut(&file)
+        {
+            (*orphan, *copy) = (
+                Orphan::Adopted,
+                FileState::Checked(Check::new(file, size, false)),
+            );
+            self.queue.retain(|it| *it != file);
+            self.queue.push_front(file);
+        }
+        *orphan == Orphan::Adopted
+    }
+
+    /// Deletes an orphan before a new copy is written.
+    fn replace_orphan(orphans: &mut BTreeMap<File, Orphan>, file: File, effects: &mut Effects) {
+        if orphans.remove(&file).is_some() {
             effects.disk.push(file.delete());
         }
     }
@@ -273,6 +348,7 @@ impl ReplicaFiles {
             _ => None,
         };
         if end == Some(offset) {
+            Self::replace_orphan(&mut self.orphans, file, effects);
             self.files
                 .insert(file, FileState::Mirrored(offset + length));
             self.unanswered += 1;
@@ -375,6 +451,8 @@ impl ReplicaFiles {
         match progress {
             Progress::GoesOn => self.queue.push_front(file),
             Progress::Done if self.files[&file].is_staged() => self.seal(file, effects),
+            // A kill may have left it unsynced.
+            Progress::Done if self.orphans.remove(&file).is_some() => self.seal(file, effects),
             Progress::Done => {
                 self.files.insert(file, FileState::Complete);
                 self.lacking.remove(&file);
@@ -403,6 +481,7 @@ impl ReplicaFiles {
         // An original that is empty is damaged, and so is its copy. A missing file would only be unavailable.
         if !bytes.is_empty() || is_last && size == 0 {
             if !std::mem::replace(&mut fetch.is_staged, true) {
+                Self::replace_orphan(&mut self.orphans, file, effects);
                 effects.disk.push(Request::File(FileRequest::Stage(file)));
             }
             self.unanswered += 1;

@@ -15,7 +15,7 @@ use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::command::*;
 use hind_model::event::Event;
-use hind_model::id::{ConnectionId, UploadId};
+use hind_model::id::{ConnectionId, Ticket, UploadId};
 
 use crate::harness::broker::*;
 use crate::harness::large_messages::{append, begin, next, open};
@@ -62,7 +62,14 @@ pub(crate) fn finish(pair: &mut Pair, number: usize) {
 }
 
 pub(crate) fn finish_at(pair: &mut Pair, side: usize, number: usize) {
-    let broker = &mut pair.brokers[side];
+    let ticket = send_uploaded(&mut pair.brokers[side], number);
+    pair.exchange();
+    let told = pair.brokers[side].told(1);
+    assert!(told.contains(&format!("done {ticket}")), "{told:?}");
+}
+
+/// Ends the upload and sends its message. Returns the ticket of the send.
+pub(crate) fn send_uploaded(broker: &mut Broker, number: usize) -> Ticket {
     let upload = UploadId(number as u64);
     let ticket = broker.ticket();
     let end = UploadCommand::End {
@@ -81,9 +88,7 @@ pub(crate) fn finish_at(pair: &mut Pair, side: usize, number: usize) {
         ticket: Some(ticket),
     };
     broker.ask(1, Command::Send(SESSION, send));
-    pair.exchange();
-    let told = pair.brokers[side].told(1);
-    assert!(told.contains(&format!("done {ticket}")), "{told:?}");
+    ticket
 }
 
 pub(crate) fn send_paged(pair: &mut Pair, numbers: std::ops::Range<u32>) {

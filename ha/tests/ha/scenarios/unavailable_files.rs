@@ -282,6 +282,30 @@ fn a_replica_is_not_in_sync_while_the_active_broker_cannot_read_a_file_for_it() 
 }
 
 #[test]
+fn a_file_that_the_replica_has_without_its_record_replaces_the_lost_one_of_the_active_broker() {
+    let mut pair = Pair::with(paging);
+    pair.brokers[0].connect(1, "a");
+    upload(&mut pair, 1);
+    pair.exchange();
+    send_uploaded(&mut pair.brokers[0], 1);
+    for request in take(&mut pair.brokers[0].peers) {
+        if !matches!(request, PeerRequest::Say(_, Message::Records(_))) {
+            pair.carry(0, request);
+        }
+    }
+    pair.forget_link();
+    let lost = take(&mut pair.brokers[0].large.files);
+    assert!(lost.len() == 1 && lost == pair.brokers[1].large.files);
+    pair.brokers[0].crash_and_come_up();
+    pair.restart(1);
+    pair.pass(30_000);
+    assert!(is_in_sync(&pair));
+    assert!(pair.brokers.iter().all(|it| it.large.files == lost));
+    take_over(&mut pair);
+    assert_eq!(take_large(&mut pair.brokers[1]), [1]);
+}
+
+#[test]
 fn a_fetched_file_gets_its_name_only_when_it_is_complete_and_verified() {
     let mut pair = with_a_body_on_the_primary_alone();
     pair.brokers[1].crash_and_come_up();
