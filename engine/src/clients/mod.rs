@@ -9,6 +9,7 @@ pub(crate) mod denials;
 pub(crate) mod doubts;
 pub(crate) mod federated;
 pub(crate) mod outgoing;
+pub(crate) mod reading;
 pub(crate) mod replies;
 pub mod session;
 pub(crate) mod settlements;

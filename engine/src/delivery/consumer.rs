@@ -17,6 +17,7 @@ use super::settle::settle_messages;
 use super::source::{filter_for, find_source};
 use crate::bindings::delete_queue;
 use crate::clients::Clients;
+use crate::clients::reading::BodyAccess;
 use crate::gate::Held;
 use crate::history::streams::open::StreamRequest;
 use crate::keys::ConsumerKey;
@@ -178,9 +179,10 @@ impl Consumers {
         open: &ConsumerOpen,
         selector: Option<Selector>,
         turn: &mut Turn<'_>,
-    ) -> Result<(QueueId, Option<Selector>), Refusal> {
+    ) -> Result<(QueueId, BodyAccess, Option<Selector>), Refusal> {
         let Some((address, options)) = router.store.state().stream_in(&open.address) else {
-            return Ok((find_source(router, from, open, turn)?, selector));
+            let (queue, access) = find_source(router, from, open, turn)?;
+            return Ok((queue, access, selector));
         };
         let roles = role_filter(router.store, router.clients, from, open, None);
         let request = StreamRequest {
@@ -190,7 +192,7 @@ impl Consumers {
             selector,
             roles,
         };
-        let queue = self.streams.open(
+        let (queue, access) = self.streams.open(
             router.store,
             router.clients,
             router.pages,
@@ -198,7 +200,7 @@ impl Consumers {
             request,
             turn,
         )?;
-        Ok((queue, None))
+        Ok((queue, access, None))
     }
 
     pub(crate) fn try_open_consumer(
@@ -225,7 +227,7 @@ impl Consumers {
         let selector = Selector::parse(&open.selector)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         let is_stream = router.store.state().stream_in(&open.address).is_some();
-        let (queue_id, selector) = self.open_source(router, from, open, selector, turn)?;
+        let (queue_id, access, selector) = self.open_source(router, from, open, selector, turn)?;
         let has_client_session = router.clients.client_session_of(from);
         let queue = router.store.queue(queue_id);
         let own_subscription =
@@ -245,15 +247,7 @@ impl Consumers {
         if open.browse && !is_subscription && !is_stream {
             let browser = Browser::new(queue_id, open, selector, roles);
             queue.open_browser((from, id), browser);
-            register(
-                router.store,
-                router.clients,
-                (from, id),
-                queue_id,
-                open,
-                turn,
-            );
-
+            register(router, &access, (from, id), queue_id, open, turn);
             return Ok(queue_id);
         }
         let max_consumers = queue.options().max_consumers;
@@ -277,14 +271,7 @@ impl Consumers {
             .expect("it was found above");
         queue.open_consumer((from, id), consumer, turn.now.monotonic);
         link_consumer::prepare(router, (from, id), queue_id, turn);
-        register(
-            router.store,
-            router.clients,
-            (from, id),
-            queue_id,
-            open,
-            turn,
-        );
+        register(router, &access, (from, id), queue_id, open, turn);
         router.store.set_alarm(queue_id);
         self.start_slow_checks(router.store, queue_id, turn.now.monotonic);
         restart_depaging(router.store, queue_id);
@@ -314,13 +301,14 @@ fn replaces_selector(
 
 /// Adds a new consumer or browser to its connection, and logs it.
 fn register(
-    store: &mut Store,
-    clients: &mut Clients,
+    router: &mut Router<'_>,
+    _: &BodyAccess,
     key: ConsumerKey,
     queue: QueueId,
     open: &ConsumerOpen,
     turn: &mut Turn<'_>,
 ) {
+    let (store, clients) = (&mut *router.store, &mut *router.clients);
     if let Some(client) = clients.get_mut(key.0) {
         client.consumers.insert(key.1, queue);
         client.no_local |= open.no_local;

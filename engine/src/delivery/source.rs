@@ -18,6 +18,7 @@ use crate::bindings::{
     MissingQueue, NewQueue, auto_create_queue, check_queue_limit, try_create_queue,
 };
 use crate::clients::Clients;
+use crate::clients::reading::{BodyAccess, Request};
 use crate::cluster::notification::fqqn;
 use crate::keys::SessionKey;
 use crate::routing::Router;
@@ -33,7 +34,7 @@ pub(super) fn find_source(
     from: ConnectionId,
     open: &ConsumerOpen,
     turn: &mut Turn<'_>,
-) -> Result<QueueId, Refusal> {
+) -> Result<(QueueId, BodyAccess), Refusal> {
     // An FQQN without an address names the queue wherever it is.
     let completed = match split_fqqn(&open.address) {
         ("", Some(name)) => router.store.queues().named(name).map(|queue| ConsumerOpen {
@@ -50,18 +51,17 @@ pub(super) fn find_source(
         .clients
         .check_not_private(router.store, who, permission(open), address)?;
     let id = named_source(router, from, open, turn)?;
-    if let Some(name) = router.store.queue(id).map(|it| Arc::clone(it.name())) {
-        router
-            .clients
-            .check_not_private(router.store, who, permission(open), &name)?;
-        // `authorize_join` has checked those of MQTT, which stay with their session when that changes its owner.
-        let is_named =
-            matches!(&open.subscription, Subscription::Named { queue, .. } if *queue == name);
-        if !(is_named && router.clients.client_session_of(from).is_some()) {
-            router.clients.check_subscriber(router.store, who, id)?;
-        }
-    }
-    Ok(id)
+    // `authorize_join` has checked the owner of an MQTT subscription.
+    let name = router.store.queue(id).map(|it| it.name());
+    let is_named =
+        matches!(&open.subscription, Subscription::Named { queue, .. } if Some(queue) == name);
+    let request = Request::Queue {
+        id,
+        asked: &open.address,
+        permission: permission(open),
+        is_of_session: is_named && router.clients.client_session_of(from).is_some(),
+    };
+    Ok((id, router.clients.may_read(router.store, who, request)?))
 }
 
 fn named_source(

@@ -10,9 +10,9 @@ use hind_model::security::rights::Rights;
 
 use super::Engine;
 use crate::clients::Clients;
+use crate::clients::reading::DeniedQueues;
 use crate::clients::session::reviews::Review;
 use crate::delivery::consumer::close_consumer;
-use crate::history::access::DeniedQueues;
 use crate::keys::ConsumerKey;
 use crate::management::client_events::{ClientEvent, ClientFacts, Reason, kept_name};
 use crate::mqtt::will::sign_again;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Reading and deleting histories. [`paging::history`](crate::paging::history) appends to them.
 
-pub(crate) mod access;
 pub(crate) mod cursor;
 pub(crate) mod lag;
 pub(crate) mod names;

@@ -17,10 +17,10 @@ use hind_model::message::{Message, PropertiesBuilder, Value, properties};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
-use super::access::DeniedQueues;
 use super::cursor::{CHUNK, Cursor, Found, HistoryRead, Wanted};
 use super::offsets::reader_of;
 use super::sessions::Interrupted;
+use crate::clients::reading::DeniedQueues;
 use crate::journal::record::{HistoryId, HistoryRecord, Record, StoredOffset};
 use crate::keys::QueuedMessage;
 use crate::notice::history::HistoryEvent;

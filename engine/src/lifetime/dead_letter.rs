@@ -132,8 +132,9 @@ pub(super) fn move_undelivered(
     turn: &mut Turn<'_>,
 ) -> Option<Undelivered> {
     let removal = Removal::Message(queued, reason.map_or(Fate::Expired, Fate::DeadLettered));
-    if router.store.queue(queued.queue)?.is_stream() {
-        // The message stays in its history, so it needs no copy.
+    let queue = router.store.queue(queued.queue)?;
+    // A stream's message stays in its history, and a part of an archive must reach no other queue.
+    if queue.is_stream() || queue.carries_archive() {
         router
             .store
             .commit_removal(cause.client, removal, false, turn);

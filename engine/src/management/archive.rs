@@ -2,7 +2,7 @@
 //! The requests and replies of `hind backup`. FORMAT.md, "Archives". The node keeps the snapshot, and the host reads its files.
 //!
 //! The resource is no MBean, because its replies are bytes. They are placed on the caller's own temporary queue without routing, so
-//! that no wildcard subscription, divert, history or mirror gets a copy of the broker's data.
+//! that no wildcard subscription, divert, history or mirror gets a copy of the broker's data. No other connection may use that queue.
 
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ use super::facts::NodeRequest;
 use super::operation::Call;
 use super::request::{Ask, Reply, Request};
 use crate::clients::claimant::Claimant;
+use crate::clients::reading::{self, BodyAccess};
 use crate::failure::Failure;
 use crate::store::Store;
 use crate::store::commit::placement::Placement;
@@ -64,8 +65,11 @@ impl Call<'_, '_> {
                 self.turn,
             );
             self.may_call(RESOURCE, BEGIN, &[])?;
-            self.check_browsing_all()?;
         }
+        let caller = self.caller();
+        let (store, clients) = (&mut *self.router.store, &mut *self.router.clients);
+        let access = is_first.then(|| clients.may_read(store, caller, reading::Request::Archive));
+        let access = access.transpose()?;
         let user = self.administrator();
         let user = user.ok_or_else(|| {
             Failure::new("A backup holds all messages, so it needs an administrator")
@@ -75,17 +79,57 @@ impl Call<'_, '_> {
         let queue = queue.ok_or_else(|| {
             Failure::new("The reply address must name a temporary queue of this connection")
         })?;
-        if queue.len() >= REPLIES_MAX {
+        let (id, is_full) = (queue.id(), queue.len() >= REPLIES_MAX);
+        if is_full {
             return Err(Failure::new(
                 "Acknowledge the earlier parts of the archive first",
             ));
         }
+        if let Some(access) = access {
+            self.reserve_for_archive(id, &access)?;
+        }
         self.management
             .request_of_node(NodeRequest::Archive(ArchiveRequest {
-                queue: queue.id(),
+                queue: id,
                 begun_by: is_first.then_some(user),
             }));
         Ok(())
+    }
+
+    fn reserve_for_archive(&mut self, id: QueueId, _: &BodyAccess) -> Result<(), Failure> {
+        let queue = self.queue(id)?;
+        let mut readers = queue.consumers().keys().chain(queue.browsers().keys());
+        if readers.any(|(connection, _)| *connection != self.from) {
+            return Err(Failure::new(
+                "Another connection reads the reply queue, and would get parts of the archive",
+            ));
+        }
+        if let Some(queue) = self.router.store.queue_mut(id) {
+            queue.reserve_for_archive();
+        }
+        Ok(())
+    }
+
+    /// Gives the failure of a request to a reserved reply queue, which no routed reply enters. Returns it for any other queue.
+    pub(super) fn fail_archive(
+        &mut self,
+        failure: Failure,
+        reply: Option<&Reply>,
+    ) -> Option<Failure> {
+        let queue = reply.and_then(|it| self.router.store.queues().named(it.address()));
+        let queue = queue.filter(|it| it.carries_archive() && it.owner() == Some(self.from));
+        // A client that acknowledges nothing must not fill the queue.
+        match queue.map(|it| (it.id(), it.len() <= REPLIES_MAX)) {
+            None => return Some(failure),
+            Some((id, true)) => answer(
+                self.router.store,
+                id,
+                Err(failure.0.unwrap_or_default()),
+                self.turn,
+            ),
+            Some((_, false)) => {}
+        }
+        None
     }
 
     /// The caller's name, if it is an administrator.
@@ -105,9 +149,14 @@ pub(crate) fn answer(
     part: Result<Bytes, String>,
     turn: &mut Turn<'_>,
 ) {
-    let Some(address) = store.queue(queue).map(|it| Arc::clone(it.address_name())) else {
+    let Some(found) = store.queue(queue) else {
         return;
     };
+    assert!(
+        part.is_err() || found.carries_archive(),
+        "a part goes only to a reserved queue"
+    );
+    let address = Arc::clone(found.address_name());
     let (kind, body) = match part {
         Ok(bytes) => (Kind::Bytes, bytes),
         Err(why) => (Kind::Text, Json::List(vec![why.into()]).to_string().into()),

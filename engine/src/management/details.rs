@@ -11,6 +11,7 @@ use hind_model::message::{Message, Value};
 
 use super::amqp_body::AmqpBody;
 use super::message::shown;
+use crate::clients::reading::BodyAccess;
 
 /// The characters or bytes of a property's name and value that are shown.
 const VALUE_MAX: u32 = 1_024;
@@ -69,7 +70,7 @@ impl<'a> Death<'a> {
 }
 
 /// The bytes of a body in memory that `browseMessageBody` returns.
-pub(super) fn content(message: &Message) -> &[u8] {
+pub(super) fn content<'a>(_: &BodyAccess, message: &'a Message) -> &'a [u8] {
     let typed = AmqpBody::of(message).and_then(AmqpBody::typed);
     typed
         .or(message.body.inline().map(|it| &it[..]))
@@ -79,6 +80,7 @@ pub(super) fn content(message: &Message) -> &[u8] {
 /// Headers, properties, and the beginning of the body in base64. `limit` is `management-message-attribute-size-limit`: 0 hides
 /// the body and the properties' values, and any other limit is ignored.
 pub(super) fn to_details(
+    _: &BodyAccess,
     message: &Message,
     attempts: u32,
     extent: Extent,

@@ -5,9 +5,10 @@ use hind_model::json::Json;
 use hind_model::message::{Body, Kind, Message, Value};
 
 use super::amqp_body::{self, AmqpBody};
+use crate::clients::reading::BodyAccess;
 
 /// A message as `listMessages` shows it: its properties and headers. Long texts are cut after `limit` characters.
-pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
+pub(super) fn to_map(_: &BodyAccess, message: &Message, limit: Option<u32>) -> Json {
     let properties = message.all_properties();
     let properties = properties.map(|(name, value)| (name.to_owned(), shown(value, limit)));
     let mut members: Vec<(String, Json)> = properties.collect();
@@ -37,7 +38,12 @@ pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
 
 /// A message as `browse` shows it, with its body. Artemis sends serialised Java objects; this is the JSON form that its console
 /// gets over HTTP.
-pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>) -> Json {
+pub(super) fn to_composite(
+    _: &BodyAccess,
+    message: &Message,
+    attempts: u32,
+    limit: Option<u32>,
+) -> Json {
     let kind = AmqpBody::of(message).and_then(AmqpBody::compound_kind);
     let user_id = user_id(message);
     let protocol = message.original.as_ref().map_or("CORE", |_| "AMQP");

@@ -332,6 +332,7 @@ impl Management {
         if request.resource == archive::RESOURCE {
             let mut call = self.call(managed, from, session, turn);
             let failure = call.request_archive(&request, reply.as_ref()).err();
+            let failure = failure.and_then(|it| call.fail_archive(it, reply.as_ref()));
             return Ok(failure.map(|it| call.executed(request, reply, Err(it))));
         }
         if managed.router.store.settings().audit.base
@@ -374,6 +375,7 @@ impl Management {
             deferred: None,
             history_task: None,
             later: None,
+            bodies: None,
             closes: Vec::new(),
             is_truncated: false,
         }

@@ -13,6 +13,7 @@ use super::{Close, Management};
 use crate::address::registry::Address;
 use crate::bindings::delete_address::AddressDeletions;
 use crate::clients::Clients;
+use crate::clients::reading::BodyAccess;
 use crate::history::streams::Streams;
 use crate::links::bridge::Bridges;
 use crate::links::federation::Sites;
@@ -155,6 +156,8 @@ pub struct Call<'a, 't> {
     pub(super) later: Option<Content>,
     /// A replay, search or purge of a history; the reply waits for it.
     pub(super) history_task: Option<super::history::Task>,
+    /// Set if the method shows messages, and the caller may read them.
+    pub(super) bodies: Option<BodyAccess>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
     /// Consumers and sessions that the engine is to close before the reply.

@@ -5,15 +5,17 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
 use hind_model::management::Kind;
 
-use super::access::{permission_for, report_denial};
+use super::access::report_denial;
 use super::handler::{Handler, find, no_operation};
 use super::operation::{Attribute, Call, Lookup, Outcome, attribute};
+use super::query::is_harmless;
 use super::request::{Ask, Request};
 use super::{
     acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
     connection_router, divert, metrics, queue,
 };
 use crate::address::registry::Address;
+use crate::clients::reading::{check_not_archive, permission_for};
 use crate::failure::Failure;
 use crate::links::bridge::BridgeId;
 use crate::queue::Queue;
@@ -110,22 +112,21 @@ impl Call<'_, '_> {
         }
     }
 
-    /// Checks that the user may call a method of a resource, if `management-message-rbac` is on.
+    /// Checks that the user may call a method of a resource.
     pub(super) fn may_call(
         &mut self,
         resource: &str,
         method: &str,
         with: &[Json],
     ) -> Result<(), Failure> {
-        let Some(rbac) = &self.router.store.settings().management.message_rbac else {
-            return Ok(());
-        };
-        let permission = permission_for(rbac, method);
-        let name = format!("{}.{resource}.{method}", rbac.prefix).into();
-        let (from, session) = (self.from, self.session);
-        self.router
-            .clients
-            .authorize(self.router.store, from, session, permission, &name)?;
+        if let Some(rbac) = &self.router.store.settings().management.message_rbac {
+            let permission = permission_for(rbac, method);
+            let name = format!("{}.{resource}.{method}", rbac.prefix).into();
+            let (from, session) = (self.from, self.session);
+            self.router
+                .clients
+                .authorize(self.router.store, from, session, permission, &name)?;
+        }
         let related = self.check_related(resource, method, with);
         Ok(related.inspect_err(|refusal| report_denial(self.router.store, refusal))?)
     }
@@ -136,6 +137,12 @@ impl Call<'_, '_> {
         name: &str,
         parameters: &[Json],
     ) -> Outcome {
+        // An operation that changes the queue could move its messages to a readable one.
+        if let Resource::Queue(id) = resource
+            && !is_harmless(name)
+        {
+            check_not_archive(self.router.store, self.caller(), self.queue(id)?.name())?;
+        }
         let found = match resource {
             Resource::Broker => self.run(Kind::Broker, broker::OPERATIONS, (), name, parameters),
             Resource::Address(id) => {

@@ -147,6 +147,11 @@ impl Queue {
         self.is_unroutable
     }
 
+    /// Whether it is the reply queue of `hind backup`.
+    pub(crate) fn carries_archive(&self) -> bool {
+        self.carries_archive
+    }
+
     /// Whether its messages are being handed to another node.
     pub(crate) fn is_handed_over(&self) -> bool {
         self.is_handed_over

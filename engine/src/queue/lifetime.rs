@@ -61,6 +61,11 @@ impl Queue {
         self.is_unroutable = true;
     }
 
+    /// From now on, only the broker puts messages on it, and only its owner gets them.
+    pub(crate) fn reserve_for_archive(&mut self) {
+        (self.is_unroutable, self.carries_archive) = (true, true);
+    }
+
     /// Keeps out the messages that this client publishes; `None` admits all.
     pub(crate) fn exclude_publisher(&mut self, client_id: Option<Arc<str>>) {
         self.excludes = client_id;

@@ -153,6 +153,8 @@ with_released_fields! {
         internal: bool,
         /// Whether only the broker puts messages on it: a store-and-forward queue, or a member's queue for notifications.
         is_unroutable: bool,
+        /// Whether it is the reply queue of `hind backup`. Its messages then go only to its owner.
+        carries_archive: bool,
         /// Whether its messages are being handed to another node.
         is_handed_over: bool,
         /// After a hand-over: [`Queue::reschedule`] has yet to examine the entries after the first id and up to the second.
@@ -224,6 +226,7 @@ impl Queue {
             is_handed_over: false,
             rescheduling: None,
             is_unroutable: false,
+            carries_archive: false,
             options: queue_options::QueueOptions::from_record(&record.options),
             filter,
             filter_broken,

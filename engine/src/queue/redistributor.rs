@@ -100,7 +100,10 @@ impl Queue {
             dispatch_delay: self.pauses.dispatch_delay && self.consumers.is_empty(),
             ..Pauses::default()
         };
-        self.has_remote_demand() && !self.record.paused && self.pauses == ignored
+        self.has_remote_demand()
+            && !self.record.paused
+            && !self.carries_archive
+            && self.pauses == ignored
     }
 
     /// Whether the queue can hold messages for redistribution: it has no consumer without a selector, and is not

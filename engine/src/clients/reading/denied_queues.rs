@@ -12,7 +12,7 @@ use hind_model::security::user::Identity;
 use crate::store::Store;
 
 /// The FQQNs of an address whose own security settings deny a user `browse`, in ascending order.
-#[derive(PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct DeniedQueues(Vec<Arc<str>>);
 
 impl DeniedQueues {

@@ -3,19 +3,19 @@
 
 use std::sync::Arc;
 
+use crate::keys::SessionKey;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::ConsumerOpen;
 use hind_model::event::Refusal;
 use hind_model::history::stream::StreamOptions;
 use hind_model::id::{AddressId, ConnectionId, QueueId};
-use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use super::{Filter, Reader, Streams};
 use crate::bindings::check_name;
 use crate::clients::Clients;
-use crate::history::access::DeniedQueues;
+use crate::clients::reading::{BodyAccess, HistoryUse, Request};
 use crate::history::cursor::Cursor;
 use crate::history::offsets::{change_owner, check_owner, reader_of, store_offset};
 use crate::history::retention::is_crowded;
@@ -52,7 +52,7 @@ impl Streams {
         from: ConnectionId,
         request: StreamRequest<'_>,
         turn: &mut Turn<'_>,
-    ) -> Result<QueueId, Refusal> {
+    ) -> Result<(QueueId, BodyAccess), Refusal> {
         let StreamRequest {
             open,
             address,
@@ -61,17 +61,13 @@ impl Streams {
             roles,
         } = request;
         let (address, mut options) = (Arc::from(address), StreamOptions::parse(options)?);
-        clients.authorize(store, from, open.session, Permission::Browse, &address)?;
-        let session = clients
-            .session_mut(from, open.session)
-            .ok_or(Refusal::Unknown("session"))?;
-        let (denied, user) = (
-            DeniedQueues::of(store, &address, &session.identity),
-            Arc::clone(&session.identity.user),
-        );
-        if let Some(queue) = denied.anycast(store) {
-            clients.authorize(store, from, open.session, Permission::Browse, queue)?;
-        }
+        let caller = SessionKey::new(from, open.session);
+        let access = clients.may_read(
+            store,
+            caller,
+            Request::History(&address, HistoryUse::Reading),
+        )?;
+        let (denied, user) = (access.denied(), clients.user_of(from, open.session));
         let history = Self::history_of(store, pages, &address, turn)?;
         // A browser acknowledges nothing.
         options.consumer.take_if(|_| open.browse);
@@ -98,7 +94,7 @@ impl Streams {
         reader.offset = reader.claim_name(store, from, turn)?;
         let offset = reader.offset.as_ref().map(|it| it.id);
         if let Some(id) = offset.and_then(|it| self.take_over(store, it, &reader)) {
-            return Ok(id);
+            return Ok((id, access));
         }
         let id = QueueId(store.new_id(turn));
         *self.counts.entry(reader.cursor.history()).or_default() += 1;
@@ -110,7 +106,7 @@ impl Streams {
             Some(offset) => _ = self.waiting.insert((offset, id)),
             None => self.begin(store, id),
         }
-        Ok(id)
+        Ok((id, access))
     }
 
     /// Lets a reader begin: a named one at its stored offset.

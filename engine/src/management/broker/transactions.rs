@@ -8,6 +8,7 @@ use hind_model::json::Json;
 use hind_model::message::{Kind, Message};
 use hind_model::time::date;
 
+use crate::clients::reading::BodyAccess;
 use crate::journal::record::Heuristic;
 use crate::management::handler::{Handler, operation};
 use crate::management::html::escaped;
@@ -21,7 +22,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         Ok(lines.collect::<Vec<_>>().into())
     }),
     operation("listPreparedTransactionDetailsAsJSON", |call, (), _| {
-        let details = call.details();
+        let details = call.details(&call.body_access()?);
         // Artemis returns an empty text rather than an empty list.
         Ok(match details.is_empty() {
             true => "".into(),
@@ -29,7 +30,11 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         })
     }),
     operation("listPreparedTransactionDetailsAsHTML", |call, (), _| {
-        let tables: Vec<String> = call.details().iter().map(details_as_html).collect();
+        let tables: Vec<String> = call
+            .details(&call.body_access()?)
+            .iter()
+            .map(details_as_html)
+            .collect();
         let tables = match tables.is_empty() {
             true => "<p>No entry.</p>".to_owned(),
             false => tables.concat(),
@@ -60,7 +65,7 @@ pub(in crate::management) fn name(xid: &Xid) -> String {
 }
 
 /// A message that a prepared branch acknowledges or sends, as Artemis's `CoreTransactionDetail` shows it.
-fn detail(operation: &str, message: &Message) -> Json {
+fn detail(access: &BodyAccess, operation: &str, message: &Message) -> Json {
     let kind = match message.kind {
         Kind::Default => "Default",
         Kind::Object => "ObjectMessage",
@@ -72,7 +77,7 @@ fn detail(operation: &str, message: &Message) -> Json {
     Json::object([
         ("message_operation_type", operation.into()),
         ("message_type", kind.into()),
-        ("message_properties", to_map(message, Some(256))),
+        ("message_properties", to_map(access, message, Some(256))),
     ])
 }
 
@@ -132,7 +137,7 @@ impl Call<'_, '_> {
             .into()
     }
 
-    fn details(&self) -> Vec<Json> {
+    fn details(&self, access: &BodyAccess) -> Vec<Json> {
         let prepared = self.router.store.prepared();
         let branches = prepared.of_clients();
         let waiting = branches.filter(|(record, _)| record.heuristic.is_none());
@@ -141,10 +146,10 @@ impl Call<'_, '_> {
             let acknowledged = contents().flat_map(|(part, _)| &part.acknowledged);
             let taken = acknowledged.filter_map(|(queue, id)| {
                 let entry = self.router.store.queue(*queue)?.entry(*id)?;
-                Some(detail("(-) receive", &entry.message))
+                Some(detail(access, "(-) receive", &entry.message))
             });
             let sent = contents().flat_map(|(_, part)| part.messages());
-            let messages = taken.chain(sent.map(|it| detail("(+) send", it)));
+            let messages = taken.chain(sent.map(|it| detail(access, "(+) send", it)));
             let text = |bytes: &[u8]| Json::from(&*String::from_utf8_lossy(bytes));
             Json::object([
                 ("creation_time", date(record.at).into()),

@@ -11,6 +11,7 @@ use hind_model::message::{LargeBody, Message};
 use hind_model::ordered::OrderedMap;
 
 use super::{Pending, Task};
+use crate::clients::reading::BodyAccess;
 use crate::failure::Failure;
 use crate::large_message::{Inspected, LargeMessages};
 use crate::management::Management;
@@ -46,12 +47,12 @@ impl BodyPart {
         }
     }
 
-    pub(super) fn found(&mut self, message: &Message) {
+    pub(super) fn found(&mut self, access: &BodyAccess, message: &Message) {
         let Self::Sought(offset) = *self else { return };
         *self = match message.body.large() {
             Some(body) => Self::of_file(body, offset),
             None => {
-                let bytes = content(message);
+                let bytes = content(access, message);
                 let rest = usize::try_from(offset).ok().and_then(|at| bytes.get(at..));
                 let rest = rest.unwrap_or_default();
                 let part = STANDARD.encode(&rest[..rest.len().min(PART_MAX)]);

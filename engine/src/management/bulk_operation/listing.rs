@@ -10,6 +10,8 @@ use hind_model::selector::Selector;
 use super::body_part::BodyPart;
 use super::origins::Origins;
 use super::scan::ScanPosition;
+use crate::clients::reading::BodyAccess;
+use crate::failure::Failure;
 use crate::management::details::{Extent, content, to_details};
 use crate::management::message::{shown, to_composite, to_map};
 use crate::management::operation::Outcome;
@@ -52,6 +54,17 @@ pub(in crate::management) enum Form {
     CountByOrigin,
 }
 
+impl Form {
+    /// Whether it shows something of a body or a property.
+    fn shows_messages(&self) -> bool {
+        match self {
+            Self::FirstTimestamp | Self::FirstAge | Self::Count => false,
+            Self::CountBy(property) => property.as_ref().is_some_and(|it| !it.trim().is_empty()),
+            _ => true,
+        }
+    }
+}
+
 /// A request to list or count messages, and its result so far.
 #[derive(Debug)]
 pub(in crate::management) struct Listing {
@@ -74,6 +87,7 @@ pub(in crate::management) struct Listing {
     scanned_bytes: usize,
     counted_bytes: usize,
     form: Form,
+    access: Option<BodyAccess>,
     filter: Option<Selector>,
     rows: Vec<Json>,
     counts: OrderedMap<String, u64>,
@@ -83,8 +97,17 @@ pub(in crate::management) struct Listing {
 
 impl Listing {
     /// A listing of the ready messages that match, without limits.
-    pub fn new(form: Form, filter: Option<Selector>) -> Self {
-        Self {
+    ///
+    /// # Errors
+    /// That of `access`, if the result tells something about bodies or properties.
+    pub fn new(
+        form: Form,
+        filter: Option<Selector>,
+        access: Result<BodyAccess, Failure>,
+    ) -> Result<Self, Failure> {
+        let is_needed = form.shows_messages() || filter.is_some();
+        Ok(Self {
+            access: is_needed.then_some(access).transpose()?,
             of_scheduled: false,
             only: None,
             examined_max: usize::MAX,
@@ -101,7 +124,7 @@ impl Listing {
             counts: OrderedMap::new(),
             origins: Origins::default(),
             is_truncated: false,
-        }
+        })
     }
 
     /// No further message can change the result.
@@ -166,7 +189,8 @@ impl Listing {
         self.add(message, attempts, false);
         if let Some(Json::Object(members)) = self.rows.get_mut(place) {
             members.push(("position".to_owned(), position.to_string().into()));
-            self.scanned_bytes += content(message).len();
+            let bytes = self.access.as_ref().map(|it| content(it, message));
+            self.scanned_bytes += bytes.map_or(0, <[u8]>::len);
         }
     }
 
@@ -180,11 +204,11 @@ impl Listing {
 
     fn include(&mut self, message: &Message, attempts: u32) {
         let limit = self.value_size_max;
-        match &mut self.form {
-            Form::Count | Form::CountBy(None) => {
+        match (&mut self.form, &self.access) {
+            (Form::Count | Form::CountBy(None), _) => {
                 *self.counts.entry("null".into()).or_default() += 1
             }
-            Form::CountBy(Some(property)) => {
+            (Form::CountBy(Some(property)), _) => {
                 let found = message
                     .all_properties()
                     .find(|(name, _)| *name == *property);
@@ -198,14 +222,17 @@ impl Listing {
                     self.is_truncated = true;
                 }
             }
-            Form::CountByOrigin => self.origins.add(message, self.rows_max),
-            Form::Body(part) => part.found(message),
-            Form::Details(extent) => self
+            (Form::CountByOrigin, _) => self.origins.add(message, self.rows_max),
+            (Form::Body(part), Some(access)) => part.found(access, message),
+            (Form::Details(extent), Some(access)) => self
                 .rows
-                .push(to_details(message, attempts, *extent, limit)),
-            Form::Composites => self.rows.push(to_composite(message, attempts, limit)),
-            Form::FirstTimestamp | Form::FirstAge => self.rows.push(message.timestamp.into()),
-            _ => self.rows.push(to_map(message, limit)),
+                .push(to_details(access, message, attempts, *extent, limit)),
+            (Form::Composites, Some(access)) => self
+                .rows
+                .push(to_composite(access, message, attempts, limit)),
+            (Form::FirstTimestamp | Form::FirstAge, _) => self.rows.push(message.timestamp.into()),
+            (_, Some(access)) => self.rows.push(to_map(access, message, limit)),
+            (_, None) => unreachable!("a listing that shows messages has access to them"),
         }
     }
 

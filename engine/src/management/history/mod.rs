@@ -23,12 +23,13 @@ use super::filter;
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Outcome};
 use crate::address::histories::History;
+use crate::clients::reading::{BodyAccess, HistoryUse, Request};
 use crate::clients::session::Session;
 use crate::failure::Failure;
-use crate::history::access::DeniedQueues;
 use crate::history::cursor::Cursor;
 use crate::history::offsets::store_offset;
 use crate::journal::record::{HistoryId, HistoryRecord, Record};
+use crate::keys::SessionKey;
 use crate::paging::history::history_settings;
 use crate::routing::replay::ReplayRoute;
 use crate::store::Store;
@@ -144,15 +145,18 @@ impl Call<'_, '_> {
             let why = "The management address cannot be the target of a replay";
             return Err(Failure::new(why));
         }
-        self.caller_with(Permission::Browse, &source)?;
-        let identity = self.caller_with(Permission::Send, &target)?;
-        // At its own address, a message that was sent to one queue goes only there.
-        if let Some(queue) = DeniedQueues::of(self.router.store, &source, &identity)
-            .first()
-            .filter(|_| target != source)
-        {
-            self.caller_with(Permission::Browse, queue)?;
-        }
+        let identity = self.identity();
+        let of = match target == source {
+            true => HistoryUse::Replay,
+            false => HistoryUse::Copy,
+        };
+        let access = self.may_read_history(&identity, &source, of)?;
+        (self.router).on_behalf(
+            Session::new(identity.clone(), None),
+            |router, from, session| {
+                (router.clients).authorize(router.store, from, session, Permission::Send, &target)
+            },
+        )?;
         let history = history(self.router.store, &source)?;
         // It includes the sends that are not durable yet.
         let end = history.bounds().next;
@@ -161,6 +165,7 @@ impl Call<'_, '_> {
             history,
             end,
             selection,
+            access,
             self.turn.wall(),
         )?;
         let (id, route) = (
@@ -177,17 +182,15 @@ impl Call<'_, '_> {
             with.name(0)?,
             Options::parse(with.text(1), &["limit", "details"])?,
         );
-        let identity = self.caller_with(Permission::Browse, &address)?;
-        let denied = DeniedQueues::of(self.router.store, &address, &identity);
-        if let Some(queue) = denied.anycast(self.router.store) {
-            self.caller_with(Permission::Browse, queue)?;
-        }
+        let identity = self.identity();
+        let access = self.may_read_history(&identity, &address, HistoryUse::Reading)?;
         let (history, wall) = (history(self.router.store, &address)?, self.turn.wall());
         let scan = Scan::new(
             self.router.store.state(),
             history,
             history.end(),
             options.selection()?,
+            access,
             wall,
         )?;
         let limit = options.get("limit", |it| usize::try_from(it.as_number()?).ok())?;
@@ -195,7 +198,7 @@ impl Call<'_, '_> {
         let search = Search::new(
             self.router.store,
             &address,
-            scan.seen_by(self.router.store, &identity, denied),
+            scan.seen_by(self.router.store, &identity),
             limit,
             has_details,
         );
@@ -258,12 +261,8 @@ impl Call<'_, '_> {
         Ok(Json::Null)
     }
 
-    /// The calling user, who needs this permission.
-    fn caller_with(
-        &mut self,
-        permission: Permission,
-        name: &Arc<str>,
-    ) -> Result<Identity, Failure> {
+    /// The caller's user and roles, for a job that acts on its behalf.
+    fn identity(&mut self) -> Identity {
         let of_query = self
             .router
             .clients
@@ -281,17 +280,23 @@ impl Call<'_, '_> {
             })
             .unwrap_or_default();
         // A job must not keep the permit of a session that has closed.
-        let identity = Identity {
+        Identity {
             seat: None,
             ..identity
-        };
-        let session = Session::new(identity.clone(), None);
-        self.router.on_behalf(session, |router, from, session| {
-            router
-                .clients
-                .authorize(router.store, from, session, permission, name)
-        })?;
-        Ok(identity)
+        }
+    }
+
+    fn may_read_history(
+        &mut self,
+        user: &Identity,
+        address: &Arc<str>,
+        of: HistoryUse,
+    ) -> Result<BodyAccess, Failure> {
+        let session = Session::new(user.clone(), None);
+        Ok(self.router.on_behalf(session, |router, from, session| {
+            let request = Request::History(address, of);
+            (router.clients).may_read(router.store, SessionKey::new(from, session), request)
+        })?)
     }
 }
 

@@ -9,8 +9,8 @@ use hind_model::security::user::Identity;
 use hind_model::selector::Selector;
 
 use crate::address::histories::History;
+use crate::clients::reading::{BodyAccess, DeniedQueues};
 use crate::failure::Failure;
-use crate::history::access::DeniedQueues;
 use crate::history::cursor::{
     CHUNK, Cursor, Found, HistoryRead, Wanted, offset_after, offset_before,
 };
@@ -41,6 +41,7 @@ pub(super) struct Scan {
     /// From this offset on the times ascend, so a later message ends the scan.
     ascends_from: u64,
     pub filter: Option<Selector>,
+    pub access: BodyAccess,
     roles: Option<RoleFilter>,
     denied: DeniedQueues,
     /// The selected messages that have been read and not taken.
@@ -71,6 +72,7 @@ impl Scan {
         history: &History,
         end: u64,
         selection: Selection,
+        access: BodyAccess,
         wall: WallTime,
     ) -> Result<Self, Failure> {
         let absolute = |bound| match bound {
@@ -114,6 +116,7 @@ impl Scan {
                 .rfind(|it| it.start < wanted)
                 .map_or(0, |it| it.start),
             filter: selection.filter,
+            access,
             roles: None,
             denied: DeniedQueues::default(),
             found: VecDeque::new(),
@@ -121,9 +124,9 @@ impl Scan {
         })
     }
 
-    /// Leaves out the messages that require a role which this user lacks, and those of these queues.
-    pub fn seen_by(mut self, store: &Store, user: &Identity, denied: DeniedQueues) -> Self {
-        self.denied = denied;
+    /// Leaves out the messages that require a role which this user lacks, and those of the queues that it may not browse.
+    pub fn seen_by(mut self, store: &Store, user: &Identity) -> Self {
+        self.denied = self.access.denied();
         let properties = Vec::from_iter(
             store
                 .settings()

@@ -92,7 +92,13 @@ impl Search {
     }
 
     fn row(&self, found: &Found) -> Json {
-        let mut row = to_details(&found.message, 0, self.extent, self.value_size_max);
+        let mut row = to_details(
+            &self.scan.access,
+            &found.message,
+            0,
+            self.extent,
+            self.value_size_max,
+        );
         if let Json::Object(members) = &mut row {
             let own = [("offset", found.offset), ("time", found.time)];
             members.splice(..0, own.map(|(name, it)| (name.to_owned(), it.into())));

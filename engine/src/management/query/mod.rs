@@ -266,7 +266,7 @@ fn message_name(resource: &api::Resource) -> String {
 
 /// Whether an operation only reads. Its answer does not wait for the disk, so that an operator can inspect a broker whose
 /// disk or backup is stuck.
-fn is_harmless(operation: &str) -> bool {
+pub(super) fn is_harmless(operation: &str) -> bool {
     let mut prefixes = MessageRbac::VIEW
         .iter()
         .chain(&["peek", "explain", READ_LOG]);

@@ -6,8 +6,9 @@ use hind_model::management::{Caller, Cause, Fault, Kind, Resource};
 use hind_model::security::permissions::Permission;
 
 use super::Availability;
+use crate::clients::reading::{CHECK, permission_for};
 use crate::clients::session::Session;
-use crate::management::access::{CHECK, permission_for, report_denial};
+use crate::management::access::report_denial;
 use crate::store::Store;
 
 /// Checks the permissions of one query.

@@ -25,6 +25,7 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
 impl Call<'_, '_> {
     /// Lists every assigned group with its consumer.
     fn groups(&self, id: QueueId) -> Outcome {
+        self.body_access()?;
         let queue = self.queue(id)?;
         let groups = queue.groups().into_iter().flat_map(|groups| groups.iter());
         let shown = groups.filter_map(|(group, key): (String, ConsumerKey)| {

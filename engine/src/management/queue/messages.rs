@@ -53,10 +53,10 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
         Ok(Json::List(held.collect()).to_string().into())
     }),
     operation("peekFirstMessageAsJSON", |call, id, _| {
-        call.first(id, Listing::new(Form::First, None))
+        call.first(id, Listing::new(Form::First, None, call.body_access())?)
     }),
     operation("peekFirstScheduledMessageAsJSON", |call, id, _| {
-        let mut listing = Listing::new(Form::First, None);
+        let mut listing = Listing::new(Form::First, None, call.body_access())?;
         (listing.of_scheduled, listing.examined_max) = (true, EXAMINED_MAX);
         call.first(id, listing)
     }),
@@ -84,10 +84,13 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
 /// The getters of the attributes that may have to read a page.
 pub(in crate::management) const GETTERS: &[Handler<QueueId>] = &[
     operation("getFirstMessageAge", |call, id, _| {
-        call.first(id, Listing::new(Form::FirstAge, None))
+        call.first(id, Listing::new(Form::FirstAge, None, call.body_access())?)
     }),
     operation("getFirstMessageTimestamp", |call, id, _| {
-        call.first(id, Listing::new(Form::FirstTimestamp, None))
+        call.first(
+            id,
+            Listing::new(Form::FirstTimestamp, None, call.body_access())?,
+        )
     }),
     operation("getFirstMessageAsJSON", |call, id, _| {
         call.first(id, call.listing(id, Form::FirstInList, None)?)
@@ -124,7 +127,7 @@ impl Call<'_, '_> {
         form: Form,
         by: Option<&str>,
     ) -> Result<Listing, Failure> {
-        let mut listing = Listing::new(form, filter(by)?);
+        let mut listing = Listing::new(form, filter(by)?, self.body_access())?;
         let (_, settings) = self.queue_and_settings(id)?;
         listing.value_size_max = settings.management_message_attribute_size_limit;
         listing.examined_max = EXAMINED_MAX;
@@ -187,12 +190,17 @@ impl Call<'_, '_> {
     /// The messages that each consumer has not settled, and those that each open transaction has, by the name of their holder.
     fn delivering_messages(&mut self, id: QueueId) -> Result<Vec<(String, Vec<Json>)>, Failure> {
         let (queue, settings) = self.queue_and_settings(id)?;
-        let limit = settings.management_message_attribute_size_limit;
+        let (access, limit) = (
+            self.body_access()?,
+            settings.management_message_attribute_size_limit,
+        );
         let (mut held, mut left, mut is_truncated) = (Vec::new(), ROWS_MAX, false);
         let mut show = |name: fmt::Arguments<'_>, ids: &mut dyn Iterator<Item = MessageId>| {
             let mut entries = ids.filter_map(|id| queue.entry(id));
             let shown = entries.by_ref().take(left);
-            let maps: Vec<Json> = shown.map(|entry| to_map(&entry.message, limit)).collect();
+            let maps: Vec<Json> = shown
+                .map(|entry| to_map(&access, &entry.message, limit))
+                .collect();
             left -= maps.len();
             is_truncated |= entries.next().is_some();
             if !maps.is_empty() {
