@@ -228,6 +228,20 @@ def test_a_wildcard_subscription_gets_no_part_and_full_memory_stops_no_backup(st
     assert restore(broker, archive, "--verify")["queues"]["plain"] == 100
 
 
+def test_no_other_connection_reads_moves_or_adds_to_the_parts(broker):
+    put(broker, "plain", range(100))
+    with blocked_backup(broker) as backup, Stomp(broker.port("stomp")) as client:
+        [queue] = [it for it in client.manage("broker", "getQueueNames") if it.startswith("activemq.management.")]
+        for call in [("browse",), ("peekFirstMessageAsJSON",), ("moveMessages", "", "DLQ"), ("sendMessagesToDeadLetterAddress", "")]:
+            with pytest.raises(AssertionError, match="carries a backup"):
+                client.manage(f"queue.{queue}", *call)
+        client.put(queue, "a forged part")
+        with pytest.raises(AssertionError, match="carries a backup"):
+            client.subscribe(f"{queue}::{queue}")
+        backup.stdout.read()
+        assert backup.wait(SECONDS) == 0, backup.stderr.read()
+
+
 def test_files_are_kept_for_one_reader_until_it_vanishes(broker, archive):
     put(broker, "plain", range(100))
     put(broker, "large", range(5))

@@ -222,6 +222,11 @@ fn with_message_rbac_every_method_needs_view_or_edit() {
     let refused = broker.of_broker("deleteAddress", r#"["a"]"#);
     assert!(refused.starts_with(r#"!["AMQ229032"#), "{refused}");
     assert!(refused.contains("mops.broker.deleteAddress"), "{refused}");
+    let refused = broker.of_broker("explainConfiguration", "");
+    assert!(
+        refused.contains("mops.broker.exportConfigAsProperties"),
+        "{refused}"
+    );
     assert_eq!(broker.attribute("broker", "Started"), "[true]");
     assert_eq!(
         broker.attribute("broker", "version"),
