@@ -95,8 +95,11 @@ fn lines(
     let remove = properties.value("remove.value").unwrap_or("-");
     let written = properties.lines(prefix).into_iter();
     let line = |(key, entry, position): (&str, &document::Entry, Position)| {
-        let mut replaced = |text| xml::replaced(text, &position, variables, findings);
-        let (key, value) = (replaced(key), replaced(&entry.value).trim().to_owned());
+        let mut replaced = |name, text| xml::replaced(name, text, &position, variables, findings);
+        let (key, value) = (
+            replaced("", key),
+            replaced(key, &entry.value).trim().to_owned(),
+        );
         Line {
             key,
             removes: value == remove,

@@ -37,6 +37,8 @@ pub use settings::Settings;
 pub use uri::Parameter;
 #[doc(hidden)]
 pub use value::bytes as parse_bytes;
+#[doc(hidden)]
+pub use xml::EMPTY_PASSWORD;
 pub use xml::encoding;
 
 use error::Findings;

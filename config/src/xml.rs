@@ -24,6 +24,7 @@ use crate::error::{ConfigError, Findings, Level, Position};
 use crate::xml::check::shown;
 use crate::xml::encoding::with_line_feeds;
 use include::{Budget, XINCLUDE};
+pub use variables::EMPTY_PASSWORD;
 use variables::Expanded;
 pub(crate) use variables::replaced;
 
@@ -155,7 +156,12 @@ impl Tree<'_, '_> {
         };
         let scan = Scan::new(&document, file);
         for (offset, name) in unset {
-            variables::warn_unset(name, &scan.at(*offset), self.findings);
+            variables::warn_unset(
+                name,
+                scan.text.get(..*offset).unwrap_or_default(),
+                &scan.at(*offset),
+                self.findings,
+            );
         }
         let prolog = scan.text.get(..document.root_element().range().start);
         if let Some(offset) = prolog.and_then(|prolog| prolog.find("<!ATTLIST")) {
@@ -213,7 +219,7 @@ impl Tree<'_, '_> {
         attribute: &roxmltree::Attribute<'_, '_>,
     ) -> Attribute {
         let (name, position) = (attribute.name(), scan.at(attribute.range().start));
-        let value = self.replaced(attribute.value(), &position);
+        let value = self.replaced(name, attribute.value(), &position);
         if ["name", "match"].contains(&name) && value.trim() != value {
             let text = format!(
                 "the spaces around {name} {} are ignored, while Artemis keeps them; remove them",
@@ -230,17 +236,19 @@ impl Tree<'_, '_> {
 
     fn push_text(&mut self, text: &str, position: Position, element: &mut Element) {
         if !element.text.is_empty() {
-            element.text.push_str(&self.replaced(text, &position));
+            element
+                .text
+                .push_str(&self.replaced(&element.name, text, &position));
         } else if !text.trim().is_empty() {
             element
                 .text
-                .push_str(self.replaced(text, &position).trim_start());
+                .push_str(self.replaced(&element.name, text, &position).trim_start());
             element.text_position = position;
         }
     }
 
-    fn replaced(&mut self, text: &str, position: &Position) -> String {
-        replaced(text, position, self.source.variables, self.findings)
+    fn replaced(&mut self, name: &str, text: &str, position: &Position) -> String {
+        replaced(name, text, position, self.source.variables, self.findings)
     }
 }
 

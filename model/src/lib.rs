@@ -35,6 +35,8 @@ pub mod settings;
 #[doc(hidden)]
 pub mod site;
 pub mod terminus;
+#[doc(hidden)]
+pub mod text;
 pub mod time;
 pub mod topology;
 #[doc(hidden)]

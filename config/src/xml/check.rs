@@ -8,6 +8,7 @@ use crate::nearest::nearest;
 use crate::value::Kind;
 use crate::vocabulary::{Place, ROOT, Status, Vocabulary, Word};
 use crate::xml::Element;
+use hind_model::text::shortened;
 
 const NAMESPACE: &str = "urn:activemq:core";
 
@@ -301,7 +302,5 @@ pub(crate) fn note(word: &Word, shown_name: &str) -> Option<(Level, String)> {
 
 /// A value in an error text: quoted, and cut when it is long.
 pub(crate) fn shown(text: &str) -> String {
-    let short: String = text.chars().take(60).collect();
-    let dots = if short.len() < text.len() { "…" } else { "" };
-    format!("\"{}{dots}\"", short.replace(char::is_control, " "))
+    format!("\"{}\"", shortened(text, 60).replace(char::is_control, " "))
 }

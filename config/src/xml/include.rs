@@ -103,7 +103,7 @@ impl Tree<'_, '_> {
             );
             return Err(fatal(position, &problem, "xml or text"));
         }
-        let href = self.replaced(href, position).trim().to_owned();
+        let href = self.replaced("", href, position).trim().to_owned();
         let bases = node
             .ancestors()
             .filter_map(|it| it.attribute((XML, "base")));

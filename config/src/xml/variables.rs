@@ -9,11 +9,15 @@ const DEPTH_MAX: usize = 16;
 /// How much longer a text may become.
 const GROWTH_BYTES_MAX: usize = 16 << 20;
 
+/// The end of the warning about a variable without a value that stands for a password.
+pub const EMPTY_PASSWORD: &str = "an empty password";
+
 type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// `text` with every variable replaced. A variable without value and default becomes nothing, as in Artemis, but with
-/// a warning.
+/// a warning. `name` is that of the element, attribute or property.
 pub(crate) fn replaced(
+    name: &str,
     text: &str,
     position: &Position,
     variables: Variables<'_>,
@@ -21,8 +25,11 @@ pub(crate) fn replaced(
 ) -> String {
     let mut unset = Vec::new();
     let replaced = substitute(text, variables, &mut unset);
-    for name in unset {
-        warn_unset(&name, position, findings);
+    for variable in unset {
+        let before = text
+            .split_once(&format!("${{{variable}"))
+            .map_or("", |it| it.0);
+        warn_unset(&variable, &format!("{name}={before}"), position, findings);
     }
     replaced.unwrap_or_else(|| {
         let problem =
@@ -32,8 +39,19 @@ pub(crate) fn replaced(
     })
 }
 
-pub(super) fn warn_unset(name: &str, position: &Position, findings: &mut Findings) {
-    let text = format!("${{{name}}} has neither a value nor a default and is taken as empty");
+/// `before` is the text before the variable.
+pub(super) fn warn_unset(name: &str, before: &str, position: &Position, findings: &mut Findings) {
+    let before = before
+        .trim_end_matches("ENC(")
+        .trim_end_matches(|it: char| it.is_whitespace() || "=>\"'".contains(it));
+    let key = before
+        .rsplit(|it: char| !it.is_alphanumeric())
+        .next()
+        .unwrap_or_default();
+    let is_password =
+        key.to_lowercase().ends_with("password") && !before.trim_end_matches(key).ends_with('/');
+    let end = if is_password { EMPTY_PASSWORD } else { "empty" };
+    let text = format!("${{{name}}} has neither a value nor a default and is taken as {end}");
     findings.note(Level::Warn, position, name, text);
 }
 

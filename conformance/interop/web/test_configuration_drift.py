@@ -179,6 +179,15 @@ def test_the_export_parses_back_to_the_same_settings_and_has_no_secret(broker, m
     assert SECRET not in broker.log_text()
 
 
+def test_a_reload_in_which_a_password_has_no_value_is_refused(broker):
+    connector = f'<connectors><connector name="far">tcp://127.0.0.1:{broker.further_port(0)}</connector></connectors>'
+    bridge = ('<bridges><bridge name="west"><queue-name>out</queue-name><user>w</user><password>${WEST_PASSWORD}</password>'
+              "<static-connectors><connector-ref>far</connector-ref></static-connectors></bridge></bridges>")
+    log = reload(broker, "</diverts>", f"</diverts>{connector}{bridge}")
+    assert "HIND1102" in log and "${WEST_PASSWORD} has no value" in log, log
+    assert "reload-failed" in causes(broker)
+
+
 def test_the_export_warns_of_what_broker_xml_cannot_hold(broker):
     call(broker, "addSecuritySettings", "ldap", {"send": ["cn=ops,amq", "shop"]})
     call(broker, "addAddressSettings", "${x}", {"idCacheSize": -1})

@@ -244,6 +244,9 @@ fn watch_files(
             notes,
             &[],
         )),
+        empty_passwords: Vec::from_iter(
+            reload::empty_passwords(notes).map(|it| it.element.clone()),
+        ),
         files: Mutex::new(configuration.broker_files),
         survey: Arc::clone(&survey),
         live: Arc::clone(live),

@@ -13,6 +13,7 @@ use hind_engine::management::drift::{
 };
 use hind_instance::configuration::{self, Configuration, Files, Remark};
 use hind_instance::user_files::UserFilesOnDisk;
+use hind_model::text::shortened;
 use hind_tls::FileStamp;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -262,8 +263,12 @@ fn reported(errors: &[Remark]) -> Vec<FileError> {
         {
             true => "the error may quote a secret; `hind check config` in the instance prints it"
                 .to_owned(),
-            false => it.text.chars().take(ERROR_LENGTH_MAX).collect(),
+            false => shortened(&it.text, ERROR_LENGTH_MAX).into_owned(),
         },
     };
-    errors.iter().take(ERRORS_MAX).map(error).collect()
+    let mut shown = Vec::from_iter(errors.iter().take(ERRORS_MAX).map(error));
+    if let Some(last) = shown.last_mut().filter(|_| errors.len() > ERRORS_MAX) {
+        last.text += &format!(" (and {} further errors)", errors.len() - ERRORS_MAX);
+    }
+    shown
 }

@@ -14,7 +14,7 @@ use hind_acceptors::options::{AcceptorOptions, News, Watch};
 use hind_acceptors::startup::assembly;
 use hind_config::broker::acceptors::Acceptor;
 use hind_config::broker::connection_routers::ConnectionRouter;
-use hind_config::{Loaded, Settings};
+use hind_config::{EMPTY_PASSWORD, Loaded, Settings};
 use hind_instance::broker_properties;
 use hind_instance::configuration::{self, Files, Remark};
 use hind_model::json::Json;
@@ -71,6 +71,8 @@ pub struct BrokerFiles {
     pub files: Mutex<Files>,
     /// The checksums and errors of the broker properties among them.
     pub status: Mutex<Vec<(String, Json)>>,
+    /// The variables that stood for a password and had no value at the start.
+    pub empty_passwords: Vec<String>,
     pub survey: Arc<FileSurvey>,
     pub live: Arc<LiveConfiguration>,
     pub period: Duration,
@@ -98,10 +100,10 @@ impl BrokerFiles {
             &mut notes,
         );
         log_warnings(&notes);
-        let news = loaded
-            .as_ref()
-            .map_err(Clone::clone)
-            .and_then(|loaded| self.take(loaded));
+        let news = loaded.as_ref().map_err(Clone::clone).and_then(|loaded| {
+            self.check_passwords(&notes)
+                .and_then(|()| self.take(loaded))
+        });
         let errors = news.as_ref().err().map_or(&[][..], Vec::as_slice);
         self.survey
             .note_reload(&files, loaded.as_ref().ok(), errors, &self.live.settings());
@@ -112,6 +114,19 @@ impl BrokerFiles {
         *locked(&self.status) = broker_properties::status(&files, &notes, errors);
         *locked(&self.files) = files;
         news
+    }
+
+    /// A running broker cannot be given a new variable, and an empty password would stop what works.
+    fn check_passwords(&self, notes: &[Remark]) -> Result<(), Vec<Remark>> {
+        let new = empty_passwords(notes).filter(|it| !self.empty_passwords.contains(&it.element));
+        let errors = Vec::from_iter(new.map(|note| Remark {
+            text: format!(
+                "${{{}}} has no value, so the reload is refused; set the variable and restart the broker",
+                note.element
+            ),
+            ..note.clone()
+        }));
+        errors.is_empty().then_some(()).ok_or(errors)
     }
 
     /// It holds no lock of [`LiveConfiguration`] while it reads files. Only calls of the same queue change that.
@@ -185,6 +200,11 @@ impl BrokerFiles {
             ));
         }
     }
+}
+
+/// The warnings about variables without a value that stand for a password.
+pub fn empty_passwords(notes: &[Remark]) -> impl Iterator<Item = &Remark> {
+    notes.iter().filter(|it| it.text.ends_with(EMPTY_PASSWORD))
 }
 
 /// The names of those that do not stand among the others as they are written.
