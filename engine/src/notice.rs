@@ -348,6 +348,29 @@ pub enum Notice {
     Configuration(Box<configuration::ConfigurationEvent>),
 }
 
+impl Notice {
+    /// Whether clients can cause it with each message or connection. It reports no change of state, so a host that lags may drop it.
+    #[doc(hidden)]
+    pub fn is_frequent(&self) -> bool {
+        matches!(
+            self,
+            Self::Audit(..)
+                | Self::Plugin(_)
+                | Self::Unrouted { .. }
+                | Self::DroppedAfterAttempts { .. }
+                | Self::DroppedExpired { .. }
+                | Self::SlowConsumer { .. }
+                | Self::TransactionTimedOut { .. }
+                | Self::BranchTimedOut { .. }
+                | Self::DeadLettered { .. }
+                | Self::NotInflated { .. }
+                | Self::QueueAutoDeleted { .. }
+                | Self::AddressAutoDeleted(_)
+                | Self::ScheduleIgnored { .. }
+        )
+    }
+}
+
 /// A condition that may start and end many times a second. Both are logged, at a limited rate.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RateLimitedCondition {

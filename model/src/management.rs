@@ -105,6 +105,9 @@ pub struct Row {
 pub enum Answer {
     /// The result of an operation; `null` if it has none.
     Value(Json),
+    /// The result of an operation that a limit has cut short.
+    #[doc(hidden)]
+    Truncated(Json),
     /// Attributes.
     Rows {
         /// One row for each resource.

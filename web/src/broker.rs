@@ -66,7 +66,7 @@ impl Management<'_> {
         let query = Query::Read(resource.clone(), owned(attributes));
         match self.broker.query(self.caller, query).await? {
             Answer::Rows { mut rows, .. } => rows.pop().map(|row| row.values).ok_or_else(mismatch),
-            Answer::Value(_) => Err(mismatch()),
+            Answer::Value(_) | Answer::Truncated(_) => Err(mismatch()),
         }
     }
 
@@ -80,9 +80,23 @@ impl Management<'_> {
         operation: &str,
         parameters: Vec<Json>,
     ) -> Result<Json, Fault> {
+        Ok(self
+            .invoke_noting_cut(resource, operation, parameters)
+            .await?
+            .0)
+    }
+
+    /// As [`Management::invoke`], and whether a limit has cut the result short.
+    pub(crate) async fn invoke_noting_cut(
+        &self,
+        resource: &Resource,
+        operation: &str,
+        parameters: Vec<Json>,
+    ) -> Result<(Json, bool), Fault> {
         let query = Query::Invoke(resource.clone(), operation.to_owned(), parameters);
         match self.broker.query(self.caller, query).await? {
-            Answer::Value(value) => Ok(value),
+            Answer::Value(value) => Ok((value, false)),
+            Answer::Truncated(value) => Ok((value, true)),
             Answer::Rows { .. } => Err(mismatch()),
         }
     }

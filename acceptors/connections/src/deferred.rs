@@ -56,11 +56,13 @@ pub struct DeferredEffects {
 #[derive(Debug, Default)]
 struct List {
     deferred: VecDeque<DeferredEffect>,
+    /// How many of them are [frequent](Notice::is_frequent) notices.
+    frequent: usize,
     lost: u64,
 }
 
 impl DeferredEffects {
-    /// Notices that may wait to be logged.
+    /// Frequent notices that may wait to be logged. The others are never dropped, because scripts and the supervisor act on them.
     const NOTICES_MAX: usize = 10_000;
 
     /// Takes the host commands and notices of a turn. Acceptors open before the log says that the broker is active, because
@@ -88,7 +90,8 @@ impl DeferredEffects {
                 list.deferred
                     .extend(commands.drain(..).map(DeferredEffect::Door));
             }
-            if list.deferred.len() < Self::NOTICES_MAX {
+            if !notice.is_frequent() || list.frequent < Self::NOTICES_MAX {
+                list.frequent += usize::from(notice.is_frequent());
                 list.deferred.push_back(DeferredEffect::Notice(notice));
             } else {
                 list.lost += 1;
@@ -129,6 +132,10 @@ impl DeferredEffects {
     fn pop(&self) -> Option<DeferredEffect> {
         let mut list = self.list.lock();
         let next = list.deferred.pop_front();
+        if let Some(DeferredEffect::Notice(notice)) = &next {
+            // Only `add` counts them.
+            list.frequent = list.frequent.saturating_sub(notice.is_frequent().into());
+        }
         if next.is_none() && list.lost > 0 {
             return Some(DeferredEffect::Lost(std::mem::take(&mut list.lost)));
         }
@@ -147,5 +154,26 @@ impl DeferredQueue for DeferredEffects {
 
     fn lock_changed(&self, coordinator: Arc<str>, state: LockState, done: oneshot::Sender<()>) {
         self.put(DeferredEffect::Lock(coordinator, state, done));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hind_engine::notice::DiskLimit;
+
+    use super::*;
+
+    #[test]
+    fn a_flood_of_notices_is_counted_and_displaces_no_change_of_state() {
+        let (queue, mut effects) = (DeferredEffects::default(), Effects::default());
+        let flood = vec![Notice::Plugin(String::new()); DeferredEffects::NOTICES_MAX + 3];
+        let changes = [Notice::Active, Notice::DiskFull(DiskLimit::Reserve)];
+        effects.notices.extend(flood.into_iter().chain(changes));
+        queue.add(&mut effects);
+        let last = std::iter::from_fn(|| queue.pop()).skip(DeferredEffects::NOTICES_MAX);
+        assert_eq!(
+            format!("{:?}", Vec::from_iter(last)),
+            "[Notice(Active), Notice(DiskFull(Reserve)), Lost(3)]"
+        );
     }
 }

@@ -13,6 +13,7 @@ use hind_model::event::Event;
 use hind_model::protocol::routing::{Arrival, Verdict};
 use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
 use hind_model::security::login::{LoginExpiry, LoginStage, Proof};
+use hind_model::text::shortened;
 use hind_model::time::{Instant, Now};
 
 use crate::deployment::{ConnectionRouters, RETRY_PERIOD};
@@ -123,7 +124,7 @@ impl RoutedClient {
 
     fn log_verdict(&self, verdict: &Verdict, key: &str) {
         const KEY_SHOWN: usize = 100;
-        let key = String::from_iter(key.chars().take(KEY_SHOWN));
+        let key = shortened(key, KEY_SHOWN);
         let (address, name) = (self.source.address, &self.router);
         let client = format!("{address} (connection router {name}, key {key:?})");
         let route =

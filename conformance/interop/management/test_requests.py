@@ -52,3 +52,17 @@ def test_mqtt(broker):
         assert not done and why.startswith("AMQ229019"), why
         names = over_mqtt(client, "broker", _AMQ_OperationName="getQueueNames", parameters=["ANYCAST"])
         assert "mine" in names[1], names
+
+
+def test_parameters_of_one_mebibyte_are_taken_and_longer_ones_are_refused(broker):
+    with Client(broker.port("stomp")) as client:
+        client.subscribe("answers", routing="ANYCAST", ack="auto")
+        assert over_stomp(client, "broker", _AMQ_OperationName="createQueue", parameters=["big", "big", True, "ANYCAST"]) == (True, None)
+
+        def send(size):
+            return over_stomp(client, "queue.big", _AMQ_OperationName="sendMessage", parameters=[{}, 3, "x" * size, True, None, None])
+
+        assert send(1_000_000)[0]
+        done, why = send(1_050_000)
+        assert not done and "must not exceed 1048576 bytes" in why, why
+        assert over_stomp(client, "queue.big", _AMQ_Attribute="MessageCount") == (True, 1)

@@ -3,6 +3,7 @@
 
 import json
 import re
+import subprocess
 import time
 
 import pytest
@@ -188,3 +189,14 @@ def test_a_backup_has_only_the_brokers_mbean(start_broker, tmp_path):
     assert backup.value(read(BROKER))["Active"] is False
     assert backup.value(url("search", f"{DOMAIN}:*")) == [BROKER]
     assert statuses(backup, [read(DLQ, "MessageCount"), execute(BROKER, "createAddress", "a", "ANYCAST")]) == [404, 500]
+
+
+def test_a_result_that_a_limit_has_cut_says_so_here_and_on_the_command_line(start_broker):
+    broker = start_broker(Managed)
+    for reason in range(9):
+        assert "truncated" not in broker.ask(execute(DLQ, "countMessagesByOrigin()"))
+        broker.value(execute(DLQ, SEND, {"_AMQ_ORIG_ADDRESS": "a", "_HIND_DEAD_REASON": f"reason {reason}"}, 3, "x", True, USER, PASSWORD))
+    assert broker.ask(execute(DLQ, "countMessagesByOrigin()"))["truncated"] is True
+    login = ["--url", f"tcp://127.0.0.1:{broker.port('core')}", "--user", USER, "--password", PASSWORD]
+    command = [broker.instance / "bin" / "artemis", "manage", "queue.DLQ", "countMessagesByOrigin", *login]
+    assert "is incomplete" in subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stderr

@@ -319,6 +319,14 @@ fn every_warning_and_error_comes_from_the_log_catalogue() {
 }
 
 #[test]
+fn no_text_is_cut_in_silence() {
+    report(
+        &log_lines::silent_cuts(&files()),
+        "Use hind_model::text::shortened, which marks the cut.",
+    );
+}
+
+#[test]
 fn every_source_is_compiled() {
     report(
         &reach::unreachable(&files()),

@@ -27,6 +27,8 @@ pub(crate) struct Concluded {
     /// Distinguishes the calls of one query.
     pub session: SessionId,
     pub outcome: Result<Json, Failure>,
+    /// A limit has cut the result short.
+    pub is_truncated: bool,
     /// The end of the journal when the operation ended.
     pub position: Position,
 }

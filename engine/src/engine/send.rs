@@ -176,7 +176,7 @@ impl Engine {
         self.flow
             .check_disk_budget(&mut self.store, &mut self.clients, turn);
         if is_management_request(self.store.settings(), &send) {
-            return self.manage(caller.connection, caller.session, &send, turn);
+            return self.manage(caller.connection, caller.session, send, turn);
         }
         let sender = Sender {
             matches,
@@ -289,17 +289,17 @@ impl Engine {
         &mut self,
         from: ConnectionId,
         session: SessionId,
-        send: &Send,
+        mut send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        if send.upload.is_some() {
-            self.large
-                .abort_upload_of(&mut self.store, &mut self.clients, from, send, turn);
-            return Err(Refusal::LimitReached("size of a request to management"));
+        if let Some(upload) = send.upload.take() {
+            let body =
+                (self.large).take_upload(&mut self.store, &mut self.clients, from, upload)?;
+            Arc::make_mut(&mut send.message).body = body.ok_or(Refusal::Unknown("upload"))?;
         }
         let Some(executed) = self
             .management
-            .execute(managed!(self), from, session, send, turn)?
+            .execute(managed!(self), from, session, &send, turn)?
         else {
             return Ok(());
         };

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use hind_model::address::name::split_fqqn;
 use hind_model::command::{Send, UploadCommand};
 use hind_model::event::{Event, Refusal};
@@ -15,18 +16,21 @@ use super::LargeMessages;
 use crate::address::full_policy::Admission;
 use crate::clients::Clients;
 use crate::clients::session::role::Role;
-use crate::clients::session::transfer::{Stage, Upload};
+use crate::clients::session::transfer::{REQUEST_BYTES_MAX, Stage, Upload};
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::note_dropped;
 use crate::journal::large_message::{Piece, Writer};
 use crate::journal::request::{LargeRequest, Request};
 use crate::keys::UploadKey;
 use crate::routing::Router;
+use crate::routing::target::is_management_request;
 use crate::store::Store;
 use crate::turn::Turn;
 
 /// The most bytes that all uploads together may buffer. Above it, even small pieces are written at once.
 const BUFFERED_MAX: u64 = 32 * 1024 * 1024;
+/// The most management requests that one connection may upload at a time.
+const REQUESTS_MAX: usize = 8;
 
 impl LargeMessages {
     /// Handles an upload command.
@@ -86,7 +90,19 @@ impl LargeMessages {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         // Checked first, so that a client does not send gigabytes only to be refused.
+        let is_request = is_management_request(router.store.settings(), probe);
         let address = match router.clients.is_member(key.connection, session) {
+            _ if is_request => {
+                let (from, address) = (key.connection, &probe.message.address);
+                (router.clients).authorize(
+                    router.store,
+                    from,
+                    session,
+                    Permission::Manage,
+                    address,
+                )?;
+                AddressId::default()
+            }
             _ if router.clients.role(key.connection) == Role::Node => AddressId::default(),
             // The event names its address when it is complete.
             _ if is_mirror_queue(&probe.message.address) => {
@@ -112,7 +128,7 @@ impl LargeMessages {
                     .address
             }
         };
-        if let Some(refusal) = router.flow.refuses_at_once(router.store, address) {
+        if !is_request && let Some(refusal) = router.flow.refuses_at_once(router.store, address) {
             return Err(refusal);
         }
         let limit = router.store.settings().limits.uploads;
@@ -124,6 +140,12 @@ impl LargeMessages {
         if client.uploads.len() >= limit {
             return Err(Refusal::LimitReached("uploads of one connection"));
         }
+        let requests = client.uploads.values().filter(|it| it.request.is_some());
+        if is_request && requests.count() >= REQUESTS_MAX {
+            return Err(Refusal::LimitReached(
+                "large management requests of one connection",
+            ));
+        }
         let body = LargeId(router.store.new_id(turn));
         let upload = Upload {
             session,
@@ -132,6 +154,7 @@ impl LargeMessages {
             address,
             dropped: false,
             stage: Stage::Growing,
+            request: is_request.then(Vec::new),
         };
         if let Some(client) = router.clients.get_mut(key.connection) {
             client.uploads.insert(key.upload, upload);
@@ -157,7 +180,12 @@ impl LargeMessages {
             turn.events.push((key.connection, forgotten));
             return;
         };
-        if upload.dropped {
+        if let Some(request) = &mut upload.request {
+            let kept = bytes.len().min(REQUEST_BYTES_MAX + 1 - request.len());
+            request.extend_from_slice(&bytes[..kept]);
+            store.resize_upload_buffers(0, kept as u64);
+        }
+        if upload.dropped || upload.request.is_some() {
             let dropped = Event::Uploaded(key.upload, bytes.len() as u64);
             turn.events.push((key.connection, dropped));
             return;
@@ -181,7 +209,7 @@ impl LargeMessages {
         key: UploadKey,
         turn: &mut Turn<'_>,
     ) {
-        let Some(upload) = upload_mut(clients, key) else {
+        let Some(upload) = upload_mut(clients, key).filter(|it| it.request.is_none()) else {
             return;
         };
         let (address, body) = (upload.address, upload.writer.body().id);
@@ -316,13 +344,22 @@ impl LargeMessages {
         let upload = ended.then(|| client.uploads.remove(&id)).flatten();
         let upload = upload.ok_or(Refusal::Unknown("upload"))?;
         let body = upload.writer.body();
-        store.resize_upload_buffers(upload.writer.held(), 0);
+        store.resize_upload_buffers(upload.held(), 0);
         self.uploading.remove(&body.id);
+        if upload
+            .request
+            .as_ref()
+            .is_some_and(|it| it.len() > REQUEST_BYTES_MAX)
+        {
+            return Err(Refusal::LimitReached(
+                "size of a request to management (1 MiB of parameters)",
+            ));
+        }
         if upload.dropped {
             return Ok(None);
         }
         if body.size == 0 {
-            return Ok(Some(Body::default()));
+            return Ok(Some(Bytes::from(upload.request.unwrap_or_default()).into()));
         }
         // The file is deleted if no queue takes the message.
         store.bodies_mut().offered(body.id);
@@ -355,7 +392,7 @@ impl LargeMessages {
         let client = clients.get_mut(from);
         if let Some(upload) = client.and_then(|client| client.uploads.remove(&id)) {
             let body = upload.writer.body().id;
-            store.resize_upload_buffers(upload.writer.held(), 0);
+            store.resize_upload_buffers(upload.held(), 0);
             self.uploading.remove(&body);
             turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
         }

@@ -276,9 +276,15 @@ impl Management {
         if reply_waits(router.store.gate(), pending.is_change) {
             router.store.wait_for_everything(from, turn);
         }
-        let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
         // There is no reply if the client has disconnected or may not send to the reply address.
-        let _ = send_reply(router, from, pending.session, reply, outcome, turn);
+        let _ = send_reply(
+            router,
+            from,
+            pending.session,
+            pending.reply,
+            (outcome, is_truncated),
+            turn,
+        );
     }
 }
 

@@ -188,6 +188,7 @@ pub(crate) struct Executed {
     request: Option<Request>,
     reply: Option<Reply>,
     outcome: Outcome,
+    is_truncated: bool,
     deferred: Option<BulkOperation>,
     later: Option<Content>,
     history_task: Option<history::Task>,
@@ -322,6 +323,7 @@ impl Management {
                     request,
                     reply,
                     outcome,
+                    is_truncated: false,
                     deferred,
                     later: None,
                     history_task: None,
@@ -397,6 +399,7 @@ impl Management {
             request,
             reply,
             outcome,
+            is_truncated,
             deferred,
             later,
             history_task,
@@ -437,7 +440,7 @@ impl Management {
             return Ok(());
         }
         if later.is_none() && router.clients.jobs_of(from) == 0 {
-            return send_reply(router, from, session, reply, outcome, turn);
+            return send_reply(router, from, session, reply, (outcome, is_truncated), turn);
         }
         router.clients.begin_job(Some(from));
         self.pending_replies.push_back(PendingReply {
@@ -445,6 +448,7 @@ impl Management {
             session,
             reply,
             is_change,
+            is_truncated,
             content: later.unwrap_or(Content::Known(outcome)),
         });
         Ok(())
@@ -455,7 +459,8 @@ impl operation::Call<'_, '_> {
     fn executed(self, request: Request, reply: Option<Reply>, outcome: Outcome) -> Executed {
         Executed {
             request: Some(request),
-            reply: reply.map(|reply| reply.truncated(self.is_truncated)),
+            reply,
+            is_truncated: self.is_truncated,
             outcome,
             deferred: self.deferred,
             later: self.later,

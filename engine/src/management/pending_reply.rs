@@ -22,6 +22,7 @@ pub(super) struct PendingReply {
     pub reply: Option<Reply>,
     /// The operation may change something.
     pub is_change: bool,
+    pub is_truncated: bool,
     pub content: Content,
 }
 
@@ -110,7 +111,14 @@ impl Management {
             router.store.wait_for_everything(from, turn);
         }
         // There is no reply if the client has disconnected or may not send to the reply address.
-        let _ = send_reply(router, from, pending.session, pending.reply, outcome, turn);
+        let _ = send_reply(
+            router,
+            from,
+            pending.session,
+            pending.reply,
+            (outcome, pending.is_truncated),
+            turn,
+        );
         router.clients.end_job(router.store, Some(from), turn);
     }
 }

@@ -20,13 +20,14 @@ pub(super) fn reply_waits(gate: &Gate, is_change: bool) -> bool {
     is_change || !gate.is_stalled()
 }
 
-/// Passes the outcome to its query, or sends it to the reply address if the request named one.
+/// Passes the outcome to its query, or sends it to the reply address if the request named one. The flag tells that a limit
+/// has cut the result short.
 pub(super) fn send_reply(
     router: &mut Router<'_>,
     from: ConnectionId,
     session: SessionId,
     reply: Option<Reply>,
-    end: Outcome,
+    (end, is_truncated): (Outcome, bool),
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
     if router.clients.caller(from).is_some() {
@@ -34,6 +35,7 @@ pub(super) fn send_reply(
             from,
             session,
             outcome: end,
+            is_truncated,
             position: turn.storage.appended(),
         });
         return Ok(());
@@ -42,7 +44,7 @@ pub(super) fn send_reply(
         return Ok(());
     };
     let reply = Send {
-        message: reply.message(end).into(),
+        message: reply.message(end, is_truncated).into(),
         retain: false,
         packet: None,
         routing: None,

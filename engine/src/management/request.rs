@@ -11,10 +11,11 @@ use hind_model::json::Json;
 use hind_model::message::properties::{
     NATIVE_MESSAGE_ID, OPENWIRE_MESSAGE_ID, TEXT_IS_NULL, Value,
 };
-use hind_model::message::{Body, Kind, Message, PropertiesBuilder};
+use hind_model::message::{Kind, Message, PropertiesBuilder};
 use hind_model::value::core::Utf16;
 
 use super::operation::Outcome;
+use crate::clients::session::transfer::REQUEST_BYTES_MAX;
 
 const RESOURCE: &str = "_AMQ_ResourceName";
 const OPERATION: &str = "_AMQ_OperationName";
@@ -37,8 +38,8 @@ const MQTT: WildcardSyntax = WildcardSyntax {
     single_word: '+',
     routing_enabled: true,
 };
-/// The maximum size of the parameters in bytes. Parsed, they take several times as much.
-const PARAMETERS_MAX: usize = 1 << 20;
+/// The maximum size of the parameters in bytes of UTF-8. Parsed, they take several times as much.
+const PARAMETERS_MAX: usize = REQUEST_BYTES_MAX / 2 - 8;
 
 /// A management request.
 #[derive(Clone, PartialEq, Debug)]
@@ -93,17 +94,17 @@ fn text(message: &Message, name: &str) -> Option<String> {
 }
 
 fn parameters(message: &Message) -> Result<Vec<Json>, String> {
-    let body = match &message.body {
-        Body::Inline(body) if body.len() <= PARAMETERS_MAX => body,
-        _ => {
-            return Err(format!(
-                "Invalid parameters: the body must not be a large message or exceed {PARAMETERS_MAX} bytes"
-            ));
-        }
-    };
-    let Some(text) = json_text(body) else {
+    let too_long = || format!("Invalid parameters: they must not exceed {PARAMETERS_MAX} bytes");
+    let body = message
+        .body
+        .inline()
+        .filter(|it| it.len() <= REQUEST_BYTES_MAX);
+    let Some(text) = json_text(body.ok_or_else(too_long)?) else {
         return Ok(Vec::new());
     };
+    if text.len() > PARAMETERS_MAX {
+        return Err(too_long());
+    }
     match Json::parse(&text) {
         Ok(Json::List(parameters)) => Ok(parameters),
         Ok(_) => Err("Invalid parameters: the body must be a JSON array".to_owned()),
@@ -129,7 +130,6 @@ pub(crate) struct Reply {
     message: Message,
     /// The request came over MQTT.
     to_mqtt: bool,
-    is_truncated: bool,
 }
 
 impl Reply {
@@ -167,7 +167,6 @@ impl Reply {
         Some(Self {
             message,
             to_mqtt: request.published.is_some(),
-            is_truncated: false,
         })
     }
 
@@ -176,20 +175,11 @@ impl Reply {
         &self.message.address
     }
 
-    /// Sets whether a limit has cut the result short.
-    pub fn truncated(self, is_truncated: bool) -> Self {
-        Self {
-            is_truncated,
-            ..self
-        }
-    }
-
     /// The reply message for this outcome.
-    pub fn message(self, end: Outcome) -> Message {
+    pub fn message(self, end: Outcome, is_truncated: bool) -> Message {
         let Self {
             mut message,
             to_mqtt,
-            is_truncated,
         } = self;
         let succeeded = end.is_ok();
         let result = end.unwrap_or_else(|failure| failure.0.into());

@@ -12,7 +12,7 @@ use hind_config::security::authentication::{Answer, Asked, Reason};
 use hind_config::security::login_config::{LdapLogin, LdapServer};
 use hind_connections::login_verdict::{Pending, Reply};
 use hind_logging::catalogue::security;
-use hind_logging::quota::Quota;
+use hind_logging::quota::{Quota, warn_of_cut};
 use hind_model::security::user::Credentials;
 use hind_tls::Client;
 use ldap3::result::{LdapError, Result};
@@ -292,7 +292,11 @@ impl<'a> Directory<'a> {
         while let Some(filter) = filters.pop_front() {
             let base = &ldap.role_base;
             for entry in self.search(base, ldap.role_subtree, &filter, vec![wanted])? {
-                if seen.len() == ROLES_MAX || !seen.insert(entry.dn.clone()) {
+                if seen.len() == ROLES_MAX && !seen.contains(&entry.dn) {
+                    warn_of_cut("roles of one LDAP user", ROLES_MAX);
+                    continue;
+                }
+                if !seen.insert(entry.dn.clone()) {
                     continue;
                 }
                 match ldap.role_name {

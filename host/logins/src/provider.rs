@@ -13,6 +13,7 @@ use hind_connections::login_verdict::Reply;
 use hind_connections::token;
 use hind_http_client::agent;
 use hind_http_client::proxy::Proxies;
+use hind_model::text::shortened;
 use hind_tls::{Client, Options, Pem};
 use serde_json::Value;
 use ureq::http::{Request, Response, Uri};
@@ -195,11 +196,7 @@ pub(crate) fn shown(url: &str) -> &str {
 
 /// A text from outside as a log may show it.
 pub(crate) fn quoted(text: &str) -> String {
-    let text: String = token::redacted(text)
-        .chars()
-        .take(QUOTED_CHARS_MAX)
-        .collect();
-    format!("{text:?}")
+    format!("{:?}", shortened(&token::redacted(text), QUOTED_CHARS_MAX))
 }
 
 /// The items of a JSON array of strings.

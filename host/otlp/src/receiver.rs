@@ -9,6 +9,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use hind_config::traces::TraceExport;
 use hind_http_client::agent::resolving_agent;
+use hind_model::text::shortened;
 use hind_tls::{Client, Options, Pem};
 use ureq::Agent;
 use ureq::http::header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
@@ -125,10 +126,9 @@ fn partial_success(answer: &[u8]) -> Option<Failure> {
         return None;
     };
     let reason = match field(partial, 2) {
-        Some(Field::Bytes(text)) => String::from_utf8_lossy(text)
-            .chars()
-            .take(REASON_CHARS_MAX)
-            .collect(),
+        Some(Field::Bytes(text)) => {
+            shortened(&String::from_utf8_lossy(text), REASON_CHARS_MAX).into_owned()
+        }
         _ => String::new(),
     };
     Some(Failure {

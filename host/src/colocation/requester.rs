@@ -378,8 +378,14 @@ fn reasons(
         NoReply::Unreachable => (host, "it is not reachable"),
         NoReply::Silent => (host, "it is not a Hind primary with <colocated>"),
     });
-    let all = replied.chain(unanswered).take(SHOWN_MAX);
-    let all: Vec<_> = all.map(|(host, why)| format!("{host}: {why}")).collect();
+    let mut hosts = replied.chain(unanswered);
+    let shown = hosts.by_ref().take(SHOWN_MAX);
+    let mut all = Vec::from_iter(shown.map(|(host, why)| format!("{host}: {why}")));
+    all.extend(
+        hosts
+            .next()
+            .map(|_| format!("and {} more", 1 + hosts.count())),
+    );
     match all.is_empty() {
         true => "the cluster has no other member".to_owned(),
         false => all.join("; "),

@@ -11,6 +11,7 @@ use hind_connections::token;
 use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;
 use hind_model::security::user::{Credentials, Identity};
+use hind_model::text::shortened;
 use hind_system::entropy;
 use hind_tls::Certificate;
 use hind_web::broker::Pending;
@@ -100,8 +101,5 @@ impl Host for Client {
 
 /// As much of a client's user name as the log shows.
 pub(super) fn logged_name(user: &str) -> String {
-    token::redacted(user)
-        .chars()
-        .take(LOGGED_NAME_MAX)
-        .collect()
+    shortened(&token::redacted(user), LOGGED_NAME_MAX).into_owned()
 }

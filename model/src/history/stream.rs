@@ -276,7 +276,7 @@ fn invalid(why: String) -> Refusal {
 
 /// The start of a client's text, for an error.
 fn quoted(text: &str) -> String {
-    format!("{:?}", &text[..text.floor_char_boundary(64)])
+    format!("{:?}", crate::text::shortened(text, 64))
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ pub(crate) mod stamp;
 use bytes::BytesMut;
 
 use crate::codec::{Encoder, ErrorCondition, Items, Map, Value};
+use hind_model::text::shortened;
 
 /// The capabilities of the links between sites.
 pub(crate) mod capability {
@@ -82,7 +83,7 @@ impl Entries {
 
 /// The peer's text, cut to a length that suits the log.
 pub(crate) fn excerpt(text: &str) -> String {
-    text.chars().take(500).collect()
+    shortened(text, 500).into_owned()
 }
 
 /// The condition and description of the peer's error.

@@ -14,6 +14,7 @@ use hind_model::settings::{ADD_HEADERS, SEE_PLUGINS};
 use hind_model::site::{
     self, AutoDelete, BrokerConnection, CoreStream, Downstream, Match, Scope, Wire,
 };
+use hind_model::text::shortened;
 use hind_model::topology;
 
 use crate::codec::packet::federation::{
@@ -265,7 +266,7 @@ fn policies(
         _ => None,
     };
     let resolve = |name: &str| {
-        let shown = || String::from_iter(name.chars().take(100).flat_map(char::escape_debug));
+        let shown = || String::from_iter(shortened(name, 100).chars().flat_map(char::escape_debug));
         let decoded = named(name).and_then(|it| decoded(it, federation));
         let (mut policy, transformer) =
             decoded.ok_or_else(|| format!("it refers to a policy {} that it lacks", shown()))?;

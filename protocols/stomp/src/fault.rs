@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::BufMut;
 use hind_model::protocol::{Outbound, PeerViolation};
+use hind_model::text::shortened;
 
 use crate::codec::{FRAME_END, HeadWriter, Malformed, ServerCommand, Version};
 
@@ -90,7 +91,7 @@ impl Fault {
     }
 
     pub fn header_value(clause: &'static str, name: &str, value: &str, expected: &str) -> Self {
-        let shown: String = value.chars().take(64).collect();
+        let shown = shortened(value, 64);
         Self::violation(
             clause,
             format!("AMQ339023: Invalid STOMP frame: {name}: {shown}"),

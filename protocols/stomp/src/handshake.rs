@@ -5,6 +5,7 @@ use bytes::{BufMut, BytesMut};
 use hind_model::id::Ticket;
 use hind_model::protocol::{Login, Outbound};
 use hind_model::security::user::Credentials;
+use hind_model::text::shortened;
 use hind_model::time::Now;
 
 use crate::codec::{ClientCommand, FRAME_END, Frame, HeadWriter, ServerCommand, Version};
@@ -121,7 +122,7 @@ fn negotiate(accepted: &str) -> Result<Version, Fault> {
         .filter_map(|name| Version::named(name.trim()))
         .max()
         .ok_or_else(|| {
-            let shown: String = accepted.chars().take(64).collect();
+            let shown = shortened(accepted, 64);
             Fault {
                 versions: Some("1.0,1.1,1.2"),
                 ..Fault::violation(

@@ -12,6 +12,7 @@ use hind_model::command::{
 use hind_model::event::Refusal;
 use hind_model::history::stream::CONSUMER;
 use hind_model::id::{ConsumerId, DeliveryId, MessageId, SessionId, Ticket, TransactionId};
+use hind_model::text::shortened;
 
 use crate::codec::{ClientCommand, Frame, Version};
 use crate::destination::{Destination, routing_type};
@@ -533,5 +534,5 @@ fn not_subscribed(what: &str) -> Fault {
 }
 
 fn truncated(text: &str) -> String {
-    text.chars().take(128).collect()
+    shortened(text, 128).into_owned()
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use hind_model::ha::kubernetes::{ApiServer, SERVICE_ACCOUNT};
+use hind_model::text::shortened;
 use hind_system::blocking::CallQueue;
 use hind_system::resolver::Resolver;
 use hind_tls::Pem;
@@ -256,7 +257,7 @@ fn reply(status: u16, content: &[u8], resource: &str) -> Result<Reply, String> {
         _ => {
             let text = String::from_utf8_lossy(content);
             let message = value["message"].as_str().unwrap_or(text.trim());
-            let message: String = message.chars().take(MESSAGE_CHARS_MAX).collect();
+            let message = shortened(message, MESSAGE_CHARS_MAX);
             Err(format!("HTTP {status}: {message}{}", remedy(status)))
         }
     }
@@ -327,6 +328,9 @@ mod tests {
         let namespace = r#"{"message":"no such namespace","details":{"kind":"namespaces"}}"#;
         assert_eq!(outcome(404, namespace), "HTTP 404: no such namespace");
         assert_eq!(outcome(404, "page not found\n"), "HTTP 404: page not found");
-        assert_eq!(outcome(500, &"x".repeat(9_999)).len(), 410);
+        assert_eq!(
+            outcome(500, &"x".repeat(9_999)),
+            format!("HTTP 500: {}…", "x".repeat(400))
+        );
     }
 }

@@ -51,6 +51,17 @@ impl Logger {
     pub const BOOTSTRAP: &str = "org.apache.activemq.artemis.integration.bootstrap";
 }
 
+/// The id with which a message starts, such as `AMQ221007`.
+pub(crate) fn id_of(message: &str) -> Option<&str> {
+    let rest = message
+        .strip_prefix("AMQ")
+        .or(message.strip_prefix("HIND"))?;
+    let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
+    (4..=6)
+        .contains(&digits)
+        .then(|| &message[..message.len() - rest.len() + digits])
+}
+
 /// The severity of a line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Level {

@@ -36,7 +36,7 @@ use tracing_subscriber::Registry;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
 
-use super::line::{Line, Logger};
+use super::line::{Line, Logger, id_of};
 
 /// How long a broker or a process that ends waits for its last lines.
 #[doc(hidden)]
@@ -225,13 +225,14 @@ impl Log {
 
     fn write(&self, log_event: &LogEvent<'_>) {
         recent::keep(log_event);
+        let id = id_of(log_event.message).unwrap_or_default();
         for index in self.appenders_of(log_event.logger) {
             let line = match self.options.json {
                 true => json_line(log_event),
                 false => self.patterns[index].write(log_event),
             };
             // Not through `tracing`, which drops an event that is raised inside another.
-            if let Some(warning) = self.sinks[index].push(log_event.now, line) {
+            if let Some(warning) = self.sinks[index].push(log_event.now, id, line) {
                 self.write(&LogEvent {
                     level: Level::WARN,
                     logger: Logger::SERVER,

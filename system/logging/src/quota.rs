@@ -2,9 +2,21 @@
 //! A rate limit for the log lines that clients can provoke.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+
+use crate::catalogue::server::LIST_CUT;
+
+/// Warns, at most once a minute, that there are more of `what` than `limit`.
+#[doc(hidden)]
+pub fn warn_of_cut(what: &'static str, limit: usize) {
+    static QUOTA: LazyLock<Quota> = LazyLock::new(Quota::default);
+    if QUOTA.admits("", what, 1).is_some() {
+        LIST_CUT.log(format!("There are more than {limit} {what}. The further ones are ignored; remove those that are not needed."));
+    }
+}
 
 /// Limits the lines of one kind and one acceptor that are logged in a minute.
 ///

@@ -52,7 +52,9 @@ pub(super) async fn run(
         Action::ReadOne(name, one) => read::one(registry, name, one, options).await?,
         Action::Write(name, attribute, value) => write(registry, name, attribute, value).await?,
         Action::Exec(name, asked, arguments) => {
-            exec(registry, name, asked, arguments, options).await?
+            let (value, is_truncated) = exec(registry, name, asked, arguments, options).await?;
+            budget.is_truncated = is_truncated;
+            value
         }
         Action::Search(pattern) => search(registry, pattern, options, budget).await?,
         Action::Version => version(),
@@ -122,7 +124,7 @@ async fn exec(
     asked: &str,
     arguments: &[Json],
     options: Options,
-) -> Result<Json, Error> {
+) -> Result<(Json, bool), Error> {
     let mbean = registry.find(name).await?;
     let operation = signature::choose(mbean.class, name, asked)?;
     let (wanted, given) = (operation.parameters.len(), arguments.len());
@@ -135,13 +137,14 @@ async fn exec(
     let arguments: Result<_, _> = pairs
         .map(|(it, (_, to))| signature::convert(it, *to))
         .collect();
-    let mut result = invoke(registry, name, &mbean, operation.name, arguments?).await?;
+    let (mut result, is_truncated) =
+        invoke(registry, name, &mbean, operation.name, arguments?).await?;
     match (operation.result.0, &mut result) {
-        ("void", _) => return Ok(Json::Null),
+        ("void", _) => return Ok((Json::Null, false)),
         ("CompositeData[]", Json::List(messages)) => messages.iter_mut().for_each(rename_body),
         _ => {}
     }
-    Ok(typed(result, operation.result, &options))
+    Ok((typed(result, operation.result, &options), is_truncated))
 }
 
 async fn invoke(
@@ -150,13 +153,13 @@ async fn invoke(
     mbean: &MBean,
     method: &str,
     arguments: Vec<Json>,
-) -> Result<Json, Error> {
+) -> Result<(Json, bool), Error> {
     let resource = mbean.resource.as_ref();
     let resource =
         resource.ok_or_else(|| Error::argument(format!("{name} has no method {method}")))?;
     let result = registry
         .management
-        .invoke(resource, method, arguments)
+        .invoke_noting_cut(resource, method, arguments)
         .await;
     result.map_err(|fault| Error::of(fault, name, method))
 }

@@ -30,6 +30,8 @@ pub(super) struct Budget {
     pub bytes: usize,
     /// MBeans that were compared with a pattern.
     pub mbeans: usize,
+    /// A limit of the broker has cut the result of the current call short.
+    pub is_truncated: bool,
     shared: Arc<AtomicUsize>,
     /// This request's part of `shared`.
     reserved: usize,
@@ -43,6 +45,7 @@ impl Budget {
         Self {
             bytes: 0,
             mbeans: 0,
+            is_truncated: false,
             shared,
             reserved: 0,
             is_refused: false,

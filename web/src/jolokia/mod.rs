@@ -164,10 +164,11 @@ async fn run(
     method: &Method,
     call: &Call,
     budget: &mut Budget,
-) -> Result<String, Error> {
+) -> Result<(String, bool), Error> {
     policy.check_method(method.as_str()).map_err(forbidden)?;
     budget.check()?;
-    command::run(registry, policy, call, budget).await
+    let value = command::run(registry, policy, call, budget).await?;
+    Ok((value, std::mem::take(&mut budget.is_truncated)))
 }
 
 /// Lets the web server's one thread answer others, such as health checks, during a bulk that never waits for the broker.
@@ -188,14 +189,21 @@ fn forbidden(fault: Fault) -> Error {
 }
 
 /// The answer to one request, as JSON text.
-fn envelope(call: Option<&Call>, options: &Options, outcome: Result<String, Error>) -> String {
+fn envelope(
+    call: Option<&Call>,
+    options: &Options,
+    outcome: Result<(String, bool), Error>,
+) -> String {
     let mut answer = ObjectText::default();
     if let Some(call) = call.filter(|_| options.include_request) {
         answer.push("request", &call.echo().to_string());
     }
     let status = match outcome {
-        Ok(value) => {
+        Ok((value, is_truncated)) => {
             answer.push("value", &value);
+            if is_truncated {
+                answer.push("truncated", "true");
+            }
             200
         }
         Err(error) => {

@@ -11,6 +11,7 @@ use hind_model::protocol::Login;
 use hind_model::security::exchange::{End, Validity};
 use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::Identity;
+use hind_model::text::shortened;
 
 use super::Connection;
 use super::exchanges::Exchanges;
@@ -169,8 +170,7 @@ impl Connection {
     }
 
     fn report_given_name(&mut self, name: Option<String>) {
-        let name = name
-            .map(|it| String::from_iter(token::redacted(&it).chars().take(GIVEN_NAME_MAX)).into());
+        let name = name.map(|it| shortened(&token::redacted(&it), GIVEN_NAME_MAX).into());
         if std::mem::replace(&mut self.logins.has_given_name, name.is_some()) || name.is_some() {
             self.commands.push(Command::GivenName(name));
         }

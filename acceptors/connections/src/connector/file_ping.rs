@@ -11,6 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
+use hind_logging::quota::warn_of_cut;
 use hind_model::topology;
 
 /// How often a broker renews its file.
@@ -69,10 +70,15 @@ pub(super) fn read(folder: &Path, port: u16, max: usize) -> io::Result<BTreeSet<
 
 /// The regular files, with their names.
 fn files(folder: &Path) -> io::Result<Vec<(String, DirEntry)>> {
-    let entries = fs::read_dir(folder)?.take(FILES_MAX).flatten();
+    let mut all = fs::read_dir(folder)?;
+    let entries = all.by_ref().take(FILES_MAX).flatten();
     let files = entries.filter(|entry| entry.file_type().is_ok_and(|it| it.is_file()));
     let named = files.filter_map(|it| Some((it.file_name().into_string().ok()?, it)));
-    Ok(named.collect())
+    let named = named.collect();
+    if all.next().is_some() {
+        warn_of_cut("files in the folder of FILE_PING", FILES_MAX);
+    }
+    Ok(named)
 }
 
 /// The address in the name of a Hind broker's file.

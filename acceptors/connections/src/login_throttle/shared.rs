@@ -11,6 +11,7 @@ use hind_logging::catalogue::security;
 use hind_logging::quota::Quota;
 use hind_model::security::rates::{self, PasswordGuard};
 use hind_model::security::user::Credentials;
+use hind_model::text::shortened;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -109,7 +110,7 @@ impl SharedThrottle {
             Some(client) => format!("{client} (forwarded by {peer})"),
             None => peer.to_string(),
         };
-        let user = String::from_iter(token::redacted(attempt.user).chars().take(NAME_MAX));
+        let user = shortened(&token::redacted(attempt.user), NAME_MAX).into_owned();
         let mut all = self.throttled.lock();
         *all = rates::Throttled {
             count: all.count + 1,

@@ -8,6 +8,7 @@ use futures_core::future::BoxFuture;
 use hind_ha::cluster::{DiscoveryGroup, DnsGroup};
 use hind_ha::input::Input;
 use hind_ha::members::Search;
+use hind_logging::quota::warn_of_cut;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -92,7 +93,9 @@ impl Found {
         let mut last_seen = self.last_seen.lock();
         if let Some(seen) = last_seen.get_mut(address) {
             *seen = Instant::now();
-        } else if last_seen.len() < ADDRESSES_MAX && !self.ended.is_cancelled() {
+        } else if last_seen.len() >= ADDRESSES_MAX {
+            warn_of_cut("addresses in one discovery group", ADDRESSES_MAX);
+        } else if !self.ended.is_cancelled() {
             last_seen.insert(address.into(), Instant::now());
             self.report(address.into(), true);
         }

@@ -26,6 +26,7 @@ use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
 use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent, PeerRole};
 use hind_logging::catalogue::peers;
 use hind_logging::quota::Quota;
+use hind_logging::quota::warn_of_cut;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Notify, mpsc, watch};
@@ -215,7 +216,9 @@ impl Peers {
             return;
         }
         let mut found = self.found.lock();
-        if found.len() < FOUND_MAX && found.insert(address.to_owned()) {
+        if found.len() >= FOUND_MAX && !found.contains(address) {
+            warn_of_cut("discovered brokers", FOUND_MAX);
+        } else if found.insert(address.to_owned()) {
             self.dial(address, CancellationToken::new());
         }
     }

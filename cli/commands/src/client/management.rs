@@ -3,6 +3,7 @@
 
 use super::destination::create_reply_queue;
 use super::{Consumer, ConsumerOptions, Delivery, Error, Ids, OutgoingMessage, Producer, Session};
+use crate::terminal;
 use bytes::Bytes;
 use hind_core::codec::packet::connection::code;
 use hind_core::codec::{Body, HeadBuilder, PropertiesBuilder, Value as Property, text_body};
@@ -81,7 +82,13 @@ impl<'a> Management<'a> {
         body: Option<&str>,
     ) -> Result<T, Error> {
         self.send(resource, kind, name, body)?;
-        decode(&self.receive()?)
+        let answer = self.receive()?;
+        if answer.head.properties().get("_AMQ_ResultTruncated") == Some(Property::Boolean(true)) {
+            terminal::warn(format_args!(
+                "The result of {name} is incomplete: the broker has stopped at a limit, or could not read a page."
+            ));
+        }
+        decode(&answer)
     }
 
     /// Calls an operation without parameters, whose answer [`Management::bytes`] takes.

@@ -303,7 +303,7 @@ impl World {
             } else if let Some((ticket, answer)) = self.hosts.answers.pop_front() {
                 self.note(format_args!("gets the answer {answer:?}"));
                 let answer = match answer {
-                    Ok(Answer::Value(value)) => Ok(value),
+                    Ok(Answer::Value(value) | Answer::Truncated(value)) => Ok(value),
                     other => Err(format!("{other:?}")),
                 };
                 self.monitor

@@ -8,6 +8,9 @@ use hind_model::message::LargeBody;
 
 use crate::journal::large_message::Writer;
 
+/// The longest body of a management request: 1 MiB of parameters in UTF-16, with their length.
+pub(crate) const REQUEST_BYTES_MAX: usize = (2 << 20) + 16;
+
 /// A large body being sent to a client. It references the body until its last window is read, even if the message is
 /// removed.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +43,15 @@ pub struct Upload {
     /// Whether the body was discarded under `disk-full-policy` `DROP`.
     pub(crate) dropped: bool,
     pub(crate) stage: Stage,
+    /// The body of a management request, which gets no file. One byte beyond [`REQUEST_BYTES_MAX`] stands for the rest.
+    pub(crate) request: Option<Vec<u8>>,
+}
+
+impl Upload {
+    /// The bytes that it holds in memory.
+    pub(crate) fn held(&self) -> u64 {
+        self.writer.held() + self.request.as_ref().map_or(0, |it| it.len() as u64)
+    }
 }
 
 /// What an upload waits for.

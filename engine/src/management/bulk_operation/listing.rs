@@ -152,7 +152,7 @@ impl Listing {
 
     /// A limit has kept messages from being examined or shown.
     pub fn is_truncated(&self) -> bool {
-        self.is_truncated
+        self.is_truncated || self.origins.is_truncated
     }
 
     /// Examines the next message.

@@ -12,7 +12,11 @@ use crate::management::details::Death;
 const REASONS_MAX: usize = 8;
 
 #[derive(Debug, Default)]
-pub(super) struct Origins(OrderedMap<String, Origin>);
+pub(super) struct Origins {
+    by_queue: OrderedMap<String, Origin>,
+    /// An origin or a reason is left out.
+    pub is_truncated: bool,
+}
 
 #[derive(Debug, Default)]
 struct Origin {
@@ -26,10 +30,11 @@ impl Origins {
     /// Counts a message, unless its origin would be one more than `origins_max`.
     pub fn add(&mut self, message: &Message, origins_max: usize) {
         let name = message.properties.text(ORIGINAL_QUEUE).unwrap_or_default();
-        if !self.0.contains_key(name) && self.0.len() < origins_max {
-            self.0.insert(name.to_owned(), Origin::default());
+        if !self.by_queue.contains_key(name) && self.by_queue.len() < origins_max {
+            self.by_queue.insert(name.to_owned(), Origin::default());
         }
-        let Some(origin) = self.0.get_mut(name) else {
+        let Some(origin) = self.by_queue.get_mut(name) else {
+            self.is_truncated = true;
             return;
         };
         origin.count += 1;
@@ -41,7 +46,7 @@ impl Origins {
         match reasons.iter().position(|(own, _)| own == death.reason) {
             Some(index) => reasons[index].1 += 1,
             None if reasons.len() < REASONS_MAX => reasons.push((death.reason.to_owned(), 1)),
-            None => {}
+            None => self.is_truncated = true,
         }
     }
 
@@ -58,6 +63,6 @@ impl Origins {
                 ("lastDeadTime", origin.latest.into()),
             ])
         };
-        Json::List(self.0.into_iter().map(row).collect())
+        Json::List(self.by_queue.into_iter().map(row).collect())
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use hind_model::id::ConnectionId;
 use hind_model::json::Json;
+use hind_model::text::shortened;
 use hind_model::time::format_uptime;
 
 /// The most characters of a selector or another text of a client that a finding repeats.
@@ -107,10 +108,7 @@ fn is_invisible(character: char) -> bool {
 
 /// The start of a long text.
 pub(in crate::management) fn excerpt(text: &str) -> String {
-    match text.char_indices().nth(EXCERPT_MAX) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
+    shortened(text, EXCERPT_MAX).into_owned()
 }
 
 /// "1 message", "2 messages".

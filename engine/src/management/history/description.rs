@@ -18,15 +18,22 @@ use crate::wall_time::WallTime;
 const ROWS_MAX: usize = 1_000;
 
 /// Some of the histories, oldest first, and the units of work that took.
-pub(super) fn list(of: Look<'_, ()>, skipped: usize, count: usize) -> (Json, u64) {
+pub(super) fn list(
+    of: Look<'_, ()>,
+    after: HistoryId,
+    skipped: usize,
+    count: usize,
+) -> (Json, u64) {
     let histories = of.store.histories();
-    let wanted = histories.after(HistoryId(0)).skip(skipped);
+    let wanted = histories.after(after).skip(skipped);
+    let wanted = Vec::from_iter(wanted.take(count.min(ROWS_MAX)));
     let row = |it: &History| Json::object(summary(of.store, &it.bounds().address, it));
-    let rows = Vec::from_iter(wanted.take(count.min(ROWS_MAX)).map(row));
+    let rows = Vec::from_iter(wanted.iter().copied().map(row));
     let units = 8 * rows.len() + skipped.min(histories.len()) / 16;
     let members = [
         ("data", Json::List(rows)),
         ("count", histories.len().into()),
+        ("next", wanted.last().map(|it| it.bounds().id.0).into()),
     ];
     (Json::object(members), units as u64)
 }
@@ -50,6 +57,15 @@ pub(super) fn of_address(of: Look<'_, ()>, streams: &Streams, address: &str) -> 
             streams.count_of(history.bounds().id).into(),
         ),
         ("storedOffsets", Json::List(offsets.collect())),
+        (
+            "storedOffsetsTruncated",
+            of.store
+                .histories()
+                .offsets(history)
+                .nth(ROWS_MAX)
+                .is_some()
+                .into(),
+        ),
     ];
     Json::object(summary(of.store, address, history).into_iter().chain(own))
 }

@@ -130,7 +130,7 @@ impl HistoryJobs {
                     waiter.from,
                     waiter.session,
                     waiter.reply,
-                    outcome,
+                    (outcome, false),
                     turn,
                 );
             }

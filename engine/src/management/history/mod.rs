@@ -60,7 +60,8 @@ pub(super) const OF_BROKER: &[Handler<()>] = &[
     }),
     operation("listHistories", |call, (), with| {
         let place = |at| Ok::<_, Failure>(usize::try_from(with.count(at)?).unwrap_or(0));
-        let (list, examined) = description::list(call.look(&()), place(0)?, place(1)?);
+        let after = HistoryId(with.number(2).map_or(0, i64::unsigned_abs));
+        let (list, examined) = description::list(call.look(&()), after, place(0)?, place(1)?);
         call.router.store.spend(examined);
         Ok(list.to_string().into())
     }),

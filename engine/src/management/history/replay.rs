@@ -10,6 +10,7 @@ use std::time::Duration;
 use hind_model::id::AddressId;
 use hind_model::json::Json;
 use hind_model::security::user::Identity;
+use hind_model::text::shortened;
 use hind_model::time::Instant;
 
 use super::scan::{Progress, Scan};
@@ -262,7 +263,7 @@ impl Replay {
             (None, why) => ("waiting", why),
         };
         let filter = self.scan.filter.as_ref().map(|it| it.text());
-        let filter = filter.map(|it| &it[..it.floor_char_boundary(FILTER_SHOWN_MAX)]);
+        let filter = filter.map(|it| shortened(it, FILTER_SHOWN_MAX).into_owned());
         Json::object([
             ("id", self.id.into()),
             ("address", (&self.route.source).into()),

@@ -69,7 +69,10 @@ impl Unanswered {
                 *value = concluded.outcome.unwrap_or(Json::Null);
             }
         } else {
-            self.answer = answer_of(concluded.outcome);
+            self.answer = match answer_of(concluded.outcome) {
+                Ok(Answer::Value(value)) if concluded.is_truncated => Ok(Answer::Truncated(value)),
+                answer => answer,
+            };
         }
     }
 }

@@ -94,13 +94,20 @@ impl Call<'_, '_> {
             "scheduled" => listing.of_scheduled = true,
             "delivering" => {
                 let queue = self.queue(id)?;
-                let held = queue
+                let mut held = queue
                     .consumers()
                     .values()
                     .flat_map(|consumer| self.router.store.state().unsettled_of(id, consumer));
-                for entry in held.take(ROWS_MAX).filter_map(|id| queue.entry(id)) {
+                for entry in held
+                    .by_ref()
+                    .take(ROWS_MAX)
+                    .filter_map(|id| queue.entry(id))
+                {
                     listing.add(&entry.message, entry.attempts, false);
                 }
+                let has_more = held.next().is_some();
+                drop(held);
+                self.is_truncated = has_more && !listing.is_done();
                 return listing.result(self.turn.wall());
             }
             other => {

@@ -231,7 +231,8 @@ impl Call<'_, '_> {
                 &mut ids,
             );
         }
-        self.is_truncated = is_truncated || budget == 0;
+        self.is_truncated =
+            is_truncated || budget == 0 || self.router.clients.client_count() > EXAMINED_MAX;
         Ok(held)
     }
 }

@@ -40,6 +40,16 @@ pub(in crate::management) trait Row: fmt::Debug + 'static {
     /// `None` if the row no longer exists.
     fn find<'a>(store: &'a Store, handle: &'a Self::Handle) -> Option<&'a Self>;
 
+    /// The cursor behind a name, if the rows are visited in the order of their names.
+    fn behind(_: &str) -> Option<Self::Cursor> {
+        None
+    }
+
+    /// The name that a cursor of [`Row::behind`] has reached.
+    fn reached(_: &Self::Cursor) -> Option<&Arc<str>> {
+        None
+    }
+
     /// The units of work of columns whose cost grows with the row.
     fn extra_units(&self, _: &Store) -> u64 {
         0
@@ -62,6 +72,8 @@ pub(super) struct Listing<T: Row> {
     end: usize,
     /// `None` after the last row.
     cursor: Option<T::Cursor>,
+    /// If the page begins behind a name: the name behind which the next page begins, or `null`.
+    next: Option<Json>,
     /// How many rows have matched the filter.
     count: usize,
     /// The first `end` of them in the sort order; among equals, in the order in which they were visited.
@@ -94,11 +106,18 @@ impl<T: Row> Listing<T> {
             skipped,
             end: skipped.saturating_add(size),
             cursor: Some(T::Cursor::default()),
+            next: None,
             count: 0,
             kept: OrderedMap::new(),
             row_units: 0,
             text: String::new(),
         }
+    }
+
+    /// Makes it the page behind a cursor. It visits no more rows than it shows, so all pages together cost as much as one list.
+    pub fn begin_at(&mut self, cursor: T::Cursor) {
+        (self.end, self.skipped) = (self.end - self.skipped, 0);
+        (self.cursor, self.next) = (Some(cursor), Some(Json::Null));
     }
 
     fn select(&mut self, row: Look<'_, T>) {
@@ -134,11 +153,18 @@ impl<T: Row> ListJob for Listing<T> {
                     units += SELECTING + self.row_units + row.extra_units(look.store);
                     self.select(look.on(row));
                 });
-                self.cursor = has_more.then_some(cursor);
+                match &mut self.next {
+                    Some(next) if has_more && self.count >= self.end => {
+                        *next = T::reached(&cursor).into()
+                    }
+                    _ => self.cursor = has_more.then_some(cursor),
+                }
                 continue;
             }
             let Some((_, handle)) = self.kept.pop_first() else {
-                let text = format!("{{\"data\":[{}],\"count\":{}}}", self.text, self.count);
+                let next = self.next.as_ref().map(|it| format!(",\"next\":{it}"));
+                let (rows, count, next) = (&self.text, self.count, next.unwrap_or_default());
+                let text = format!("{{\"data\":[{rows}],\"count\":{count}{next}}}");
                 return (units, Some(text.into()));
             };
             if self.skipped > 0 {
@@ -210,6 +236,14 @@ impl Row for Queue {
         next.map(visit).is_some()
     }
 
+    fn behind(name: &str) -> Option<Self::Cursor> {
+        Some((!name.is_empty()).then(|| name.into()))
+    }
+
+    fn reached(cursor: &Self::Cursor) -> Option<&Arc<str>> {
+        cursor.as_ref()
+    }
+
     fn handle(&self) -> QueueId {
         self.id()
     }
@@ -233,6 +267,14 @@ impl Row for Address {
         let next = store.addresses().by_name_from(after).next();
         *cursor = next.map(|address| address.record.name.clone());
         next.map(visit).is_some()
+    }
+
+    fn behind(name: &str) -> Option<Self::Cursor> {
+        Some((!name.is_empty()).then(|| name.into()))
+    }
+
+    fn reached(cursor: &Self::Cursor) -> Option<&Arc<str>> {
+        cursor.as_ref()
     }
 
     fn handle(&self) -> AddressId {

@@ -65,6 +65,8 @@ struct Query<T: 'static> {
     filter: Option<(&'static Column<T>, Comparison)>,
     sort: &'static Column<T>,
     descending: bool,
+    /// The name behind which the page begins, in place of its number.
+    after: Option<String>,
 }
 
 /// A comparison with a value.
@@ -114,7 +116,8 @@ impl Call<'_, '_> {
 
 impl<T: Row> List<T> {
     fn listing(&'static self, with: Arguments<'_>) -> Result<Listing<T>, Failure> {
-        let query = self.query(with.text(0).unwrap_or_default())?;
+        let mut query = self.query(with.text(0).unwrap_or_default())?;
+        let after = query.after.take().and_then(|it| T::behind(&it));
         let place = |n: i64| usize::try_from(n).unwrap_or(0);
         let (skipped, size) = match (with.count(1)?, with.count(2)?) {
             (-1, _) | (_, -1) => (0, ROWS_MAX),
@@ -123,7 +126,9 @@ impl<T: Row> List<T> {
                 place(size),
             ),
         };
-        Ok(Listing::new(self, query, skipped, size.min(ROWS_MAX)))
+        let mut listing = Listing::new(self, query, skipped, size.min(ROWS_MAX));
+        after.into_iter().for_each(|it| listing.begin_at(it));
+        Ok(listing)
     }
 
     fn row(&self, row: Look<'_, T>) -> Json {
@@ -169,6 +174,10 @@ impl<T: Row> List<T> {
         Ok(Query {
             filter,
             sort: self.column(if sorted { &sort } else { self.sorted_by })?,
+            after: options
+                .get("after")
+                .and_then(Json::as_text)
+                .map(str::to_owned),
             descending: order.eq_ignore_ascii_case("desc"),
         })
     }

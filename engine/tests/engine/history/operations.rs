@@ -133,7 +133,7 @@ fn a_stored_offset_is_listed_with_its_lag_and_removed_only_while_it_is_unused() 
     let listed = json(&mut broker, "listHistories", "[0, 10]").to_string();
     assert!(
         listed.contains(r#""address":"q""#)
-            && listed.ends_with(r#""storedOffsetCount":1}],"count":1}"#),
+            && listed.ends_with(r#""storedOffsetCount":1}],"count":1,"next":4}"#),
         "{listed}"
     );
     for existed in [true, false] {

@@ -168,3 +168,43 @@ fn unknown_operations_unknown_resources_and_malformed_parameters_are_refused() {
         "{broken}"
     );
 }
+
+#[test]
+fn the_pages_behind_a_name_have_each_queue_once_and_cost_in_proportion() {
+    let [few, many] = [100, 1_000].map(|count| {
+        let mut broker = Broker::managed(Settings::default());
+        broker.is_checked = false;
+        for number in 0..count {
+            broker.send(
+                1,
+                message(&format!("q{number:04}"), "x"),
+                Some(hind_model::address::routing_type::RoutingType::Anycast),
+            );
+        }
+        let (before, mut names) = (broker.node.engine().work_done(), Vec::new());
+        let mut after = serde_json::json!("");
+        while !after.is_null() {
+            let options =
+                serde_json::json!({"after": after, "sortField": "name", "sortOrder": "asc"});
+            let with = serde_json::json!([options.to_string(), 7, 20]).to_string();
+            let text: String = serde_json::from_str(&broker.result("broker", "listQueues", &with))
+                .expect("a text");
+            let page: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+            names.extend(
+                page["data"]
+                    .as_array()
+                    .expect("rows")
+                    .iter()
+                    .map(|it| it["name"].to_string()),
+            );
+            after = page["next"].clone();
+        }
+        names.retain(|it| it.starts_with("\"q"));
+        assert_eq!(
+            names,
+            Vec::from_iter((0..count).map(|it| format!("\"q{it:04}\"")))
+        );
+        broker.node.engine().work_done() - before
+    });
+    assert!(many < 12 * few, "{few}, {many}");
+}

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use hind_ha::policy::Etcd;
 use hind_http_client::agent as http_agent;
+use hind_model::text::shortened;
 use hind_system::resolver::Resolver;
 use hind_tls::Pem;
 use serde_json::{Value, json};
@@ -168,12 +169,8 @@ fn parse_reply(status: u16, text: &str) -> Result<Value, String> {
     if status == 200 && message.is_none() && reply.is_object() {
         return Ok(reply);
     }
-    let message = message
-        .unwrap_or(text)
-        .trim()
-        .chars()
-        .take(MESSAGE_CHARS_MAX);
-    Err(format!("HTTP {status}: {}", String::from_iter(message)))
+    let message = shortened(message.unwrap_or(text).trim(), MESSAGE_CHARS_MAX);
+    Err(format!("HTTP {status}: {message}"))
 }
 
 #[cfg(test)]
@@ -203,7 +200,7 @@ mod tests {
         let error = parse_reply(502, &"é".repeat(5000)).expect_err("an error");
         assert_eq!(
             error,
-            format!("HTTP 502: {}", "é".repeat(MESSAGE_CHARS_MAX))
+            format!("HTTP 502: {}…", "é".repeat(MESSAGE_CHARS_MAX))
         );
     }
 }

@@ -41,7 +41,11 @@ pub fn other_data(settings: &Settings, instance: &Path) -> io::Result<Option<Str
         let (folder, configured) = (folder.display(), configured.display());
         (!is_read).then(|| format!("{noun} in {folder}, but {setting} is {configured}"))
     });
-    let list = Vec::from_iter(others.take(NAMED_MAX)).join("; ");
+    let mut named = Vec::from_iter(others.take(NAMED_MAX + 1));
+    if let Some(further) = named.get_mut(NAMED_MAX) {
+        "and more".clone_into(further);
+    }
+    let list = named.join("; ");
     Ok((!list.is_empty()).then(|| format!("Artemis has {}", escape::line(&list))))
 }
 

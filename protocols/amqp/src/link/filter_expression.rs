@@ -9,6 +9,7 @@ use hind_model::message::properties::{
 };
 use hind_model::message::reply_to::ReplyKind;
 use hind_model::selector::core_identifier;
+use hind_model::text::shortened;
 
 use crate::codec::{Map, Value};
 use crate::convert::{self, TYPE, message_id};
@@ -145,7 +146,7 @@ fn unsupported(name: &str) -> String {
 }
 
 fn shown(text: &str) -> String {
-    format!("{:?}", &text[..text.floor_char_boundary(64)])
+    format!("{:?}", shortened(text, 64))
 }
 
 fn literal(text: &str) -> String {

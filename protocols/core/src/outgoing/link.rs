@@ -12,6 +12,7 @@ use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
 use hind_model::random::Random;
 use hind_model::run::{self, Run, RunOrder, RunReport};
 use hind_model::site::SiteCommand;
+use hind_model::text::shortened;
 use hind_model::time::{Instant, Now};
 
 use crate::admission::{self, ANSWER, ASK, REFUSED};
@@ -176,7 +177,7 @@ pub(super) fn session_refused(exception: &Exception, cx: &mut Context<'_>) -> Cl
 pub(super) fn refusal_text(exception: &Exception) -> String {
     const CHARACTERS_MAX: usize = 1_000;
     match exception.message.as_deref() {
-        Some(text) if !text.is_empty() => text.chars().take(CHARACTERS_MAX).collect(),
+        Some(text) if !text.is_empty() => shortened(text, CHARACTERS_MAX).into_owned(),
         _ => format!("error code {}", exception.code),
     }
 }

@@ -61,4 +61,8 @@ subject! {
         meaning: "A file, a lock, a name lookup or a server has not answered for 10 seconds. The line names it, and says who \
             waits for it. An INFO line follows when the wait ends. At most one line a minute is logged about each.",
         action: "Check the mount or the server. The broker goes on by itself when it answers.";
+    #[doc(hidden)]
+    LIST_CUT = HIND1009, Warn,
+        meaning: "A list from outside the broker is longer than its [limit](limits.md#size-and-count-limits). The rest is ignored.",
+        action: "Shorten the list that the line names.";
 }

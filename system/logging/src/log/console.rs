@@ -51,7 +51,10 @@ impl Stream {
     /// A direct write has failed.
     pub fn print(self, text: String) -> io::Result<()> {
         match ON_WRITER_START.get().and_then(|_| self.sink().ok()) {
-            Some(sink) => sink.push(&Zoned::now(), text).iter().for_each(Line::log),
+            Some(sink) => sink
+                .push(&Zoned::now(), "", text)
+                .iter()
+                .for_each(Line::log),
             None => self.write(&text)?,
         }
         Ok(())

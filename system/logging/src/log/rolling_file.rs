@@ -19,6 +19,9 @@ use crate::line::Line;
 /// The pause after a failed rollover or reopening.
 const RETRY_AFTER: SignedDuration = SignedDuration::from_mins(1);
 
+/// The lines of several threads arrive slightly out of order. One that is earlier by more than this shows a step of the clock.
+const REORDERED_MAX: SignedDuration = SignedDuration::from_mins(1);
+
 /// A file appender.
 ///
 /// *Invariants*: a failed rollover loses no line, because the open file stays in use; an empty file is never archived; at
@@ -139,6 +142,13 @@ impl Output for RollingFile {
         {
             self.finish_compression();
         }
+        // After the clock was set back, the times that it has given lie too far ahead.
+        let lead = |at: Timestamp| at.duration_since(now.timestamp());
+        if lead(self.began.timestamp()) > REORDERED_MAX && self.due != Some(Timestamp::MIN) {
+            self.begin(now);
+        }
+        self.retry_at
+            .take_if(|at| lead(*at) > RETRY_AFTER + REORDERED_MAX);
         if self.retry_at.is_none_or(|at| at <= now.timestamp())
             && let Err(error) = self.prepare(now)
         {
@@ -245,6 +255,17 @@ mod tests {
         write(&mut file, 3, "c");
         assert_eq!(files(&directory.path().join("2020")), ["a-01-01.log=ab"]);
         assert_eq!(files(directory.path()), ["a.log=c"]);
+    }
+
+    #[test]
+    fn a_clock_that_was_ahead_stops_no_rollover_and_replaces_no_archive() {
+        let directory = TempDir::new().expect("a directory");
+        let mut file = open(&directory, "a.%d{dd}", &[]);
+        for (day, line) in [(1, "a"), (30, "b"), (1, "c"), (2, "d"), (3, "e")] {
+            write(&mut file, day, line);
+        }
+        let expected = ["a.01.1=bc", "a.01=a", "a.02=d", "a.log=e"];
+        assert_eq!(files(directory.path()), expected);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A destination of log lines, with a bounded queue and a thread that does all its I/O.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, ThreadId};
@@ -16,6 +16,8 @@ use crate::line::Line;
 
 /// A full queue drops lines until half of it is free, so that one warning covers one gap.
 const QUEUE_BYTES_MAX: usize = 4 << 20;
+/// A full queue still takes so many lines of each id, within as many bytes again. So a flood does not displace a change of state.
+const RESERVED_LINES: u32 = 64;
 /// From this length of the queue, lines share a write, which lets the writer outrun a burst.
 const JOIN_FROM_CHUNKS: usize = 64;
 /// `PIPE_BUF`: another writer of the same pipe cannot split a write of this size.
@@ -70,6 +72,8 @@ struct State {
     /// The start of the writer's current operation.
     busy_since: Option<Instant>,
     is_full: bool,
+    /// The lines of each id since the queue became full.
+    reserved: BTreeMap<String, u32>,
     /// The lines that were dropped since the last warning about that.
     dropped: u64,
     /// The current failure has been logged.
@@ -154,11 +158,11 @@ impl Sink {
     ///
     /// It waits a moment for the write. On a healthy output, a line is therefore there before a client sees what it describes,
     /// and survives a crash.
-    pub fn push(&self, now: &Zoned, line: String) -> Option<Line> {
+    pub fn push(&self, now: &Zoned, id: &str, line: String) -> Option<Line> {
         let queue = &self.queue;
         let mut state = queue.state.lock();
         let began = Instant::now();
-        if state.add(now, line) {
+        if state.add(now, id, line) {
             queue.filled.notify_one();
             let wait = state.wait_left(began);
             if !wait.is_zero() && thread::current().id() != self.writer {
@@ -194,9 +198,9 @@ impl Drop for Sink {
 
 impl State {
     /// Returns whether there was room.
-    fn add(&mut self, now: &Zoned, text: String) -> bool {
+    fn add(&mut self, now: &Zoned, id: &str, text: String) -> bool {
         self.is_full |= self.bytes >= QUEUE_BYTES_MAX;
-        if self.is_full {
+        if self.is_full && !self.take_reserve(id) {
             self.dropped += 1;
             return false;
         }
@@ -221,6 +225,15 @@ impl State {
             }),
         }
         true
+    }
+
+    fn take_reserve(&mut self, id: &str) -> bool {
+        if self.bytes >= 2 * QUEUE_BYTES_MAX {
+            return false;
+        }
+        let lines = self.reserved.entry(id.to_owned()).or_default();
+        *lines = lines.saturating_add(1);
+        *lines <= RESERVED_LINES
     }
 
     /// How long a caller may wait for its line. Nobody waits behind an operation that is late already.
@@ -279,6 +292,9 @@ impl Queue {
         state.busy_since = Some(Instant::now());
         state.bytes -= chunk.text.len();
         state.is_full &= state.bytes > QUEUE_BYTES_MAX / 2;
+        if !state.is_full {
+            state.reserved.clear();
+        }
         let had_warned = std::mem::replace(&mut state.has_warned, written.is_err());
         match written {
             Err(error) => {
@@ -362,7 +378,8 @@ mod tests {
         }
 
         fn push(&self, line: &str) -> Option<Line> {
-            self.sink.push(&Zoned::default(), line.to_owned())
+            self.sink
+                .push(&Zoned::default(), &line[..1], line.to_owned())
         }
 
         /// What is written once the queue is empty.
@@ -386,14 +403,14 @@ mod tests {
     }
 
     #[test]
-    fn lines_beyond_the_queue_are_dropped_and_counted_once_the_output_works() {
+    fn a_flood_beyond_the_queue_is_dropped_and_counted_but_a_line_of_another_id_stays() {
         let (rig, gate) = Rig::start();
         let line = "x".repeat(1 << 10);
-        (0..(QUEUE_BYTES_MAX >> 10) + 7).for_each(|_| drop(rig.push(&line)));
+        let kept = (QUEUE_BYTES_MAX >> 10) + RESERVED_LINES as usize;
+        (0..kept + 7).for_each(|_| drop(rig.push(&line)));
+        rig.push("active");
         drop(gate);
-        assert_eq!(rig.drained().len(), QUEUE_BYTES_MAX);
-        rig.push("next");
-        assert!(rig.drained().ends_with("xnext"));
+        assert!(rig.drained() == line.repeat(kept) + "active");
         let warnings = Vec::from_iter(rig.warnings.try_iter());
         assert_eq!(warnings.len(), 1, "{warnings:?}");
         assert!(warnings[0].starts_with("HIND1203: Dropped 7 log lines: the pipe "));

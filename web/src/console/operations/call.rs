@@ -53,13 +53,13 @@ pub async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
                 return Ok(Outcome::Page(Box::new(page)));
             }
             cx.management
-                .invoke(&call.resource, call.operation.name, with)
+                .invoke_noting_cut(&call.resource, call.operation.name, with)
                 .await
         }
         Err(fault) => Err(fault),
     };
     match result {
-        Ok(result) if is_change => Ok(call.done(&result)),
+        Ok((result, _)) if is_change => Ok(call.done(&result)),
         Err(fault) if fault.cause != Cause::Failed => Err(fault),
         result => Ok(Outcome::Page(Box::new(call.page(cx, Some(result))))),
     }
@@ -87,7 +87,7 @@ impl Call {
         }
     }
 
-    fn page(&self, cx: &Context<'_>, result: Option<Result<Json, Fault>>) -> Page {
+    fn page(&self, cx: &Context<'_>, result: Option<Result<(Json, bool), Fault>>) -> Page {
         let (section, parent) = match self.resource.kind {
             Kind::Broker => ("/operations", "Operations".to_owned()),
             Kind::Queue => ("/queues", self.target()),
@@ -100,6 +100,10 @@ impl Call {
             page.status = StatusCode::UNPROCESSABLE_ENTITY;
             page.add(&Notice::failure(&fault.message));
         }
+        if let Some(Ok((_, true))) = &result {
+            let text = "The result is incomplete: the operation has stopped at a limit, or could not read a page.";
+            page.add(&Notice::new("warn", text));
+        }
         let parameters = &self.operation.parameters;
         let fields = Vec::from_iter(
             parameters
@@ -111,7 +115,7 @@ impl Call {
             is_destructive: !is_reading(self.operation),
             ..Fields::posted(cx, self.url.clone(), &fields, "Call")
         };
-        let result = result.and_then(Result::ok).map(|it| indented(&it));
+        let result = result.and_then(Result::ok).map(|it| indented(&it.0));
         page.add(&View {
             has_texts: parameters.iter().any(|(_, of)| *of == "String"),
             form: Html::of(&form),

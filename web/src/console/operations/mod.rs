@@ -3,6 +3,7 @@
 
 pub mod call;
 
+use super::widget::Notice;
 use hind_model::json::Json;
 use hind_model::management::declaration::{Class, Operation};
 use hind_model::management::{Cause, Fault, Kind, Resource};
@@ -132,8 +133,9 @@ async fn frame(cx: &Context<'_>, resource: &mut Resource) -> Result<Page, Fault>
     if resource.kind == Kind::Broker {
         return Ok(page);
     }
-    let (kind, mut all) = (resource.kind, Vec::new());
+    let (kind, mut all, mut count) = (resource.kind, Vec::new(), 0);
     let pass = cx.management.for_each(kind, &[], |row| {
+        count += 1;
         if all.len() < RESOURCES_MAX {
             all.push(Resource {
                 kind,
@@ -149,6 +151,12 @@ async fn frame(cx: &Context<'_>, resource: &mut Resource) -> Result<Page, Fault>
     page.add(&Choices {
         links: all.iter().map(link).collect(),
     });
+    if count > RESOURCES_MAX {
+        page.add(&Notice::new(
+            "",
+            format!("Only the first {RESOURCES_MAX} of {count} are offered."),
+        ));
+    }
     Ok(page)
 }
 

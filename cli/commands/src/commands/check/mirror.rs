@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use hind_acceptors::logging::escape;
 use hind_model::site::mirror::{filter_selects, is_mirror_queue};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::client::connect::{self, Broker};
 use crate::client::{Login, Management, Mode, Session};
@@ -20,7 +20,7 @@ use crate::{json, print_line};
 use identities::Identities;
 
 /// The rows in one request.
-const PAGE: usize = 200;
+const PAGE: usize = 1_000;
 /// The pause between two comparisons.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The starts of the addresses that brokers keep for themselves by default.
@@ -74,6 +74,8 @@ struct Row {
 #[derive(Deserialize)]
 struct Page<T> {
     data: Vec<T>,
+    /// Where the next page begins. Artemis and older releases take only its number, and pass over all queues for each page.
+    next: Option<Value>,
 }
 
 /// What is compared of a queue.
@@ -129,21 +131,21 @@ pub fn mirror(arguments: &Arguments) -> Outcome {
 impl Side {
     fn of(session: &mut Session, filter: &str) -> Result<Self, Failure> {
         let (mut management, mut side) = (Management::open(session)?, Self::default());
-        let options = json!({"field": "", "value": "", "operation": "", "sortField": "name", "sortOrder": "asc"});
+        let mut options = json!({"after": "", "field": "", "value": "", "operation": "", "sortField": "name", "sortOrder": "asc"});
         for number in 1.. {
             let parameters = [json!(options.to_string()), json!(number), json!(PAGE)];
             let text: String = management.call("broker", "listQueues", &parameters)?;
             let unreadable =
                 |error| Failure::new(format!("Cannot read the broker's list of queues: {error}"));
-            let rows = serde_json::from_str::<Page<Row>>(&text)
-                .map_err(unreadable)?
-                .data;
-            let is_last = rows.len() < PAGE;
-            for row in rows {
+            let page: Page<Row> = serde_json::from_str(&text).map_err(unreadable)?;
+            let is_last = page.data.len() < PAGE;
+            for row in page.data {
                 side.add(row, filter)?;
             }
-            if is_last {
-                break;
+            match page.next {
+                Some(next) => options["after"] = next,
+                None if is_last => break,
+                None => {}
             }
         }
         side.histories = histories::list(&mut management, filter)?;

@@ -276,7 +276,7 @@ impl Management {
         if succeeded == Some(Value::Boolean(true)) {
             return Ok((purpose, result));
         }
-        let reason = String::from_iter(result.to_word().chars().take(REASON_MAX));
+        let reason = hind_model::text::shortened(&result.to_word(), REASON_MAX).into_owned();
         let end = |what| Err(failed(format!("the target {what}: {reason}")));
         let (reason, queue) = match purpose {
             Purpose::NodeId => return end("does not state its node id"),

@@ -36,18 +36,23 @@ pub(super) struct Difference<'a> {
 
 pub(super) fn list(management: &mut Management<'_>, filter: &str) -> Result<Histories, Failure> {
     let mut all = BTreeMap::new();
+    let mut after = None;
     for skipped in (0_usize..).step_by(PAGE) {
-        let text: String =
-            match management.call("broker", "listHistories", &[json!(skipped), json!(PAGE)]) {
-                // Artemis and older releases lack the operation.
-                Err(error) if error.to_string().contains("AMQ229069") => return Ok(None),
-                result => result?,
-            };
+        let parameters = match after {
+            Some(after) => vec![json!(0), json!(PAGE), after],
+            None => vec![json!(skipped), json!(PAGE)],
+        };
+        let text: String = match management.call("broker", "listHistories", &parameters) {
+            // Artemis and older releases lack the operation.
+            Err(error) if error.to_string().contains("AMQ229069") => return Ok(None),
+            result => result?,
+        };
         let page: Page<History> = serde_json::from_str(&text).map_err(|error| {
             Failure::new(format!(
                 "Cannot read the broker's list of histories: {error}"
             ))
         })?;
+        after = page.next;
         let is_last = page.data.len() < PAGE;
         let selected = page
             .data
