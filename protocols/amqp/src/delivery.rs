@@ -21,6 +21,7 @@ use hind_model::protocol::Encodings;
 use hind_model::time::Now;
 use smallvec::SmallVec;
 
+use self::MapSection::{Annotations, Application};
 use crate::body::{self, Remainder};
 use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Symbol};
 use crate::convert::message_id::Id;
@@ -222,8 +223,6 @@ fn amqp_value(value: Value<'_>) -> codec::Value<'_> {
 /// The properties of a message, sorted into the AMQP sections and fields that carry them.
 #[derive(Default)]
 struct MappedProperties<'a> {
-    annotations: SmallVec<[(&'a str, codec::Value<'a>); 8]>,
-    application: SmallVec<[(&'a str, codec::Value<'a>); 12]>,
     native_id: Option<Id<'a>>,
     correlation_id: Option<Id<'a>>,
     reply_to: Option<&'a str>,
@@ -237,38 +236,43 @@ struct MappedProperties<'a> {
 }
 
 impl<'a> MappedProperties<'a> {
-    fn of(message: &'a Message) -> Self {
+    /// Maps the properties, and passes those that belong into a map to `put`.
+    fn of(message: &'a Message, mut put: impl FnMut(MapSection, Pair<'a>)) -> Self {
         let mut mapped = Self::default();
-        let kind = body::jms_type(message);
-        mapped
-            .annotations
-            .push((annotation::KIND, codec::Value::Byte(kind)));
+        let kind = codec::Value::Byte(body::jms_type(message));
+        put(Annotations, (annotation::KIND, kind));
         if let Some(routing) = message.asked_routing() {
             let destination = codec::Value::Byte(i8::from(routing == 0));
-            mapped
-                .annotations
-                .push((annotation::DESTINATION, destination));
+            put(Annotations, (annotation::DESTINATION, destination));
         }
         for (name, value) in message.all_properties() {
-            mapped.add(name, value, message);
+            mapped.add(name, value, message, &mut put);
         }
         mapped
     }
 
-    fn add(&mut self, name: &'a str, value: Value<'a>, message: &Message) {
+    fn add(
+        &mut self,
+        name: &'a str,
+        value: Value<'a>,
+        message: &Message,
+        put: &mut impl FnMut(MapSection, Pair<'a>),
+    ) {
         let is_published = message.published.is_some();
         match (name, value) {
             (CORRELATION_ID, Value::Text(text)) => self.correlation_id = Some(Id::read(text)),
             (CORRELATION_ID, Value::Bytes(bytes)) => {
                 self.correlation_id = Some(Id::Binary(bytes.into()));
             }
-            (REPLY_TO, Value::Text(address)) => self.reply_to(address, is_published),
+            (REPLY_TO, Value::Text(address)) => {
+                put(Annotations, self.reply_to(address, is_published))
+            }
             (TYPE, Value::Text(text)) => self.subject = Some(text),
             (CONTENT_TYPE | AMQP_CONTENT_TYPE, Value::Text(text)) => {
                 self.content_type = Some(text);
                 // Artemis shows it as this property, unless MQTT or AMQP set it.
                 if !is_published && message.properties.get(AMQP_CONTENT_TYPE).is_none() {
-                    self.application.push((name, amqp_value(value)));
+                    put(Application, (name, amqp_value(value)));
                 }
             }
             (AMQP_CONTENT_ENCODING, Value::Text(text)) => self.content_encoding = Some(text),
@@ -283,43 +287,47 @@ impl<'a> MappedProperties<'a> {
             }
             (VALIDATED_USER, Value::Text(text)) => self.user = Some(text),
             (TEXT_IS_NULL | ORIGINAL_ENCODING | HIGH_PRIORITY, _) => {}
-            (SCHEDULED_DELIVERY, value) => self
-                .annotations
-                .push((annotation::DELIVERY_TIME, amqp_value(value))),
+            (SCHEDULED_DELIVERY, value) => {
+                put(Annotations, (annotation::DELIVERY_TIME, amqp_value(value)))
+            }
             (PREFIX | ROUTE_TO | ROUTING_TYPE | CONNECTION_CLIENT_ID | NATIVE_MESSAGE_ID, _) => {}
             (name, value) => {
                 let (known, value) = (annotation_for(name, value), amqp_value(value));
                 if let Some(annotation) = name.strip_prefix(ANNOTATION) {
-                    return self.annotations.push((annotation, value));
+                    return put(Annotations, (annotation, value));
                 }
                 // Artemis has annotations for messages of AMQP and properties for others. Here the annotation is always there.
-                self.annotations
-                    .extend(known.map(|annotation| (annotation, value)));
+                if let Some(annotation) = known {
+                    put(Annotations, (annotation, value));
+                }
                 if name != INGRESS_TIMESTAMP {
-                    self.application.push((name, value));
+                    put(Application, (name, value));
                 }
             }
         }
     }
 
     /// A JMS reply address has its kind as a prefix; AMQP has it as an annotation.
-    fn reply_to(&mut self, address: &'a str, is_published: bool) {
+    fn reply_to(&mut self, address: &'a str, is_published: bool) -> Pair<'a> {
         let (kind, bare) = reply_to::split(address).unwrap_or(match is_published {
             true => (ReplyKind::Topic, address),
             false => (ReplyKind::Queue, address),
         });
         self.reply_to = Some(bare);
-        self.annotations
-            .push((annotation::REPLY_TO, codec::Value::Byte(kind as i8)));
+        (annotation::REPLY_TO, codec::Value::Byte(kind as i8))
     }
 }
 
 /// Appends the sections between header and body of a message that arrived over another protocol.
 fn translated<'a>(message: &'a Message, out: &mut BytesMut) {
-    let mapped = MappedProperties::of(message);
+    let (mut annotations, mut application) = (Pairs::default(), Pairs::default());
+    let mapped = MappedProperties::of(message, |section, pair| match section {
+        Annotations => annotations.push(pair),
+        Application => application.push(pair),
+    });
     let mut out = Encoder::new(out);
     out.descriptor(MESSAGE_ANNOTATIONS);
-    write_map(&mapped.annotations, codec::Value::Symbol, &mut out);
+    annotations.write(Annotations, message, &mut out);
     let string = |text: &'a str| codec::Value::String(text);
     let content_type = match message.kind {
         Kind::Object => Some(JAVA_OBJECT),
@@ -344,21 +352,56 @@ fn translated<'a>(message: &'a Message, out: &mut BytesMut) {
         reply_to_group_id: mapped.reply_to_group_id,
     };
     properties.write(&mut out);
-    if !mapped.application.is_empty() {
+    if application.count > 0 {
         out.descriptor(APPLICATION_PROPERTIES);
-        write_map(&mapped.application, codec::Value::String, &mut out);
+        application.write(Application, message, &mut out);
     }
 }
 
-fn write_map<'a>(
-    pairs: &[(&'a str, codec::Value<'a>)],
-    key: impl Fn(&'a str) -> codec::Value<'a>,
-    out: &mut Encoder<'_>,
-) {
-    out.map(2 * pairs.len(), |out| {
-        for (name, value) in pairs {
-            out.value(&key(name));
-            out.value(value);
+type Pair<'a> = (&'a str, codec::Value<'a>);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MapSection {
+    Annotations,
+    Application,
+}
+
+/// The pairs of one map section.
+#[derive(Default)]
+struct Pairs<'a> {
+    /// All of them, unless they are more than [`Pairs::KEPT`].
+    kept: SmallVec<[Pair<'a>; 12]>,
+    count: usize,
+}
+
+impl<'a> Pairs<'a> {
+    /// A pair in memory is many times as large as a tiny property, so a longer map is written in a second pass.
+    const KEPT: usize = 1024;
+
+    fn push(&mut self, pair: Pair<'a>) {
+        self.count += 1;
+        if self.count <= Self::KEPT {
+            self.kept.push(pair);
         }
-    });
+    }
+
+    fn write(&self, section: MapSection, message: &'a Message, out: &mut Encoder<'_>) {
+        out.map(2 * self.count, |out| {
+            let mut write = |(name, value): Pair<'a>| {
+                out.value(&match section {
+                    Annotations => codec::Value::Symbol(name),
+                    Application => codec::Value::String(name),
+                });
+                out.value(&value);
+            };
+            if self.count <= Self::KEPT {
+                return self.kept.iter().copied().for_each(write);
+            }
+            MappedProperties::of(message, |its, pair| {
+                if its == section {
+                    write(pair);
+                }
+            });
+        });
+    }
 }

@@ -15,6 +15,7 @@ use hind_model::value::put::Put;
 use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received, Transfer};
 use crate::context::Context;
 use crate::disposition::decide;
+use crate::section_boundaries::SectionBoundaries;
 use crate::{body, delivery, transaction};
 use tunnelled::Leaving;
 
@@ -437,22 +438,27 @@ impl Sending {
             && let Some(mut window) = self.windows.pop_front()
         {
             download.pass(&window, &mut cx.out.commands);
-            while let Some((left, _)) = self.boundaries.front_mut() {
+            // Short sections are joined, because a part for each would take many times their size.
+            let mut joined = BytesMut::new();
+            while let Some((left, between)) = self.boundaries.front_mut() {
                 if *left > window.len() as u64 {
                     *left -= window.len() as u64;
                     break;
                 }
                 let part = window.split_to(*left as usize);
-                self.ready.push_back(part);
-                self.ready
-                    .extend(self.boundaries.pop_front().map(|(_, between)| between));
+                match part.len() < SectionBoundaries::JOINED_BELOW {
+                    true => joined.extend_from_slice(&part),
+                    false => self.ready.extend([joined.split().freeze(), part]),
+                }
+                joined.extend_from_slice(between);
+                self.boundaries.pop_front();
             }
-            self.ready.push_back(window);
+            self.ready.extend([joined.freeze(), window]);
             if download.is_over() {
                 self.ready.extend(self.tail.take());
             }
+            self.ready.retain(|part| !part.is_empty());
         }
-        self.ready.retain(|part| !part.is_empty());
     }
 }
 

@@ -13,6 +13,8 @@ pub(crate) struct SectionBoundaries(BytesMut);
 impl SectionBoundaries {
     /// The limit in bytes: enough for a message of 1 GiB in sections of 16 KiB.
     const MAX: usize = 1 << 20;
+    /// The content of shorter sections is copied together, because handling each would cost more.
+    pub const JOINED_BELOW: usize = 4 << 10;
 
     /// Records the bytes `between` a section of `length` bytes and the next. `false`: they are too long, or the limit
     /// is reached.
@@ -33,16 +35,21 @@ impl SectionBoundaries {
 
     /// Decodes boundaries: the length of each section but the last, and the bytes that follow it.
     pub fn read(encoded: &[u8]) -> VecDeque<(u64, Bytes)> {
-        let mut boundaries = VecDeque::new();
-        let mut rest = encoded;
-        while let Some((length, after)) = rest.split_first_chunk()
-            && let Some((size, after)) = after.split_first()
-            && let Some((between, after)) = after.split_at_checked(usize::from(*size))
-        {
-            boundaries.push_back((u64::from_le_bytes(*length), Bytes::copy_from_slice(between)));
-            rest = after;
-        }
+        let shared = Bytes::copy_from_slice(encoded);
+        let mut boundaries = VecDeque::with_capacity(Self::each(&shared).count());
+        let each = Self::each(&shared);
+        boundaries.extend(each.map(|(length, between)| (length, shared.slice_ref(between))));
         boundaries
+    }
+
+    fn each(mut rest: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+        std::iter::from_fn(move || {
+            let (length, after) = rest.split_first_chunk()?;
+            let (size, after) = after.split_first()?;
+            let (between, after) = after.split_at_checked(usize::from(*size))?;
+            rest = after;
+            Some((u64::from_le_bytes(*length), between))
+        })
     }
 }
 

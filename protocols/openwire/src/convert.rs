@@ -66,6 +66,8 @@ pub(crate) const TYPE: &str = "JMSType";
 const SCHEDULED_DELAY: &str = "AMQ_SCHEDULED_DELAY";
 /// The longest properties of a message, in bytes.
 const PROPERTIES_MAX: usize = 16 << 20;
+/// The longest text of all maps and lists among the properties of a message, in bytes. It can be many times their size.
+const NESTED_TEXT_MAX: usize = 1 << 20;
 /// From this length a body stays a slice of the read buffer. A shorter one is copied, so that it does not keep that buffer
 /// in memory while it is queued.
 const SHARED_BODY: usize = 64 * 1024;
@@ -75,6 +77,7 @@ const SHARED_BODY: usize = 64 * 1024;
 pub(crate) enum InvalidMessage {
     Properties(Malformed),
     PropertiesTooLong,
+    NestedPropertiesTooLong,
     /// The content ends inside a value.
     Truncated,
     /// A value in a map or stream has an unknown tag or a negative length.
@@ -94,6 +97,10 @@ impl fmt::Display for InvalidMessage {
             Self::PropertiesTooLong => {
                 write!(f, "the message's properties exceed {PROPERTIES_MAX} bytes")
             }
+            Self::NestedPropertiesTooLong => write!(
+                f,
+                "the maps and lists among the message's properties exceed {NESTED_TEXT_MAX} bytes as text"
+            ),
             Self::Truncated => f.write_str("the message's body is truncated"),
             Self::Value => f.write_str("the message's body has a value of unknown type or length"),
             Self::Nested => f.write_str("the message's body contains a nested map or list"),
@@ -182,7 +189,7 @@ pub(crate) fn message(
     if content.is_null {
         builder.push(TEXT_IS_NULL, Value::Null);
     }
-    let has_duplicate_id = push_properties(own, now, &mut builder);
+    let has_duplicate_id = push_properties(own, now, &mut builder)?;
     if detects_duplicates && !has_duplicate_id {
         push_text(DUPLICATE_ID, key.as_deref(), &mut builder);
     }
@@ -269,10 +276,15 @@ fn joined(brokers: &[BrokerId]) -> String {
 }
 
 /// Appends the producer's properties. Returns whether a duplicate id is among them.
-fn push_properties(own: Map<'_>, now: Now, builder: &mut PropertiesBuilder) -> bool {
-    let mut has_duplicate_id = false;
+fn push_properties(
+    own: Map<'_>,
+    now: Now,
+    builder: &mut PropertiesBuilder,
+) -> Result<bool, InvalidMessage> {
+    let (mut has_duplicate_id, mut room) = (false, NESTED_TEXT_MAX);
     for (name, value) in own.iter() {
-        let value = value::flattened(value);
+        let value = value::flattened(value, &mut room);
+        let value = value.ok_or(InvalidMessage::NestedPropertiesTooLong)?;
         let value = value::to_core(&value);
         let value = value.map_or(Value::Null, |it| Value::from_core(it, |text| text));
         has_duplicate_id |= name == DUPLICATE_ID;
@@ -285,7 +297,7 @@ fn push_properties(own: Map<'_>, now: Now, builder: &mut PropertiesBuilder) -> b
             builder.push(&name, value);
         }
     }
-    has_duplicate_id
+    Ok(has_duplicate_id)
 }
 
 /// The value of [`header::DATA_STRUCTURE`]: a frame that wraps the object, in a format that no connection influences.

@@ -89,8 +89,15 @@ fn other_headers(
     content: &Content<'_>,
     routing: Option<RoutingType>,
 ) {
+    /// A header in memory is many times as large as a tiny property, so more of them are written in a second pass.
+    const OTHERS_KEPT: usize = 1024;
     let message = &*delivery.message;
-    let standard = StandardHeaders::of(message);
+    let mut others = SmallVec::<[_; 12]>::new();
+    let standard = StandardHeaders::of(message, |name, value| {
+        if others.len() < OTHERS_KEPT {
+            others.push((name, value));
+        }
+    });
     writer.joined(
         "destination",
         standard.prefix.unwrap_or(""),
@@ -108,17 +115,18 @@ fn other_headers(
     if let Some(routing) = standard.routing.or(routing) {
         writer.text("destination-type", routing_name(routing));
     }
-    for (name, value) in &standard.others {
-        match value {
-            Value::Null => writer.foreign(name, ""),
-            Value::Float(number) if number.is_finite() => {
-                writer.foreign(name, &java_number(*number))
-            }
-            Value::Double(number) if number.is_finite() => {
-                writer.foreign(name, &java_number(*number))
-            }
-            value => writer.foreign(name, &value.to_text()),
+    let mut foreign = |name: &str, value: Value<'_>| match value {
+        Value::Null => writer.foreign(name, ""),
+        Value::Float(number) if number.is_finite() => writer.foreign(name, &java_number(number)),
+        Value::Double(number) if number.is_finite() => writer.foreign(name, &java_number(number)),
+        value => writer.foreign(name, &value.to_text()),
+    };
+    if others.len() < OTHERS_KEPT {
+        for (name, value) in others {
+            foreign(name, value);
         }
+    } else {
+        StandardHeaders::of(message, foreign);
     }
     if let Some(id) = message.native_id() {
         writer.text(NATIVE_MESSAGE_ID, &id);
@@ -198,11 +206,11 @@ struct StandardHeaders<'a> {
     ingress: Option<Value<'a>>,
     prefix: Option<&'a str>,
     routing: Option<RoutingType>,
-    others: SmallVec<[(&'a str, Value<'a>); 12]>,
 }
 
 impl<'a> StandardHeaders<'a> {
-    fn of(message: &'a Message) -> Self {
+    /// Passes the properties that are headers under their own names to `other`.
+    fn of(message: &'a Message, mut other: impl FnMut(&'a str, Value<'a>)) -> Self {
         let mut standard = Self::default();
         for (name, value) in message.all_properties().chain(message.annotation_copies()) {
             let slot = match name {
@@ -225,7 +233,7 @@ impl<'a> StandardHeaders<'a> {
                 }
                 _ => {
                     if !is_reserved(name) {
-                        standard.others.push((name, value));
+                        other(name, value);
                     }
                     continue;
                 }
@@ -234,7 +242,7 @@ impl<'a> StandardHeaders<'a> {
                 *slot = Some(value);
             }
             if matches!(name, GROUP_ID | INGRESS_TIMESTAMP) {
-                standard.others.push((name, value));
+                other(name, value);
             }
         }
         standard

@@ -47,7 +47,18 @@ pub(crate) fn map_to_core(map: &Map<'_>) -> Option<Bytes> {
 
 /// Converts a list to the body of a stream message; `None` if Core has no type for a value.
 pub(crate) fn list_to_core(items: &Items<'_>) -> Option<Bytes> {
-    let mut out = BytesMut::with_capacity(2 * items.encoded.len());
+    /// From this size a list is measured first. An item can grow ninefold, and a buffer that doubles would treble that.
+    const MEASURED_FROM: usize = 64 << 10;
+    let mut size = 2 * items.encoded.len();
+    if items.encoded.len() >= MEASURED_FROM {
+        let mut item = BytesMut::new();
+        size = items.iter().try_fold(0, |size, value| {
+            item.clear();
+            Layout::Stream.put(value.ok()?, &mut item)?;
+            Some(size + item.len())
+        })?;
+    }
+    let mut out = BytesMut::with_capacity(size);
     for value in items.iter() {
         Layout::Stream.put(value.ok()?, &mut out)?;
     }

@@ -84,14 +84,32 @@ impl Streamed {
 
     /// Takes the next bytes, and passes the content in them to `content`. `false`: the message has too many sections, or too
     /// many bytes after them.
-    pub fn append(&mut self, mut payload: Bytes, mut content: impl FnMut(Bytes)) -> bool {
+    pub fn append(&mut self, payload: Bytes, mut content: impl FnMut(Bytes)) -> bool {
+        let mut joined = BytesMut::new();
+        let fits = self.split(payload, |part, is_last| {
+            if part.len() < SectionBoundaries::JOINED_BELOW && !(is_last && joined.is_empty()) {
+                return joined.extend_from_slice(&part);
+            }
+            if !joined.is_empty() {
+                content(std::mem::take(&mut joined).freeze());
+            }
+            content(part);
+        });
+        if !joined.is_empty() {
+            content(joined.freeze());
+        }
+        fits
+    }
+
+    /// Passes each part of the content to `content`, and whether it ends the payload.
+    fn split(&mut self, mut payload: Bytes, mut content: impl FnMut(Bytes, bool)) -> bool {
         while !payload.is_empty() {
             let (whole, left) = self.section;
             if left > 0 {
                 let length = usize::try_from(left).unwrap_or(usize::MAX);
                 let part = payload.split_to(length.min(payload.len()));
                 self.section.1 -= part.len() as u64;
-                content(part);
+                content(part, payload.is_empty());
                 continue;
             }
             // Copying all that follows each section would cost the square of their number.
@@ -153,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_content_of_many_sections_is_not_copied_however_it_is_split() {
+    fn many_sections_give_at_most_one_part_for_each_transfer() {
         let sections = Bytes::from(b"\0\x53\x75\xa0\x01x".repeat(100));
         for size in [1, 4, 7, 33, sections.len()] {
             let mut streamed = Streamed {
@@ -173,8 +191,7 @@ mod tests {
             }
             assert!(streamed.is_whole());
             assert_eq!(parts.concat(), [b'x'; 100]);
-            let received = sections.as_ptr_range();
-            assert!(parts.iter().all(|it| received.contains(&it.as_ptr())));
+            assert!(parts.len() <= sections.chunks(size).len());
             assert!(!streamed.append(sections.repeat(1000).into(), drop));
             assert!(!streamed.is_whole());
         }

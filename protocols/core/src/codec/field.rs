@@ -298,6 +298,10 @@ impl<T: Field> Field for Vec<T> {
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let count = from.cursor.count(T::LEAST)?;
+        // An empty name has 4 bytes in the packet, and 24 in memory.
+        if count * size_of::<T>() > 3 * from.cursor.left() + (1 << 20) {
+            return Err(Malformed::TinyElements(count));
+        }
         let mut elements = Self::with_capacity(count);
         for _ in 0..count {
             elements.push(T::read(from)?);

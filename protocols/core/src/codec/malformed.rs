@@ -32,6 +32,9 @@ pub enum Malformed {
     MessageEnd(i32),
     /// A federation policy of an unknown class.
     Policy,
+    /// A list of so many elements would take several times its size in memory.
+    #[doc(hidden)]
+    TinyElements(usize),
 }
 
 impl From<DecodeError> for Malformed {
@@ -63,6 +66,10 @@ impl fmt::Display for Malformed {
             Self::Text => f.write_str("invalid UTF-16 or modified UTF-8 in a string"),
             Self::Tag(tag) => write!(f, "unknown type tag {tag} in a packet"),
             Self::MessageEnd(end) => write!(f, "invalid end offset {end} in a message"),
+            Self::TinyElements(count) => write!(
+                f,
+                "a list of {count} nearly empty elements exceeds the limit on memory"
+            ),
             Self::Policy => f.write_str("unknown federation policy class"),
         }
     }

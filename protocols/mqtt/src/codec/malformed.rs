@@ -19,6 +19,11 @@ pub struct Malformed {
 }
 
 impl Malformed {
+    /// The packet exceeds a limit of the broker.
+    pub(super) const fn limit(detail: &'static str) -> Self {
+        Self::because(Reason::QuotaExceeded, "a limit of Hind", detail)
+    }
+
     /// The packet cannot be read (0x81).
     pub const fn packet(clause: &'static str, detail: &'static str) -> Self {
         Self::because(Reason::MalformedPacket, clause, detail)

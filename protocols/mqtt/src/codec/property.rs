@@ -86,6 +86,9 @@ pub(super) mod id {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct PropertyBlock<'a>(&'a [u8]);
 
+/// A stored user property takes 40 bytes more than on the wire, where it can be as short as 5.
+const PROPERTIES_MAX: usize = 10_000;
+
 impl<'a> PropertyBlock<'a> {
     /// Reads the length of the properties and the properties, and checks each.
     pub(super) fn read(cursor: &mut Cursor<'a>, carrier: Carrier) -> Result<Self, Malformed> {
@@ -95,8 +98,12 @@ impl<'a> PropertyBlock<'a> {
         }
         let block = cursor.bytes(length as usize)?;
         let mut rest = Cursor::new(block);
-        let mut seen = 0_u64;
+        let (mut seen, mut count) = (0_u64, 0);
         while !rest.is_empty() {
+            count += 1;
+            if count > PROPERTIES_MAX {
+                return Err(Malformed::limit("a packet has more than 10,000 properties"));
+            }
             let property = Property::read(&mut rest)?;
             property.check(carrier, &mut seen)?;
         }

@@ -59,6 +59,7 @@ impl<'a> Subscribe<'a> {
         let mut entries = SmallVec::new();
         while !cursor.is_empty() {
             let filter = text::filter_of(version, text::spaced_name(cursor.binary()?)?)?;
+            check_count(entries.len())?;
             entries.push(entry(filter, cursor.byte()?, version)?);
         }
         if entries.is_empty() && version == Version::V5 {
@@ -79,6 +80,16 @@ impl<'a> Subscribe<'a> {
         let rest = body.get(2..).filter(|_| version == Version::V5);
         let read = |rest| PropertyBlock::read(&mut Cursor::new(rest), Carrier::Subscribe).ok();
         rest.and_then(read).unwrap_or_default()
+    }
+}
+
+/// Whether a further filter may follow so many. A connection cannot have more subscriptions.
+fn check_count(filters: usize) -> Result<(), Malformed> {
+    match filters < 100_000 {
+        true => Ok(()),
+        false => Err(Malformed::limit(
+            "a packet has more than 100,000 topic filters",
+        )),
     }
 }
 
@@ -150,6 +161,7 @@ impl<'a> Unsubscribe<'a> {
         }
         let mut filters = SmallVec::new();
         while !cursor.is_empty() {
+            check_count(filters.len())?;
             filters.push(text::filter_of(
                 version,
                 text::spaced_name(cursor.binary()?)?,

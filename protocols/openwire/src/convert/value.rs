@@ -98,24 +98,26 @@ pub(super) fn to_core<'a>(value: &'a Value<'_>) -> Option<core::Value<'a, &'a st
     })
 }
 
-/// Replaces a map or list by its text, as Artemis does for a property: `{a=1, b=[x, y]}`.
-pub(super) fn flattened(value: Value<'_>) -> Value<'_> {
+/// Replaces a map or list by its text, as Artemis does for a property: `{a=1, b=[x, y]}`. The text's length is taken from `room`.
+/// `None`: it is longer.
+pub(super) fn flattened<'a>(value: Value<'a>, room: &mut usize) -> Option<Value<'a>> {
     if to_core(&value).is_some() {
-        return value;
+        return Some(value);
     }
     let mut text = String::new();
-    append(&value, &mut text);
-    Value::Text(Cow::Owned(text))
+    append(&value, &mut text, *room)?;
+    *room -= text.len();
+    Some(Value::Text(Cow::Owned(text)))
 }
 
-fn append(value: &Value<'_>, text: &mut String) {
+fn append(value: &Value<'_>, text: &mut String, room: usize) -> Option<()> {
     let separator = |index: usize| if index == 0 { "" } else { ", " };
     match value {
         Value::Map(map) => {
             text.push('{');
             for (index, (key, value)) in map.iter().enumerate() {
                 text.extend([separator(index), &key, "="]);
-                append(&value, text);
+                append(&value, text, room)?;
             }
             text.push('}');
         }
@@ -123,7 +125,7 @@ fn append(value: &Value<'_>, text: &mut String) {
             text.push('[');
             for (index, value) in list.iter().enumerate() {
                 text.push_str(separator(index));
-                append(&value, text);
+                append(&value, text, room)?;
             }
             text.push(']');
         }
@@ -132,4 +134,5 @@ fn append(value: &Value<'_>, text: &mut String) {
             text.extend(value.as_ref().map(message::Value::to_text));
         }
     }
+    (text.len() <= room).then_some(())
 }
