@@ -12,6 +12,8 @@ pub mod client_session;
 pub mod command;
 mod compat;
 pub mod event;
+#[doc(hidden)]
+pub mod finding;
 pub mod ha;
 #[doc(hidden)]
 pub mod history;

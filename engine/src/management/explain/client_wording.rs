@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The cause, text and remedy of each refusal or disconnection.
 
+use hind_model::finding::Cause;
 use hind_model::json::Json;
 
 use super::Scene;
@@ -24,7 +25,7 @@ pub(super) enum Listed {
 }
 
 pub(super) struct Wording {
-    pub cause: &'static str,
+    pub cause: Cause,
     pub listed: Listed,
     /// What has happened, to follow "the client".
     pub what: &'static str,
@@ -36,51 +37,51 @@ impl Wording {
     pub const fn of(reason: Reason) -> Self {
         use Listed::{Always, Never, Repeated};
         let (cause, listed, what, remedy) = match reason {
-            Reason::AcceptorLimit => ("connection-limit", Always, "met the acceptor's connectionsAllowed",
+            Reason::AcceptorLimit => (Cause::ConnectionLimit, Always, "met the acceptor's connectionsAllowed",
                 "Close the connections that their holder does not need, or raise connectionsAllowed."),
-            Reason::ProcessLimit => ("connection-limit", Always, "met a limit of the broker's process",
+            Reason::ProcessLimit => (Cause::ConnectionLimit, Always, "met a limit of the broker's process",
                 "Close the connections that their holder does not need, or raise the limit of open files."),
-            Reason::AttemptLimit => ("connections-refused", Never, "connected too often",
+            Reason::AttemptLimit => (Cause::ConnectionsRefused, Never, "connected too often",
                 "Let that client keep its connection or retry less often, or raise the acceptor's limit."),
-            Reason::SessionLimit => ("session-limit", Always, "met its user's max-sessions",
+            Reason::SessionLimit => (Cause::SessionLimit, Always, "met its user's max-sessions",
                 "Close the sessions that their holder does not need, or raise max-sessions in the user's resource-limit-setting."),
-            Reason::Tls => ("tls-failed", Repeated, "failed the TLS handshake",
+            Reason::Tls => (Cause::TlsFailed, Repeated, "failed the TLS handshake",
                 "Check that the client uses TLS, that each side trusts the other's certificate, and that neither has expired."),
-            Reason::WrongProtocol => ("wrong-protocol", Repeated, "did not speak what its acceptor expects",
+            Reason::WrongProtocol => (Cause::WrongProtocol, Repeated, "did not speak what its acceptor expects",
                 "Correct the client's port or TLS setting, or the acceptor's parameters."),
-            Reason::HandshakeTimeout => ("handshake-timeout", Repeated, "did not log in within the handshake-timeout",
+            Reason::HandshakeTimeout => (Cause::HandshakeTimeout, Repeated, "did not log in within the handshake-timeout",
                 "Check the client's port and its network, or raise the acceptor's handshake-timeout."),
-            Reason::LoginRefused => ("login-refused", Always, "was refused its login",
+            Reason::LoginRefused => (Cause::LoginRefused, Always, "was refused its login",
                 "Give the client its user's current password, token or certificate. `hind user list` shows the users of the instance's files."),
-            Reason::LoginUnavailable => ("login-unavailable", Always, "could not have its login checked",
+            Reason::LoginUnavailable => (Cause::LoginUnavailable, Always, "could not have its login checked",
                 "Check the login service, which the log names, or wait until the throttle of wrong passwords ends."),
-            Reason::LoginEnded => ("login-ended", Always, "lost its login",
+            Reason::LoginEnded => (Cause::LoginEnded, Always, "lost its login",
                 RENEW_LOGIN),
-            Reason::ClientIdInUse => ("client-id-conflict", Always, "was refused a client id that is in use",
+            Reason::ClientIdInUse => (Cause::ClientIdConflict, Always, "was refused a client id that is in use",
                 "Give each device or instance its own client id, or close the connection that holds it."),
-            Reason::TakenOver => ("client-id-conflict", Repeated, "was disconnected by another connection with the same client id",
+            Reason::TakenOver => (Cause::ClientIdConflict, Repeated, "was disconnected by another connection with the same client id",
                 "Give each device or instance its own client id. If there is only one, it has reconnected before the broker noticed its loss."),
-            Reason::NotOwner => ("not-owner", Always, "asked for a client id or another resource that is not its user's",
+            Reason::NotOwner => (Cause::NotOwner, Always, "asked for a client id or another resource that is not its user's",
                 "Let the client use its own user and client id."),
-            Reason::Denied => ("permission-denied", Never, "was denied a permission",
+            Reason::Denied => (Cause::PermissionDenied, Never, "was denied a permission",
                 "Check the client's user and destination against the security-settings of broker.xml."),
-            Reason::DestinationRefused => ("destination-refused", Never, "could not use a destination",
+            Reason::DestinationRefused => (Cause::DestinationRefused, Never, "could not use a destination",
                 "Check the destination's name and routing type. `hind why` with that name explains its state."),
-            Reason::RequestRefused => ("request-refused", Always, "had a request refused",
+            Reason::RequestRefused => (Cause::RequestRefused, Always, "had a request refused",
                 "Correct the request in the client, or change the setting that the error names."),
-            Reason::Violation => ("protocol-error", Repeated, "was disconnected for a protocol error",
+            Reason::Violation => (Cause::ProtocolError, Repeated, "was disconnected for a protocol error",
                 "Correct or update the client. If the error names a size, send less or raise the acceptor's limit."),
-            Reason::TimedOut => ("client-timeout", Repeated, "was disconnected for its silence",
+            Reason::TimedOut => (Cause::ClientTimeout, Repeated, "was disconnected for its silence",
                 "Check the network and the client for pauses. Let it send heartbeats, or raise its keep-alive or connection TTL."),
-            Reason::SlowConsumer => ("slow-consumer", Always, "was disconnected by the slow-consumer-policy KILL",
+            Reason::SlowConsumer => (Cause::SlowConsumer, Always, "was disconnected by the slow-consumer-policy KILL",
                 "Speed up the consumer, lower slow-consumer-threshold, or set slow-consumer-policy to NOTIFY."),
-            Reason::Dismissed => ("closed-by-broker", Never, "was disconnected by the broker",
+            Reason::Dismissed => (Cause::ClosedByBroker, Never, "was disconnected by the broker",
                 "Let the client reconnect. The audit log shows what operators have done."),
-            Reason::Failed => ("client-error", Repeated, "was disconnected with an error",
+            Reason::Failed => (Cause::ClientError, Repeated, "was disconnected with an error",
                 "Correct what the error names, and let the client reconnect."),
-            Reason::Lost => ("connection-lost", Never, "lost its socket without a disconnect",
+            Reason::Lost => (Cause::ConnectionLost, Never, "lost its socket without a disconnect",
                 "The broker did not close it. Check the client's process, and the idle timeouts of proxies and firewalls."),
-            Reason::Left => ("disconnected", Never, "disconnected of its own accord",
+            Reason::Left => (Cause::Disconnected, Never, "disconnected of its own accord",
                 "Start the client again."),
         };
         Self { cause, listed, what, remedy }
@@ -124,7 +125,7 @@ pub(super) fn to_json(event: &ClientEvent) -> Json {
     let (client, wording) = (&event.client, Wording::of(event.reason));
     Json::object([
         ("time", WallTime::of(event.at).stamp().into()),
-        ("cause", wording.cause.into()),
+        ("cause", wording.cause.name().into()),
         ("count", event.count.into()),
         ("clientID", client.client_id.as_ref().into()),
         ("user", client.user.as_ref().into()),

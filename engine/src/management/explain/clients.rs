@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::finding::Cause;
 use hind_model::id::ConnectionId;
 
 use super::client_wording::{self, Listed, WHY_LOGINS_END, Wording, sentence};
@@ -148,7 +149,7 @@ pub(super) fn check_broker(of: Scene<'_>, report: &mut Report) {
 
 /// What has happened to the last consumer of a queue that has none.
 pub(super) fn check_queue(of: Subject<'_>, report: &mut Report) {
-    if !report.has("no-consumer") {
+    if !report.has(Cause::NoConsumer) {
         return;
     }
     let evidence = Evidence::new(of.scene);

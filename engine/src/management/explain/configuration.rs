@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The configuration drift that needs attention. A viewer may read these findings, so they quote no file and name no user.
 
+use hind_model::finding::Cause;
+
 use super::Scene;
 use super::report::Report;
 use super::wording::{counted, excerpt};
@@ -14,7 +16,7 @@ pub(super) fn check_broker(of: Scene<'_>, report: &mut Report) {
             excerpt(name)
         );
         let remedy = "Compare them with `hind config diff`. Then drop the saved match with `hind config drop`, or save it again.";
-        report.add("edit-hidden", text, remedy);
+        report.add(Cause::EditHidden, text, remedy);
     }
     let Some(own) = &drift.files else {
         return;
@@ -32,7 +34,7 @@ pub(super) fn check_broker(of: Scene<'_>, report: &mut Report) {
             let text = format!(
                 "This broker and the backup {address} differ in {users}. After a failover, the backup's users and roles apply."
             );
-            report.add("users-differ", text, "List them with `hind config diff`, and run `hind user` in the instance that is wrong.");
+            report.add(Cause::UsersDiffer, text, "List them with `hind config diff`, and run `hind user` in the instance that is wrong.");
         }
     }
 }
@@ -45,7 +47,7 @@ fn check_errors(broker: &str, files: &SharedFiles, report: &mut Report) {
             first.position
         );
         report.add(
-            "reload-failed",
+            Cause::ReloadFailed,
             text,
             "Correct the errors that `hind config diff` lists.",
         );

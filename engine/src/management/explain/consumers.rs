@@ -2,6 +2,7 @@
 //! Why the ready messages of a queue reach no consumer.
 
 use hind_model::address::routing_type::RoutingType;
+use hind_model::finding::Cause;
 use hind_model::id::ConnectionId;
 
 use super::report::Report;
@@ -52,7 +53,11 @@ fn paused(of: Subject<'_>, report: &mut Report) {
     let queue = of.queue;
     if queue.record().paused || queue.pauses().queue {
         let text = "The queue is paused: it accepts messages and delivers none.";
-        report.add("paused", text, of.shell.named("queue resume", queue.name()));
+        report.add(
+            Cause::Paused,
+            text,
+            of.shell.named("queue resume", queue.name()),
+        );
     }
     if of.address.is_paused() {
         let text = format!(
@@ -60,7 +65,11 @@ fn paused(of: Subject<'_>, report: &mut Report) {
             *queue.address_name()
         );
         let resource = format!("address.{}", *queue.address_name());
-        report.add("paused", text, of.shell.manage(&resource, "resume", &[]));
+        report.add(
+            Cause::Paused,
+            text,
+            of.shell.manage(&resource, "resume", &[]),
+        );
     }
 }
 
@@ -69,7 +78,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
     if queue.options().max_consumers == Some(0) {
         let remedy = of.shell.named("queue update", queue.name()) + " --max-consumers -1";
         report.add(
-            "max-consumers",
+            Cause::MaxConsumers,
             "The queue refuses all consumers: max-consumers is 0.",
             remedy,
         );
@@ -90,7 +99,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
             *queue.address_name(),
             queue.name()
         );
-        report.add("wrong-routing-type", text, remedy);
+        report.add(Cause::WrongRoutingType, text, remedy);
     }
     let messages = counted(of.messages, "message");
     let last = match queue.usage().left_at {
@@ -99,7 +108,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
     };
     let text = format!("The queue holds {messages} and has no consumer.{last}");
     report.add(
-        "no-consumer",
+        Cause::NoConsumer,
         text,
         "Start the application that consumes from it.",
     );
@@ -108,7 +117,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
 /// Offers to delete the messages of a queue without consumers, if all checks have found no other cause.
 pub(super) fn offer_purge(of: Subject<'_>, report: &mut Report) {
     if let [only] = &mut report.findings[..]
-        && only.cause == "no-consumer"
+        && only.cause == Cause::NoConsumer
         && !may_have_consumer(of)
     {
         let purge = of.shell.named("queue purge", of.queue.name());
@@ -151,14 +160,14 @@ fn dispatch_delay(of: Subject<'_>, report: &mut Report) {
         let remedy = of
             .shell
             .update(queue.name(), "consumers-before-dispatch", 0.into());
-        report.add("consumers-before-dispatch", text, remedy);
+        report.add(Cause::ConsumersBeforeDispatch, text, remedy);
     } else if let Some((key, _, held)) = of.holder(|_| true) {
         let text = format!(
             "Delivery waits until all messages are acknowledged (group-rebalance-pause-dispatch). The consumer on {} holds {}.",
             of.connection(key.0),
             counted(held, "message")
         );
-        report.add("group-rebalance", text, of.shell.close(key.0));
+        report.add(Cause::GroupRebalance, text, of.shell.close(key.0));
     }
 }
 
@@ -198,13 +207,13 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
             ) {
                 (true, _) => {
                     let remedy = "Call Connection.start() in the consuming application.";
-                    report.add("consumer-stopped", text, remedy);
+                    report.add(Cause::ConsumerStopped, text, remedy);
                 }
                 (false, true) => {
                     let remedy = "Let the application call receive(), or grant link credit, or add a consumer.";
-                    report.add("no-credit", text, remedy);
+                    report.add(Cause::NoCredit, text, remedy);
                 }
-                (false, false) => report.add("no-credit", text, of.shell.close(key.0)),
+                (false, false) => report.add(Cause::NoCredit, text, of.shell.close(key.0)),
             }
         }
         Obstacle::Exclusive(key, consumer) => {
@@ -213,7 +222,7 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                 of.connection(key.0),
                 of.state(consumer)
             );
-            report.add("exclusive-pinned", text, of.shell.close(key.0));
+            report.add(Cause::ExclusivePinned, text, of.shell.close(key.0));
         }
         Obstacle::Group(group, key, consumer) => {
             let text = format!(
@@ -229,7 +238,7 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                     .manage(&of.resource(), "resetGroup", &[group.into()]),
                 false => of.shell.manage(&of.resource(), "resetAllGroups", &[]),
             };
-            report.add("group-pinned", text, remedy);
+            report.add(Cause::GroupPinned, text, remedy);
         }
     }
 }
@@ -263,7 +272,7 @@ fn missing_role(
             "No client has a role while security is disabled. Enable security, or remove the plugin."
         }
     };
-    report.add("missing-role", text, remedy);
+    report.add(Cause::MissingRole, text, remedy);
 }
 
 fn selector_mismatch(of: Subject<'_>, entry: &Entry, report: &mut Report) {
@@ -285,7 +294,7 @@ fn selector_mismatch(of: Subject<'_>, entry: &Entry, report: &mut Report) {
         of.shell
             .manage(&of.resource(), "browse", &[1.into(), 10.into()])
     );
-    report.add("selector-mismatch", text, remedy);
+    report.add(Cause::SelectorMismatch, text, remedy);
 }
 
 impl<'a> Subject<'a> {

@@ -4,6 +4,7 @@
 use std::ops::Bound::Included;
 
 use hind_model::address::name::split_fqqn;
+use hind_model::finding::Cause;
 use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 
 use super::consumers::HEAD;
@@ -25,7 +26,7 @@ pub(super) fn check_bridges(of: Subject<'_>, report: &mut Report) -> bool {
         if of.messages > 0 {
             let text = "This is a store-and-forward queue, and there is no bridge to its node: the node is not in the \
                         topology, or the cluster connection is stopped.";
-            report.add("node-unknown", text, gone_for_good(of));
+            report.add(Cause::NodeUnknown, text, gone_for_good(of));
         }
         return true;
     }
@@ -65,25 +66,27 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
             excerpt(reason)
         );
         let remedy = "Correct the bridge's credentials or forwarding address, or the target's permissions or address settings.";
-        report.add("bridge-refused", text, remedy);
+        report.add(Cause::BridgeRefused, text, remedy);
         return true;
     }
     match (bridge.control, bridge.connected_to()) {
-        (Control::Stopped | Control::Removed, _) => {
-            report.add("bridge-stopped", format!("{subject} is stopped."), restart)
-        }
+        (Control::Stopped | Control::Removed, _) => report.add(
+            Cause::BridgeStopped,
+            format!("{subject} is stopped."),
+            restart,
+        ),
         (Control::GivenUp, _) => {
             let text = format!("{subject} has used up its attempts to connect.{error}");
-            report.add("bridge-stopped", text, restart);
+            report.add(Cause::BridgeStopped, text, restart);
         }
         (Control::Paused, _) => report.add(
-            "bridge-paused",
+            Cause::BridgePaused,
             format!("{subject} is paused."),
             call("resume"),
         ),
         (Control::Started, None) => {
             let text = format!("{subject} is not connected.{error}");
-            report.add("bridge-disconnected", text, repair);
+            report.add(Cause::BridgeDisconnected, text, repair);
         }
         (Control::Started, Some(_)) if trouble.is_none() => return false,
         (Control::Started, Some(address)) => {
@@ -97,7 +100,7 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
             );
             let remedy =
                 format!("Run `hind why` on {address}: the target's address or disk may be full.");
-            report.add("bridge-blocked", text, remedy);
+            report.add(Cause::BridgeBlocked, text, remedy);
         }
     }
     true
@@ -117,7 +120,11 @@ fn gone_for_good(of: Subject<'_>) -> String {
 /// Reports a cluster connection that is not used, because consumers and producers on other nodes cannot be known then.
 pub(super) fn check_credentials(of: Scene<'_>, report: &mut Report) {
     if of.store.settings().cluster.lacks_credentials() {
-        report.add("cluster-credentials", NO_CREDENTIALS, CREDENTIALS_REMEDY);
+        report.add(
+            Cause::ClusterCredentials,
+            NO_CREDENTIALS,
+            CREDENTIALS_REMEDY,
+        );
     }
 }
 
@@ -208,10 +215,10 @@ pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) -> bo
             );
             let remedy =
                 "Add a consumer whose user has that role, and whose selector accepts the message.";
-            report.add("missing-role", text, remedy);
+            report.add(Cause::MissingRole, text, remedy);
         } else {
             let remedy = "Correct the selector, or add a consumer without one.";
-            report.add("selector-mismatch", text, remedy);
+            report.add(Cause::SelectorMismatch, text, remedy);
         }
     }
     report.findings.len() == before
@@ -231,15 +238,15 @@ fn check_redistribution(
             member.balancing.word()
         );
         let remedy = "Set message-load-balancing to ON_DEMAND or OFF_WITH_REDISTRIBUTION, or consume on the messages' node.";
-        report.add("load-balancing", text, remedy);
+        report.add(Cause::LoadBalancing, text, remedy);
     } else if of.address.settings.redistribution_delay.is_none() {
         let text = format!("{there}, but redistribution is off: redistribution-delay is -1.");
         let remedy = "Set redistribution-delay to 0 or more in the address's settings, or consume on the messages' node.";
-        report.add("redistribution-off", text, remedy);
+        report.add(Cause::RedistributionOff, text, remedy);
     } else if !cluster.is_reachable(binding) {
         let text = format!("{there}, to which the cluster bridge is not connected.");
         report.add(
-            "bridge-disconnected",
+            Cause::BridgeDisconnected,
             text,
             of.shell.why(&member.queue_name),
         );
@@ -251,7 +258,7 @@ fn check_redistribution(
             duration(left)
         );
         let remedy = "Lower redistribution-delay in the address's settings, or consume on the messages' node.";
-        report.add("redistribution-delay", text, remedy);
+        report.add(Cause::RedistributionDelay, text, remedy);
     } else if let Some(transit) = of.store.queue(member.queue).and_then(|it| of.subject(it))
         && !cluster.is_below_window(of.store.state(), binding.member, 2)
     {

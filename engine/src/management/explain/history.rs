@@ -3,6 +3,8 @@
 //!
 //! What a setting does by design, such as replacing a last value, is a finding only if it befell most of the messages.
 
+use hind_model::finding::Cause;
+
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject, similar};
@@ -27,7 +29,7 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
         let remedy =
             "Consume sooner, or raise the producer's time to live or the address's expiry-delay.";
         producer_clock(of, report);
-        report.add("expired", text, remedy);
+        report.add(Cause::Expired, text, remedy);
     }
     if let Some(it) = recent(Incident::Redelivered) {
         let limit = match of.address.settings.max_delivery_attempts {
@@ -44,7 +46,7 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
         );
         let remedy = "Find out in its log why the consumer rolls back, releases or disconnects. Limit \
                       max-delivery-attempts, and set a redelivery-delay.";
-        report.add("redelivery-loop", text, remedy);
+        report.add(Cause::RedeliveryLoop, text, remedy);
     }
     if let Some(it) = recent(Incident::Left(Fate::Replaced)) {
         let options = of.queue.options();
@@ -62,7 +64,7 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
         let text = format!("{} by {kind}.", of.tell(it, "replaced"));
         report.add_if(
             it.count > consumed && !options.non_destructive,
-            "replaced",
+            Cause::Replaced,
             text,
             remedy,
         );
@@ -89,7 +91,7 @@ fn producer_clock(of: Subject<'_>, report: &mut Report) {
         duration(it.lag_ms)
     );
     let remedy = "Synchronise the clocks of the producer's host and the broker's. Until then, set the address's min-expiry-delay.";
-    report.add("producer-clock", text, remedy);
+    report.add(Cause::ProducerClock, text, remedy);
 }
 
 fn removed(of: Subject<'_>, report: &mut Report) {
@@ -121,11 +123,11 @@ fn removed(of: Subject<'_>, report: &mut Report) {
 /// The queue may be missing, or may have been created again.
 pub(super) fn check_auto_deleted(of: Scene<'_>, name: &str, report: &mut Report) {
     for it in of.router.own.auto_deleted.last(name) {
-        let is_fault = (it.messages > 0 || report.has("missing"))
+        let is_fault = (it.messages > 0 || report.has(Cause::Missing))
             && of.age(it.at) < RECENT
-            && !report.has("auto-deleted");
+            && !report.has(Cause::AutoDeleted);
         let (text, remedy) = describe_deletion(of, it);
-        report.add_if(is_fault, "auto-deleted", text, remedy);
+        report.add_if(is_fault, Cause::AutoDeleted, text, remedy);
     }
 }
 
@@ -146,7 +148,7 @@ pub(super) fn check_auto_deletions(of: Scene<'_>, report: &mut Report) {
                 counted(others, "auto-deletion")
             );
         }
-        report.add("auto-deleted", text, remedy);
+        report.add(Cause::AutoDeleted, text, remedy);
     }
 }
 
@@ -193,7 +195,7 @@ fn dead_lettered(of: Subject<'_>, report: &mut Report) {
         let is_fault = reason != DeadReason::Operator;
         report.add_if(
             is_fault,
-            "dead-lettered",
+            Cause::DeadLettered,
             format!("{what} {why}. {to}"),
             remedy,
         );
@@ -244,7 +246,7 @@ fn filtered(of: Subject<'_>, report: &mut Report) {
     );
     report.add_if(
         !counts.last_matched.is_some_and(is_recent),
-        "filter-mismatch",
+        Cause::FilterMismatch,
         text,
         remedy,
     );
@@ -257,17 +259,17 @@ pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mu
     for (incident, cause, consequence) in [
         (
             Incident::Dropped,
-            "dropped",
+            Cause::Dropped,
             "Their producers were not told.",
         ),
         (
             Incident::Refused,
-            "refused",
+            Cause::Refused,
             "Their producers got an error.",
         ),
     ] {
         if let Some(it) = recent(incident) {
-            let what = of.tell(it, cause);
+            let what = of.tell(it, cause.name());
             let text =
                 format!("{what} because the address {name} or the disk was full. {consequence}");
             let remedy =
@@ -280,9 +282,9 @@ pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mu
         let text =
             format!("{what} because the address {name} had already seen their duplicate id.");
         let remedy = "Let the producer set a different _AMQ_DUPL_ID on each message, unless it is repeating them.";
-        report.add_if(it.count > routed_since(it), "duplicate", text, remedy);
+        report.add_if(it.count > routed_since(it), Cause::Duplicate, text, remedy);
     }
-    if let Some(it) = recent(Incident::Diverted).filter(|_| !report.has("diverted")) {
+    if let Some(it) = recent(Incident::Diverted).filter(|_| !report.has(Cause::Diverted)) {
         let mut diverts = of.router.own.diverts.of(name);
         diverts.retain(|it| it.deployment.exclusive);
         let names = Vec::from_iter(diverts.iter().map(|it| &*it.deployment.name));
@@ -293,7 +295,7 @@ pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mu
         let text = format!("{} from {name} by {by}.", of.tell(it, "taken"));
         // The diverted messages count as routed, too.
         let is_fault = !names.is_empty() && 2 * it.count > routed_since(it);
-        report.add_if(is_fault, "diverted", text, of.shell.route(name));
+        report.add_if(is_fault, Cause::Diverted, text, of.shell.route(name));
     }
     if let Some(it) = recent(Incident::Left(Fate::QueueDeleted)) {
         report.notes.push(format!(
@@ -310,19 +312,19 @@ fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, rep
     let (record, settings) = (&address.record, &address.settings);
     let name = &record.name;
     let explained = [
-        "disabled",
-        "purge-on-no-consumers",
-        "filter-mismatch",
-        "wrong-routing-type",
+        Cause::Disabled,
+        Cause::PurgeOnNoConsumers,
+        Cause::FilterMismatch,
+        Cause::WrongRoutingType,
     ];
     // Subscribers of such addresses come and go, so only an operator who asks about one is told.
     let is_expected = record.auto_created && !record.anycast
         || record.temporary
         || !is_announced(of.store.settings(), name);
-    if explained.iter().any(|it| report.has(it)) || is_expected && of.is_quick {
+    if explained.iter().any(|it| report.has(*it)) || is_expected && of.is_quick {
         return;
     }
-    if !report.has("similar-name") {
+    if !report.has(Cause::SimilarName) {
         similar::check_consumers(of, name, name, report);
     }
     let fate = match Undeliverable::Dead
@@ -343,7 +345,7 @@ fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, rep
         "Create the queue or the durable subscription before the producer sends. `{}` shows what happens now.",
         of.shell.route(name)
     );
-    report.add_if(is_most, "unrouted", text, remedy);
+    report.add_if(is_most, Cause::Unrouted, text, remedy);
 }
 
 impl Scene<'_> {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Clients that hold messages without acknowledging them, whether they are connected or not.
 
+use hind_model::finding::Cause;
+
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject};
@@ -83,7 +85,7 @@ pub(super) fn check_connected(of: Subject<'_>, report: &mut Report) {
             counted(held, "message"),
             duration(of.unanswered_for(consumer))
         );
-        report.add("unacknowledged", text, of.shell.close(key.0));
+        report.add(Cause::Unacknowledged, text, of.shell.close(key.0));
     }
 }
 
@@ -116,14 +118,14 @@ pub(super) fn check_offline(of: Subject<'_>, report: &mut Report) {
         None => return,
     };
     let remedy = "Let the client reconnect with the same client id, and without a clean start.";
-    report.add_if(of.messages > 0, "session-offline", text, remedy);
+    report.add_if(of.messages > 0, Cause::SessionOffline, text, remedy);
 }
 
 /// Reports deliveries that are reserved for a client that has disconnected.
 pub(super) fn check_absent(of: Subject<'_>, report: &mut Report) {
     let (queue, sessions) = (of.queue, of.store.client_sessions());
     let delivering = queue.delivering().all.messages;
-    if delivering == 0 || report.has("session-offline") {
+    if delivering == 0 || report.has(Cause::SessionOffline) {
         return;
     }
     let entries = queue.entries().take(of.examined_max());
@@ -137,9 +139,9 @@ pub(super) fn check_absent(of: Subject<'_>, report: &mut Report) {
             excerpt(&session.client_id)
         );
         let remedy = "Let the client reconnect with the same client id, and without a clean start.";
-        return report.add("session-offline", text, remedy);
+        return report.add(Cause::SessionOffline, text, remedy);
     }
-    let is_explained = report.has("open-transaction") || report.has("prepared-transaction");
+    let is_explained = report.has(Cause::OpenTransaction) || report.has(Cause::PreparedTransaction);
     let attached: usize = of.consumers().map(|(_, it)| it.unsettled.len()).sum();
     let is_exact = queue.consumers().len() <= of.examined_max() && !of.is_flowing();
     if queue.has_sources() && !is_explained && is_exact && delivering > attached as u64 {
@@ -148,7 +150,7 @@ pub(super) fn check_absent(of: Subject<'_>, report: &mut Report) {
             counted(delivering - attached as u64, "message")
         );
         report.add(
-            "unacknowledged",
+            Cause::Unacknowledged,
             text,
             "Let the client resume the link, or close it.",
         );

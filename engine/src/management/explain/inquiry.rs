@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_model::finding::Cause;
 use hind_model::json::Json;
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use hind_model::ordered::OrderedMap;
@@ -240,7 +241,7 @@ impl Inquiry {
             if id == self.own_id {
                 (merged.asked, merged.counts) = (report.asked.take(), report.counts);
             } else {
-                report.findings.retain(|it| it.cause != "missing");
+                report.findings.retain(|it| it.cause != Cause::Missing);
             }
             nodes.extend(report.counts.map(|(messages, consumers)| {
                 let counts = [
@@ -257,7 +258,7 @@ impl Inquiry {
             for finding in report
                 .findings
                 .iter_mut()
-                .filter(|it| is_cluster && it.cause != "missing")
+                .filter(|it| is_cluster && it.cause != Cause::Missing)
             {
                 placed(&mut finding.text);
                 finding.node = Some(id.to_string());
@@ -276,7 +277,7 @@ impl Inquiry {
         }
         merged
             .findings
-            .retain(|it| it.cause != "missing" || nodes.is_empty());
+            .retain(|it| it.cause != Cause::Missing || nodes.is_empty());
         merged.sort();
         merged.merge_lost_nodes();
         if let Some(events) = &mut merged.events {

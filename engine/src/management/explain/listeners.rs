@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What keeps all clients from an acceptor or from the web server.
 
+use hind_model::finding::Cause;
 use hind_model::security::certificate::Validity;
 
 use super::Scene;
@@ -12,11 +13,11 @@ pub(super) fn check(of: Scene<'_>, report: &mut Report) {
         let (cause, remedy) = match validity {
             Validity::Valid => continue,
             Validity::NotYet => (
-                "certificate-not-yet-valid",
+                Cause::CertificateNotYetValid,
                 "Correct the host's clock, or replace the certificate",
             ),
-            Validity::Expired => ("certificate-expired", "Renew the certificate"),
-            Validity::Expiring => ("certificate-expiring", "Renew the certificate"),
+            Validity::Expired => (Cause::CertificateExpired, "Renew the certificate"),
+            Validity::Expiring => (Cause::CertificateExpiring, "Renew the certificate"),
         };
         let reload = match certificate.listener.contains("://") {
             true => of.shell.manage("broker", "restartEmbeddedWebServer", &[]),

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use hind_model::finding::Cause;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::report::{Culprit, Report};
@@ -63,7 +64,7 @@ pub(super) fn check_sync(of: Scene<'_>, address: &Address, report: &mut Report) 
     // A quick look at all addresses would list one cause for each.
     if !of.is_quick || wait.is_some() && is_awaited(of, address) {
         report.add(
-            "mirror-sync",
+            Cause::MirrorSync,
             text,
             format!("{remedy} To go on without it after a time, set the mirror's sync-timeout."),
         );
@@ -107,7 +108,7 @@ pub(super) fn check_stalled(of: Subject<'_>, report: &mut Report) -> bool {
             counted(of.messages, "event"),
             duration(silence)
         );
-        report.add("mirror-stalled", text, "Run `hind why` at the target: it may be frozen, or its disk full, or it waits for its backup.");
+        report.add(Cause::MirrorStalled, text, "Run `hind why` at the target: it may be frozen, or its disk full, or it waits for its backup.");
     }
     // The link is no consumer that an operator should close.
     true
@@ -146,7 +147,7 @@ pub(super) fn check_differences(of: Scene<'_>, queue: Option<&str>, report: &mut
             format!(" The first queue that differs is {}.", excerpt(it))
         });
         report.add(
-            "mirror-differs",
+            Cause::MirrorDiffers,
             format!("The target of the mirror {} {text}.{first}", excerpt(name)),
             remedy,
         );
@@ -164,7 +165,7 @@ pub(super) fn check_other_site(of: Subject<'_>, report: &mut Report) -> bool {
             counted(of.messages, "message")
         );
         let delete = of.shell.named("queue delete", of.queue.name());
-        report.add("federation-orphan", text, format!("Start that site. If it is connected, it has no subscriber for this queue any more; then delete it with `{delete}`."));
+        report.add(Cause::FederationOrphan, text, format!("Start that site. If it is connected, it has no subscriber for this queue any more; then delete it with `{delete}`."));
         return true;
     }
     check_pause(of, report) || check_standby(of, report)
@@ -188,7 +189,7 @@ fn check_pause(of: Subject<'_>, report: &mut Report) -> bool {
             }
         };
         report.add(
-            "mirror-paused",
+            Cause::MirrorPaused,
             text,
             "Connect the consumers to the other site, or run `hind site switch` for this one.",
         );
@@ -222,13 +223,13 @@ fn check_standby(of: Subject<'_>, report: &mut Report) -> bool {
         let text = format!(
             "The queue holds {messages}. Its link leaves the oldest to the other site of the mirror, which is not connected or has no link on this queue."
         );
-        report.add("mirror-left-to-other-site", text, "Start that site and its link, or run `hind site switch` for this site; with `--force` if the other site is lost.");
+        report.add(Cause::MirrorLeftToOtherSite, text, "Start that site and its link, or run `hind site switch` for this site; with `--force` if the other site is lost.");
     } else {
         let text = format!(
             "This broker is the standby of a mirror, and the queue's consumers are at the other site. It holds {messages}, which this broker neither expires nor bridges."
         );
         let command = of.shell.manage("broker", "takeOverMirrors", &[]);
-        report.add("mirror-standby", text, format!("None while the other site works. If that is lost, take over with `hind site switch --force` or `{command}`."));
+        report.add(Cause::MirrorStandby, text, format!("None while the other site works. If that is lost, take over with `hind site switch --force` or `{command}`."));
     }
     true
 }
@@ -262,7 +263,7 @@ fn check_catching_up(of: Scene<'_>, report: &mut Report) {
         "The other site of the mirror, node {}, {state}. This broker serves clients, but does not bridge or expire its old messages until it has caught up. Durable sends to topics may wait.",
         excerpt(&peer.node)
     );
-    report.add("mirror-catching-up", text, "Start that site and the mirrors in both directions, and follow with `hind site status`. If that site is lost, run `hind site switch --force`.");
+    report.add(Cause::MirrorCatchingUp, text, "Start that site and the mirrors in both directions, and follow with `hind site status`. If that site is lost, run `hind site switch --force`.");
 }
 
 /// Whether a purge or a deletion here would reach another site, or remove what that relies on.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
+use hind_model::finding::Cause;
 
 use super::report::Report;
 use super::{EXAMINED_MAX, Scene};
@@ -58,7 +59,7 @@ pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
         },
     };
     report.add(
-        "missing",
+        Cause::Missing,
         format!("There is no queue {asked}.{detail}"),
         remedy,
     );

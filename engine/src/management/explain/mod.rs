@@ -4,7 +4,6 @@
 //! One queue is explained in one turn: each check examines a bounded number of messages, consumers and transactions. A
 //! [`survey`] of all queues takes several, and an [`inquiry`] adds the answers of the other nodes.
 
-mod cause;
 mod client_wording;
 mod clients;
 mod configuration;
@@ -33,6 +32,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
+use hind_model::finding::{Cause, Class};
 use hind_model::json::Json;
 use hind_model::time::Instant;
 
@@ -46,7 +46,6 @@ use crate::age::millis_between;
 use crate::cluster::binding::RemoteBinding;
 use crate::queue::Queue;
 use crate::wall_time::WallTime;
-use cause::Class;
 use inquiry::Question;
 use report::Report;
 use wording::{Shell, quoted};
@@ -291,7 +290,7 @@ pub(super) fn state_of(look: Look<'_, Queue>) -> &'static str {
         consumers::check(of, &mut report);
         waiting::check(of, &mut report);
     }
-    let is_abandoned = report.has("no-consumer") && !report.has("session-offline");
+    let is_abandoned = report.has(Cause::NoConsumer) && !report.has(Cause::SessionOffline);
     let rates = of.management.rates.of(of.queue).unwrap_or_default();
     if report.has_class(Class::Stuck)
         || is_abandoned && !of.holds_by_design() && !of.is_for_dead_letters()
@@ -318,12 +317,12 @@ impl Call<'_, '_> {
         };
         match (state, topology.and_then(|it| it.active.as_ref())) {
             (Availability::Suspended, _) => report.add(
-                "suspended",
+                Cause::Suspended,
                 "This broker has suspended all client traffic: its lease has expired, or it is handing over to its peer.",
                 "Check its connections to its peer and its arbiter; its log names the one that is missing.",
             ),
             (_, Some(active)) => report.add(
-                "standby",
+                Cause::Standby,
                 format!("This broker is {role} and serves no clients. The active broker is {active}."),
                 format!(
                     "hind why --url {} -- {}",
@@ -332,7 +331,7 @@ impl Call<'_, '_> {
                 ),
             ),
             (_, None) => report.add(
-                "standby",
+                Cause::Standby,
                 "This broker serves no clients: it is starting, stopping or passive, and knows of no active broker.",
                 "Start its peer, or see what it waits for in its log and with `hind activation list` in its instance.",
             ),

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
+use hind_model::finding::Cause;
 use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
 use hind_model::settings::matches::Principal;
@@ -24,7 +25,7 @@ use crate::management::client_events::ClientEvent;
 use crate::settings::ClusteredSettings;
 use crate::store::Store;
 
-const CAUSE: &str = "permission-denied";
+const CAUSE: Cause = Cause::PermissionDenied;
 /// The most recent denials that are reported.
 const SHOWN: usize = 3;
 
@@ -158,7 +159,7 @@ fn recent(
             let text = format!(
                 "{who} could not {verb} on {name} {ago} ago, because its login had ended. {WHY_LOGINS_END}"
             );
-            report.add_if(!has_returned, "login-ended", text, RENEW_LOGIN);
+            report.add_if(!has_returned, Cause::LoginEnded, text, RENEW_LOGIN);
             continue;
         }
         let text = format!("{who} was denied the permission {verb} on {name} {ago} ago.");

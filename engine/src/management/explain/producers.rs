@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
+use hind_model::finding::{Cause, Class};
 
-use super::cause::Class;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
@@ -81,7 +81,7 @@ pub(super) fn check_replica(backup: Backup, report: &mut Report) {
         "min-in-sync is 2, and {state}. Durable messages are neither confirmed to their producers nor delivered, and \
          commits wait."
     );
-    report.add("min-in-sync", text, remedy);
+    report.add(Cause::MinInSync, text, remedy);
 }
 
 /// The settings that keep all messages out of the queue.
@@ -90,7 +90,7 @@ fn closed(of: Subject<'_>, report: &mut Report) {
     if !queue.options().enabled {
         let text = "The queue is disabled: no new message is routed to it.";
         report.add(
-            "disabled",
+            Cause::Disabled,
             text,
             of.shell.manage(&of.resource(), "enable", &[]),
         );
@@ -99,7 +99,7 @@ fn closed(of: Subject<'_>, report: &mut Report) {
         let text =
             "The queue has no consumer, and so discards new messages (purge-on-no-consumers).";
         let remedy = of.shell.named("queue update", queue.name()) + " --preserve-on-no-consumers";
-        report.add("purge-on-no-consumers", text, remedy);
+        report.add(Cause::PurgeOnNoConsumers, text, remedy);
     }
 }
 
@@ -111,7 +111,7 @@ fn address_closed(of: Scene<'_>, address: &Address, report: &mut Report) {
         let remedy = of
             .shell
             .manage(&format!("address.{address}"), "unblock", &[]);
-        report.add("address-blocked", text, remedy);
+        report.add(Cause::AddressBlocked, text, remedy);
     }
     let diverts = of.router.own.diverts.of(address);
     let mut diverts = diverts.iter().filter(|it| it.deployment.exclusive);
@@ -127,7 +127,7 @@ fn address_closed(of: Scene<'_>, address: &Address, report: &mut Report) {
             .manage("broker", "destroyDivert", &[(&divert.name).into()]);
         let remedy =
             format!("Consume from there, or remove the divert from broker.xml or with `{remedy}`.");
-        report.add("diverted", text, remedy);
+        report.add(Cause::Diverted, text, remedy);
     }
 }
 
@@ -144,7 +144,7 @@ fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
             excerpt(&address.record.name)
         );
         return report.add(
-            "address-full",
+            Cause::AddressFull,
             text,
             "Start that consumer, move or remove its offset, or raise the history's limits.",
         );
@@ -182,14 +182,14 @@ fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
             counted(count(longest), "message")
         ),
     };
-    report.add("address-full", text, remedy);
+    report.add(Cause::AddressFull, text, remedy);
 }
 
 /// Whether all that keeps messages from the queue discards them, so that no producer waits or is refused.
 pub(super) fn only_drops(of: Subject<'_>, report: &Report) -> bool {
-    report.findings.iter().all(|it| match &*it.cause {
-        "address-full" => matches!(of.store.admission(of.address), Admission::Drop),
-        "disk-full" => of.address.settings.disk_full_policy == Some(DiskFullPolicy::Drop),
+    report.findings.iter().all(|it| match it.cause {
+        Cause::AddressFull => matches!(of.store.admission(of.address), Admission::Drop),
+        Cause::DiskFull => of.address.settings.disk_full_policy == Some(DiskFullPolicy::Drop),
         _ => !matches!(it.class(), Class::Broker | Class::Blocked),
     })
 }
@@ -222,7 +222,7 @@ pub(super) fn check_disk(of: Scene<'_>, address: Option<&Address>, report: &mut 
     };
     let text = format!("The disk is full: {what}. {effect}.");
     let remedy = format!("Free space on the disk of the data directory, or consume messages{or}.");
-    report.add("disk-full", text, remedy);
+    report.add(Cause::DiskFull, text, remedy);
 }
 
 /// Messages that were lately sent to the address and reached no queue, because of their routing type.
@@ -248,6 +248,6 @@ fn wrong_routing_type(of: Subject<'_>, report: &mut Report) {
             ),
             false => format!("Let the producer send {} messages.", queue.routing()),
         };
-        report.add("wrong-routing-type", text, remedy);
+        report.add(Cause::WrongRoutingType, text, remedy);
     }
 }

@@ -4,10 +4,10 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use hind_model::finding::{Cause, Class};
 use hind_model::json::Json;
 use hind_model::ordered::OrderedSet;
 
-use super::cause::{Class, rank};
 use crate::settings::store_and_forward::INFIX;
 
 /// The result of `explainQueue`, `explainBroker` or `explainClient`.
@@ -28,7 +28,9 @@ pub(super) struct Report {
 
 #[derive(Debug, Default)]
 pub(super) struct Finding {
-    pub cause: String,
+    pub cause: Cause,
+    /// The name of a cause that only a newer node knows.
+    pub unknown_cause: Option<String>,
     pub text: String,
     /// One whole command if it begins with `hind `; otherwise a sentence.
     pub remedy: String,
@@ -53,16 +55,17 @@ pub(super) enum Culprit {
 }
 
 /// The place of a finding about the broker; the lowest is the most severe.
-pub(super) type Severity = (Class, bool, usize, Reverse<u64>);
+pub(super) type Severity = (Class, bool, Cause, Reverse<u64>);
 
 impl Finding {
     /// Within a class, an empty queue comes last. The faults of bridges and links are ordered by the messages that they hold up.
     pub fn severity(&self) -> Severity {
-        let is_forwarding = ["bridge-", "link-", "node-"]
-            .iter()
-            .any(|it| self.cause.starts_with(it));
-        let shared = rank("bridge-stopped").filter(|_| is_forwarding);
-        let place = shared.map_or_else(|| self.rank(), |it| it.0);
+        let place = match self.cause {
+            cause if (Cause::BridgeStopped..=Cause::LinkRefused).contains(&cause) => {
+                Cause::BridgeStopped
+            }
+            cause => cause,
+        };
         let is_idle = self.class() == Class::Stuck && self.messages == Some(0);
         (
             self.class(),
@@ -72,19 +75,17 @@ impl Finding {
         )
     }
 
-    /// Its place in the order of causes.
-    pub fn rank(&self) -> usize {
-        rank(&self.cause).map_or(0, |it| it.0)
-    }
-
     pub fn class(&self) -> Class {
-        rank(&self.cause).map_or(Class::Stuck, |it| it.1)
+        self.cause.class()
     }
 
     fn to_json(&self, names_subject: bool) -> Json {
         let text = |it: &str| Json::from(it);
         let mut members = vec![
-            ("cause", text(&self.cause)),
+            (
+                "cause",
+                text(self.unknown_cause.as_deref().unwrap_or(self.cause.name())),
+            ),
             ("text", text(&self.text)),
             ("remedy", text(&self.remedy)),
         ];
@@ -99,8 +100,11 @@ impl Finding {
 
     fn read(json: &Json) -> Option<Self> {
         let text = |name| Some(json.get(name)?.as_text()?.to_owned());
+        let name = text("cause")?;
+        let cause = Cause::named(&name);
         Some(Self {
-            cause: text("cause")?,
+            cause,
+            unknown_cause: (cause == Cause::Unknown).then_some(name),
             text: text("text")?,
             remedy: text("remedy")?,
             queue: text("queue"),
@@ -123,10 +127,9 @@ impl Report {
     }
 
     /// Adds a finding. If it quotes a message's property, [`hind_model::management::reading`] must list its cause.
-    pub fn add(&mut self, cause: &str, text: impl Into<String>, remedy: impl Into<String>) {
-        debug_assert!(rank(cause).is_some(), "{cause} has no rank");
+    pub fn add(&mut self, cause: Cause, text: impl Into<String>, remedy: impl Into<String>) {
         self.findings.push(Finding {
-            cause: cause.to_owned(),
+            cause,
             text: text.into(),
             remedy: remedy.into(),
             ..Finding::default()
@@ -141,14 +144,20 @@ impl Report {
     }
 
     /// Adds a finding, or only its text as a note.
-    pub fn add_if(&mut self, is_fault: bool, cause: &str, text: String, remedy: impl Into<String>) {
+    pub fn add_if(
+        &mut self,
+        is_fault: bool,
+        cause: Cause,
+        text: String,
+        remedy: impl Into<String>,
+    ) {
         match is_fault {
             true => self.add(cause, text, remedy),
             false => self.notes.push(text),
         }
     }
 
-    pub fn has(&self, cause: &str) -> bool {
+    pub fn has(&self, cause: Cause) -> bool {
         self.findings.iter().any(|it| it.cause == cause)
     }
 
@@ -159,7 +168,7 @@ impl Report {
     /// Puts the root causes of a queue first, or the most severe findings about the broker. Keeps the first finding of each culprit.
     pub fn sort(&mut self) {
         match self.asked {
-            Some(_) => self.findings.sort_by_cached_key(Finding::rank),
+            Some(_) => self.findings.sort_by_key(|it| it.cause),
             // Those of a client have the latest first.
             None if self.events.is_some() => {}
             None => self.findings.sort_by_cached_key(Finding::severity),
@@ -174,7 +183,7 @@ impl Report {
     pub fn merge_lost_nodes(&mut self) {
         let mut seen = OrderedSet::new();
         self.findings.retain(|it| match &it.queue {
-            Some(queue) if it.cause.starts_with("bridge-") && queue.contains(INFIX) => {
+            Some(queue) if it.cause.name().starts_with("bridge-") && queue.contains(INFIX) => {
                 seen.insert(queue.clone()) || it.messages != Some(0)
             }
             _ => true,

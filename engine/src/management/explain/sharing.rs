@@ -3,12 +3,14 @@
 
 use std::cmp::Reverse;
 
+use hind_model::finding::Cause;
+
 use super::Subject;
 use super::report::Report;
 use super::wording::{counted, excerpt};
 
 pub(super) fn note(of: Subject<'_>, report: &mut Report) {
-    if !report.has("exclusive-pinned") {
+    if !report.has(Cause::ExclusivePinned) {
         report.notes.extend(exclusive(of).or_else(|| preferred(of)));
     }
     if report.findings.is_empty() {

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Producers and consumers that miss each other, because their names differ only in case, delimiter or prefix.
 
+use hind_model::finding::Cause;
+
 use super::report::Report;
 use super::wording::excerpt;
 use super::{EXAMINED_MAX, Scene, Subject};
 use crate::address::registry::Address;
 use crate::incident::Incident;
 
-const CAUSE: &str = "similar-name";
+const CAUSE: Cause = Cause::SimilarName;
 const REMEDY: &str = "Let producers and consumers use exactly the same name. The acceptor's anycastPrefix and \
                       multicastPrefix remove a prefix such as /queue/.";
 /// Longer names are not compared.

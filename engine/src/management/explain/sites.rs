@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
+use hind_model::finding::Cause;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::{is_mirror_queue, queue_name};
 use hind_model::site::{Direction, Policy, PolicyKind, Scope};
@@ -38,7 +39,7 @@ pub(super) fn check_outgoing(of: Subject<'_>, report: &mut Report) -> bool {
                 "The queue holds {} for another site. {text}",
                 counted(of.messages, "message")
             );
-            found.add("link-down", text, remedy);
+            found.add(Cause::LinkDown, text, remedy);
             found.blame(Culprit::Connection(bridge.name.clone()));
         }
     }
@@ -96,8 +97,8 @@ pub(super) fn check_connections(
             );
         }
         match (cause, backlog) {
-            ("site-disconnected", _) => report.add(cause, text, remedy),
-            (_, Some(_)) => report.add("link-down", text, remedy),
+            (Cause::SiteDisconnected, _) => report.add(cause, text, remedy),
+            (_, Some(_)) => report.add(Cause::LinkDown, text, remedy),
             (_, None) => continue,
         }
         report.blame(Culprit::Connection(bridge.name.clone()));
@@ -105,7 +106,7 @@ pub(super) fn check_connections(
 }
 
 /// The cause, text and remedy for a connection that is not connected.
-fn outage(of: Scene<'_>, bridge: &Bridge) -> Option<(&'static str, String, String)> {
+fn outage(of: Scene<'_>, bridge: &Bridge) -> Option<(Cause, String, String)> {
     let subject = || format!("The broker connection {}", excerpt(&bridge.name));
     let start = || (of.shell).manage("broker", "startBrokerConnection", &[(&bridge.name).into()]);
     let error = || {
@@ -115,12 +116,12 @@ fn outage(of: Scene<'_>, bridge: &Bridge) -> Option<(&'static str, String, Strin
     Some(match (bridge.control, bridge.connected_to()) {
         (Control::Started, Some(_)) => return None,
         (Control::Started, None) => (
-            "site-disconnected",
+            Cause::SiteDisconnected,
             format!("{} is not connected.{}", subject(), error()),
             "Start the other broker, or correct the connection's URI or credentials.".to_owned(),
         ),
         (Control::GivenUp, _) => (
-            "site-disconnected",
+            Cause::SiteDisconnected,
             format!(
                 "{} has used up its attempts to connect.{}",
                 subject(),
@@ -129,12 +130,12 @@ fn outage(of: Scene<'_>, bridge: &Bridge) -> Option<(&'static str, String, Strin
             start(),
         ),
         _ if bridge.awaits_lock() => (
-            "site-stopped",
+            Cause::SiteStopped,
             format!("{} waits for the lock of its coordinator.", subject()),
             "Use the broker that holds the lock, or stop its lock coordinator.".to_owned(),
         ),
         _ => (
-            "site-stopped",
+            Cause::SiteStopped,
             format!("{} is stopped.", subject()),
             start(),
         ),
@@ -214,7 +215,7 @@ fn report_link(site: Site<'_>, state: &LinkState, report: &mut Report) {
         let text = format!("{subject} is attached, but {target} refuses its messages: {error}");
         let remedy =
             format!("Make room at {target}, or correct its address settings or permissions.");
-        return report.add("link-refused", text, remedy);
+        return report.add(Cause::LinkRefused, text, remedy);
     }
     let (what, then) = match state.stage {
         Stage::GivenUp => (
@@ -225,7 +226,7 @@ fn report_link(site: Site<'_>, state: &LinkState, report: &mut Report) {
     };
     let remedy = "Create the address or queue at the other site, or give the connection's user the permissions there.";
     report.add(
-        "link-failed",
+        Cause::LinkFailed,
         format!("{subject} {what}: {error}"),
         format!("{remedy}{then}"),
     );

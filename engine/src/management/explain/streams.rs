@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The named consumers of the history of an address.
 
+use hind_model::finding::Cause;
+
 use super::Scene;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
@@ -55,7 +57,7 @@ pub(super) fn check(of: Scene<'_>, address: &str, report: &mut Report) {
         let remedy = "Start the consumer or make it faster, raise the history's limits, or set history-keep-unread. If the name is no longer used, remove its offset.";
         report.add_if(
             place == 0 && lag.percent >= NEAR,
-            "stream-lag",
+            Cause::StreamLag,
             text,
             remedy,
         );

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use hind_model::finding::{Cause, Class};
 use hind_model::id::{AddressId, QueueId};
 use hind_model::ordered::OrderedMap;
 
-use super::cause::Class;
 use super::report::{Culprit, Finding, Report, Severity};
 use super::wording::excerpt;
 use super::{
@@ -128,7 +128,7 @@ impl Item {
                 let subject = of.subject(state.queues().get(id)?)?;
                 subject.check(&mut report);
                 if subject.holds_by_design() {
-                    report.findings.retain(|it| it.cause != "no-consumer");
+                    report.findings.retain(|it| it.cause != Cause::NoConsumer);
                 }
                 (Some(subject.queue.name()), subject.address)
             }
@@ -141,7 +141,7 @@ impl Item {
         let findings = report.findings.into_iter();
         let findings = findings.filter(|it| !matches!(it.class(), Class::Broker | Class::Routine));
         let name = |it: &str| (it.len() <= NAME_MAX).then(|| it.to_owned());
-        let mut finding = findings.min_by_key(Finding::rank)?;
+        let mut finding = findings.min_by_key(|it| it.cause)?;
         // Queues that wait for one cluster bridge are ordered by their own backlogs.
         finding
             .culprit

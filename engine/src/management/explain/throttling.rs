@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The users that the host slows, and the logins and connections that it throttles.
 
+use hind_model::finding::Cause;
 use hind_model::security::rates::{SlowedUser, Throttled};
 
 use super::Scene;
@@ -57,7 +58,7 @@ fn slowed(of: Scene<'_>, user: &SlowedUser, report: &mut Report) {
         excerpt(&user.addresses.join(", "))
     );
     let remedy = "Send less, or raise the limit in the resource-limit-setting of the user or the role-limit-setting of its role.";
-    report.add_if(is_slowed, "rate-limited", text, remedy);
+    report.add_if(is_slowed, Cause::RateLimited, text, remedy);
 }
 
 fn check_clients(of: Scene<'_>, is_fault: bool, report: &mut Report) {
@@ -74,12 +75,12 @@ fn check_clients(of: Scene<'_>, is_fault: bool, report: &mut Report) {
         let count = counted(throttling.logins.count, "login");
         let text = format!("After wrong passwords, the broker has throttled {count}, {last}.");
         let remedy = "Correct the password of that client, or block its address if it is guessing.";
-        report.add_if(is_fault, "logins-throttled", text, remedy);
+        report.add_if(is_fault, Cause::LoginsThrottled, text, remedy);
     }
     if let Some(last) = last(&throttling.connections) {
         let count = counted(throttling.connections.count, "connection");
         let text = format!("connectionAttemptsPerMinute has refused {count}, {last}.");
         let remedy = "Let that client keep its connection or retry less often, or raise the acceptor's limit.";
-        report.add_if(is_fault, "connections-refused", text, remedy);
+        report.add_if(is_fault, Cause::ConnectionsRefused, text, remedy);
     }
 }

@@ -2,6 +2,7 @@
 //! Messages that are not ready: they wait for their time, or for the end of a transaction.
 
 use hind_model::address::name::split_fqqn;
+use hind_model::finding::Cause;
 use hind_model::id::Xid;
 use hind_model::json::Json;
 use hind_model::message::Message;
@@ -34,7 +35,7 @@ fn suspect_transaction(of: Subject<'_>, report: &mut Report) {
         of.queue.delivering().all.messages > 0 && of.queue.consumers().len() <= of.examined_max();
     if is_delivering && !of.is_flowing() && of.holder(|_| true).is_none() {
         let text = "Messages were acknowledged in a transaction that has not been committed.";
-        report.add("open-transaction", text, of.shell.why(of.queue.name()));
+        report.add(Cause::OpenTransaction, text, of.shell.why(of.queue.name()));
     }
 }
 
@@ -43,13 +44,13 @@ pub(super) fn check_forgotten_branch(of: Scene<'_>, report: &mut Report) {
     const FORGOTTEN_AFTER: u64 = 60_000;
     let oldest = of.store.prepared().of_clients().next();
     if let Some((record, _)) = oldest.filter(|(it, _)| of.wall.age_of(it.at) >= FORGOTTEN_AFTER)
-        && !report.has("prepared-transaction")
+        && !report.has(Cause::PreparedTransaction)
     {
         let age = duration(of.wall.age_of(record.at));
         let text = format!(
             "An XA transaction has been prepared for {age}. Its messages wait for its outcome."
         );
-        report.add("prepared-transaction", text, resolve(of, &record.xid));
+        report.add(Cause::PreparedTransaction, text, resolve(of, &record.xid));
     }
 }
 
@@ -67,13 +68,13 @@ fn timed(of: Subject<'_>, report: &mut Report) {
         let text = format!(
             "The queue holds {total} for later delivery. The next scheduled one is due in {due}."
         );
-        report.add("scheduled", text, deliver());
+        report.add(Cause::Scheduled, text, deliver());
     } else if let Some(at) = of.queue.cursor().next_due() {
         let text = format!(
             "Paged messages are scheduled. The next is due in {}.",
             due_in(at)
         );
-        report.add("scheduled", text, deliver());
+        report.add(Cause::Scheduled, text, deliver());
     }
     if let Some(entry) = scheduled().find(|it| it.attempts > 0) {
         let text = format!(
@@ -82,7 +83,7 @@ fn timed(of: Subject<'_>, report: &mut Report) {
             counted(entry.attempts, "failed attempt"),
             due_in(entry.scheduled)
         );
-        report.add("redelivery-delay", text, deliver());
+        report.add(Cause::RedeliveryDelay, text, deliver());
     }
 }
 
@@ -109,7 +110,11 @@ fn prepared(of: Subject<'_>, report: &mut Report) {
                 "Messages were {what} in an XA transaction that has been prepared for {}, and wait for its outcome.",
                 duration(of.wall.age_of(record.at))
             );
-            return report.add("prepared-transaction", text, resolve(of.scene, &record.xid));
+            return report.add(
+                Cause::PreparedTransaction,
+                text,
+                resolve(of.scene, &record.xid),
+            );
         }
     }
 }
@@ -149,7 +154,7 @@ fn open(of: Subject<'_>, report: &mut Report) {
             ),
         };
         let text = format!("Messages were {what} in {place} that has not been committed.");
-        return report.add("open-transaction", text, remedy);
+        return report.add(Cause::OpenTransaction, text, remedy);
     }
 }
 
