@@ -29,6 +29,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No broker answers scrapes. Check that the brokers run, and that they are among Prometheus's targets."
+      # This rule covers all that `hind why` lists. The others are quicker, more severe, or look at a trend.
+      - alert: HindFinding
+        expr: artemis_findings > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the finding {{ $labels.cause }}. `hind why` says what to do."
       - alert: HindNotServing
         expr: artemis_fault{cause=~"turn-stuck|journal-stuck|replica-stuck|min-in-sync|no-lease"} == 1
         for: 30s

@@ -94,6 +94,12 @@ pub enum Input {
     /// Whom the host's rate limits have affected, for `hind why`.
     #[doc(hidden)]
     Throttling(Box<Throttling>),
+    /// The findings that only the host knows.
+    #[doc(hidden)]
+    Findings(Box<hind_model::finding::HostFindings>),
+    /// What the host measures on a connection that it has [introduced](Self::Introduced).
+    #[doc(hidden)]
+    Traffic(ConnectionId, Arc<hind_engine::management::facts::Traffic>),
     /// Refusals and disconnections of clients, for `hind why`.
     #[doc(hidden)]
     ClientEvents(Vec<ClientEvent>),

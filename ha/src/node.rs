@@ -327,6 +327,8 @@ impl Node {
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Throttling(report) => self.engine.set_throttling(*report),
+            Input::Findings(findings) => self.engine.set_host_findings(*findings),
+            Input::Traffic(client, traffic) => self.engine.set_traffic(client, traffic),
             Input::ClientEvents(events) => self.engine.add_client_events(events),
             Input::Certificates(all) => self.engine.set_certificates(all),
             Input::Lock(name, state) => {
@@ -587,6 +589,8 @@ impl Node {
             | Input::Lock(..)
             | Input::HostState(_)
             | Input::Throttling(_)
+            | Input::Findings(_)
+            | Input::Traffic(..)
             | Input::Files(_)
             | Input::ClientEvents(_)
             | Input::Certificates(_)

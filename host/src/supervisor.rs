@@ -115,6 +115,7 @@ pub struct Supervisor {
     reported: Option<HostState>,
     reported_files: Option<Arc<FileReport>>,
     reported_throttling: Throttling,
+    reported_findings: hind_model::finding::HostFindings,
     /// The archive that `hind backup` is reading.
     archive: Option<Arc<archive::Running>>,
     reported_certificates: certificates::Reported,
@@ -176,6 +177,7 @@ impl Supervisor {
             archive: None,
             reported_files: None,
             reported_throttling: Throttling::default(),
+            reported_findings: hind_model::finding::HostFindings::default(),
             reported_certificates: Vec::new(),
         }
     }
@@ -514,6 +516,11 @@ impl Supervisor {
         if let Some(arbiter) = &self.arbiter {
             *self.monitor.failing_voters.lock() = arbiter.failing_voters();
         }
+        self.monitor.sample_connections(
+            self.context
+                .next_connection
+                .load(std::sync::atomic::Ordering::Relaxed),
+        );
         if let Some(line) = self.watchdog.check(&self.context.turn) {
             line.log();
         }

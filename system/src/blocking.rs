@@ -261,6 +261,7 @@ impl Queue {
         let running = self.state.lock().running.take();
         if let Some(Running { since, .. }) = running.filter(|it| it.is_reported) {
             let (subject, took) = (&self.subject, since.elapsed());
+            server::CALL_HANGS.end_for(&format!("No answer from {subject} for"));
             Line::server_info(format!("The wait for {subject} has ended after {took:.0?}")).log();
         }
     }

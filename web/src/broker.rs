@@ -28,7 +28,17 @@ pub trait Broker: Send + Sync {
     fn recent_log(&self) -> Vec<LogLine> {
         Vec::new()
     }
+
+    /// See [`Monitor::load`](crate::status::Monitor::load).
+    #[doc(hidden)]
+    fn process_load(&self) -> Option<crate::status::Load> {
+        None
+    }
 }
+
+/// The operation whose access rules decide who sees the log. That names users, hosts and every queue, so no rule for readers,
+/// such as `get*` or `list*`, covers it.
+pub(crate) const READ_LOG: &str = "readLog";
 
 /// A line of the log.
 #[doc(hidden)]

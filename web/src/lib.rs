@@ -10,6 +10,7 @@ pub mod broker;
 mod broker_connections;
 pub mod console;
 mod cookies;
+mod finding_counts;
 pub mod health;
 pub mod host;
 pub mod jolokia;

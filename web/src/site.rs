@@ -104,7 +104,8 @@ impl Site {
                 let status = self.monitor.status();
                 let faults = status.all_faults(&*self.monitor);
                 let probe = probe.with_query(request.uri().query());
-                health::report(probe, &status, faults, self.alarms.latest())
+                let alarms = self.alarms.latest(&status.findings(&*self.monitor));
+                health::report(probe, &status, faults, alarms)
             }
             Route::Metrics => self.metrics(request, arrival).await,
             Route::Root => self.root(),

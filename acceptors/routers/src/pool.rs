@@ -248,10 +248,11 @@ impl Check<'_> {
         }
         let (name, address) = (&self.monitor.name, &self.address);
         match &state {
-            Ok(()) => Line::server_info(format!(
-                "Target {address} of connection router {name} is ready"
-            ))
-            .log(),
+            Ok(()) => {
+                let subject = format!("Target {address} of connection router {name} is");
+                TARGET_NOT_READY.end_for(&subject);
+                Line::server_info(format!("{subject} ready")).log();
+            }
             // Some reasons name the reply queue, which is new each time.
             Err(reason) => {
                 let is_first = !matches!(self.logged, Some(Err(_)));

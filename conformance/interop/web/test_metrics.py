@@ -271,7 +271,7 @@ def test_prometheus_has_data_for_the_whole_dashboard_and_raises_the_alerts(hind,
         wait_until(lambda: prometheus.alerts() <= {"HindDiskFillingUp", "HindSlowSyncs"}, SECONDS, "no alert", pause=0.1)
         pair.kill_witness()
         pair.backup.kill9()
-        expected = {"HindDown", "HindArbiterUnreachable"}
+        expected = {"HindDown", "HindArbiterUnreachable", "HindFinding"}
         wait_until(lambda: expected <= prometheus.alerts(), SECONDS, f"the alerts {expected}", pause=0.1)
         pair.start_witness()
         wait_until(lambda: "HindReplicaNotInSync" in prometheus.alerts(), SECONDS, "the alert about the replica", pause=0.1)

@@ -368,18 +368,7 @@ impl Addresses {
         {
             return reach.clone();
         }
-        let mut queues = address.queues.clone();
-        if self.syntax.routing_enabled {
-            let by_id = &self.by_id;
-            self.wildcards
-                .matching(&address.record.name, |_, wildcard: &AddressId| {
-                    if *wildcard != id
-                        && let Some(other) = by_id.get(*wildcard)
-                    {
-                        queues.extend(&other.queues);
-                    }
-                });
-        }
+        let queues = self.queues_reached(address);
         let reach: Arc<[QueueId]> = match queues.is_empty() {
             true => Arc::default(),
             false => queues.into(),
@@ -388,6 +377,23 @@ impl Addresses {
             address.reach = Some((self.wildcard_changes, reach.clone()));
         }
         reach
+    }
+
+    /// As [`Self::matching_queues`], without the cache.
+    pub(crate) fn queues_reached(&self, address: &Address) -> Vec<QueueId> {
+        let mut queues = address.queues.clone();
+        if self.syntax.routing_enabled {
+            let by_id = &self.by_id;
+            self.wildcards
+                .matching(&address.record.name, |_, wildcard: &AddressId| {
+                    if *wildcard != address.record.id
+                        && let Some(other) = by_id.get(*wildcard)
+                    {
+                        queues.extend(&other.queues);
+                    }
+                });
+        }
+        queues
     }
 
     /// What [`Self::reach`] has last returned, if that still holds.

@@ -144,6 +144,24 @@ impl Engine {
         self.management.throttling = report;
     }
 
+    /// Records the findings that only the host knows.
+    #[doc(hidden)]
+    pub fn set_host_findings(&mut self, findings: hind_model::finding::HostFindings) {
+        self.management.host_findings = findings;
+    }
+
+    /// Lets management read what the host measures on a connection.
+    #[doc(hidden)]
+    pub fn set_traffic(
+        &mut self,
+        client: hind_model::id::ConnectionId,
+        traffic: std::sync::Arc<crate::management::facts::Traffic>,
+    ) {
+        if let Some(client) = self.clients.get_mut(client) {
+            client.traffic = Some(traffic);
+        }
+    }
+
     /// Records refusals and disconnections that the host has seen.
     #[doc(hidden)]
     pub fn add_client_events(&mut self, events: Vec<ClientEvent>) {

@@ -9,6 +9,7 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::json::Json;
 use hind_model::management::reading::{self, Reading};
 
+use super::broker::READ_LOG;
 use super::operation::Call;
 use crate::clients::reading::{BodyAccess, Request, Rules};
 use crate::failure::Failure;
@@ -29,7 +30,7 @@ pub(super) fn report_denial(store: &mut Store, refusal: &Refusal) {
     }
 }
 
-/// Takes the properties that the caller may not read out of an explanation.
+/// Takes the properties and log lines that the caller may not read out of an explanation.
 pub(super) fn conceal_findings(
     router: &mut Router<'_>,
     from: ConnectionId,
@@ -42,6 +43,9 @@ pub(super) fn conceal_findings(
         SessionKey::new(from, session),
         |rules| {
             reading::conceal_findings(result, |queue| !rules.on_browse(queue).0.is_granted);
+            if !rules.grants("broker", READ_LOG) {
+                reading::conceal_log(result);
+            }
         },
     );
 }

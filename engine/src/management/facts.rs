@@ -13,6 +13,8 @@ pub use crate::links::scale_down::ScaleDownEnd;
 
 pub use crate::clients::session::facts::{ConnectionFacts, ProxyFacts};
 #[doc(hidden)]
+pub use crate::clients::session::traffic::Traffic;
+#[doc(hidden)]
 pub use crate::compat::facts::*;
 pub use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
 

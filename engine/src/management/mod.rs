@@ -115,6 +115,7 @@ pub(crate) struct Management {
     stopped_broadcasts: OrderedSet<Arc<str>>,
     /// Whom the host's rate limits have affected.
     pub(crate) throttling: hind_model::security::rates::Throttling,
+    pub(crate) host_findings: hind_model::finding::HostFindings,
     pub(crate) client_events: client_events::ClientEvents,
     /// Those of the acceptors and the web server.
     pub(crate) certificates: Vec<hind_model::security::certificate::ServerCertificate>,

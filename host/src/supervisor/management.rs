@@ -142,6 +142,13 @@ impl Supervisor {
             self.context.turn.submit(Input::HostState(Box::new(state)));
         }
         self.report_certificates();
+        let findings = self.monitor.findings();
+        if self.reported_findings != findings {
+            self.reported_findings.clone_from(&findings);
+            self.context
+                .turn
+                .submit(Input::Findings(Box::new(findings)));
+        }
         let throttling = self.context.throttling();
         if self.reported_throttling != throttling {
             self.reported_throttling.clone_from(&throttling);

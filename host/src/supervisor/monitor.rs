@@ -3,6 +3,7 @@
 //!
 //! It takes no lock that is held during a turn or any I/O, and has no task or timer of its own.
 
+use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -12,6 +13,8 @@ use hind_disk::usage::FreeSpaceLimit;
 use hind_engine::management::facts::Backup;
 use hind_ha::input::DiskUsage;
 use hind_ha::status::{NodeStatus, PairStatus, Phase};
+use hind_logging::{line, warnings};
+use hind_model::finding::{HostFindings, Warning};
 use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 use hind_model::topology::Topology;
@@ -19,8 +22,8 @@ use hind_startup::disks::Disks;
 use hind_startup::options::BrokerOptions;
 use hind_system::process;
 use hind_web::status::{
-    Acceptor, Arbiter, Disk, DiskStall, Dropped, Lag, Measurements, Memory, Monitor, Pair, Replica,
-    Role, Status,
+    Acceptor, Arbiter, Disk, DiskStall, Dropped, Lag, Load, Measurements, Memory, Monitor, Pair,
+    Replica, Role, Status,
 };
 use parking_lot::Mutex;
 
@@ -37,6 +40,10 @@ pub(crate) struct BrokerMonitor {
     context: Weak<SharedContext>,
     disks: Weak<Disks>,
     host: Mutex<Host>,
+    /// Tells the log lines of this broker from those of the others in the process.
+    label: Option<Arc<str>>,
+    /// How many connections had been opened at each of the last seconds, the latest first.
+    opened: Mutex<VecDeque<(Instant, u64)>>,
     pub(super) certificates: Mutex<Vec<ServerCertificate>>,
     pub(super) failing_voters: Mutex<Vec<String>>,
     /// Why the acceptors could not be opened.
@@ -69,6 +76,8 @@ impl BrokerMonitor {
             context: Arc::downgrade(context),
             disks: Arc::downgrade(disks),
             host: Mutex::default(),
+            label: line::thread_label(),
+            opened: Mutex::default(),
             certificates: Mutex::default(),
             failing_voters: Mutex::default(),
             failure: OnceLock::new(),
@@ -143,8 +152,21 @@ impl BrokerMonitor {
     }
 }
 
-impl Monitor for BrokerMonitor {
-    fn status(&self) -> Status {
+impl BrokerMonitor {
+    /// The findings for the node. Asking for them does not make the status count as watched.
+    pub(super) fn findings(&self) -> HostFindings {
+        self.current_status().findings(self)
+    }
+
+    /// Call it every second.
+    pub(super) fn sample_connections(&self, opened: u64) {
+        const SAMPLES: usize = 11;
+        let mut samples = self.opened.lock();
+        samples.truncate(SAMPLES - 1);
+        samples.push_front((Instant::now(), opened));
+    }
+
+    fn current_status(&self) -> Status {
         let identity = Status {
             name: Arc::clone(&self.name),
             version: env!("CARGO_PKG_VERSION").into(),
@@ -154,11 +176,7 @@ impl Monitor for BrokerMonitor {
         let (Some(context), Some(disks)) = (self.context.upgrade(), self.disks.upgrade()) else {
             return identity;
         };
-        let host = {
-            let mut host = self.host.lock();
-            host.last_read = Some(Instant::now());
-            host.clone()
-        };
+        let host = self.host.lock().clone();
         let turn = &context.turn;
         let (node, topology) = (turn.snapshot.node(), turn.topology().unwrap_or_default());
         let turn_busy = turn.running_for();
@@ -184,6 +202,32 @@ impl Monitor for BrokerMonitor {
             replica_busy: replica_busy.map(without_turn),
             ..identity
         }
+    }
+}
+
+impl Monitor for BrokerMonitor {
+    fn status(&self) -> Status {
+        self.host.lock().last_read = Some(Instant::now());
+        self.current_status()
+    }
+
+    fn warnings(&self) -> Vec<Warning> {
+        warnings::current(&self.label)
+    }
+
+    fn load(&self) -> Option<Load> {
+        let samples = self.opened.lock().clone();
+        let rate = samples
+            .front()
+            .zip(samples.back())
+            .filter(|_| samples.len() > 1);
+        Some(Load {
+            process: process::measure(),
+            memory_max: hind_system::memory::Memory::granted().map(|it| it.bytes),
+            connection_rate: rate
+                .map(|(last, first)| (last.1 - first.1) as f64 / (last.0 - first.0).as_secs_f64()),
+            oldest_disk_operation: self.disks.upgrade()?.oldest_operation(),
+        })
     }
 
     fn lacks_cluster_credentials(&self) -> bool {

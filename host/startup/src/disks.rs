@@ -224,6 +224,12 @@ impl Disks {
         Ok(())
     }
 
+    /// The age of the oldest operation that has not finished.
+    #[doc(hidden)]
+    pub fn oldest_operation(&self) -> Option<Duration> {
+        self.activity.oldest().map(|it| it.age)
+    }
+
     /// The oldest operation, if it has stalled.
     pub fn stalled(&self) -> Option<Wait> {
         let wait = self.activity.oldest();

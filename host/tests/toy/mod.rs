@@ -202,6 +202,8 @@ impl ToyNode {
             | Input::Files(_)
             | Input::HostState(_)
             | Input::Throttling(_)
+            | Input::Findings(_)
+            | Input::Traffic(..)
             | Input::ClientEvents(_)
             | Input::Certificates(_)
             | Input::Query(_)

@@ -51,6 +51,11 @@ impl Monitor for Attached {
         monitor.map(|it| it.certificates()).unwrap_or_default()
     }
 
+    fn warnings(&self) -> Vec<hind_model::finding::Warning> {
+        let monitor = self.monitor.read().clone();
+        monitor.map(|it| it.warnings()).unwrap_or_default()
+    }
+
     fn failing_voters(&self) -> Vec<String> {
         let monitor = self.monitor.read().clone();
         monitor.map(|it| it.failing_voters()).unwrap_or_default()
@@ -89,6 +94,11 @@ impl Broker for Attached {
             let turn = turn.ok_or_else(|| Fault::new(Cause::Passive, "Broker is not started"))?;
             Broker::query(&*turn, caller, query).await
         })
+    }
+
+    fn process_load(&self) -> Option<hind_web::status::Load> {
+        let monitor = self.monitor.read().clone();
+        monitor?.load()
     }
 
     fn recent_log(&self) -> Vec<LogLine> {

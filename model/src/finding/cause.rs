@@ -54,8 +54,21 @@ macro_rules! causes {
 causes! {
     Standby = "standby", Broker;
     Suspended = "suspended", Broker;
+    NoLease = "no-lease", Broker;
+    TurnStuck = "turn-stuck", Broker;
+    DiskStalled = "disk-stalled", Broker;
+    JournalStuck = "journal-stuck", Broker;
+    ReplicaStuck = "replica-stuck", Broker;
     MinInSync = "min-in-sync", Broker;
     DiskFull = "disk-full", Broker;
+    FilesUnavailable = "files-unavailable", Broker;
+    AcceptorDown = "acceptor-down", Broker;
+    PeerMissing = "peer-missing", Broker;
+    ReplicaMissing = "replica-missing", Broker;
+    ReplicaSynchronizing = "replica-synchronizing", Broker;
+    ArbiterUnreachable = "arbiter-unreachable", Broker;
+    ArbiterCannotStore = "arbiter-cannot-store", Broker;
+    MirrorSourceLost = "mirror-source-lost", Broker;
     MirrorCatchingUp = "mirror-catching-up", Broker;
     CertificateExpired = "certificate-expired", Broker;
     CertificateNotYetValid = "certificate-not-yet-valid", Broker;
@@ -78,10 +91,12 @@ causes! {
     MaxConsumers = "max-consumers", Routine;
     PermissionDenied = "permission-denied", Broker;
     ClusterCredentials = "cluster-credentials", Broker;
+    ClusterPassword = "cluster-password", Broker;
     SiteDisconnected = "site-disconnected", Broker;
     ReloadFailed = "reload-failed", Broker;
     EditHidden = "edit-hidden", Broker;
     UsersDiffer = "users-differ", Broker;
+    LogWarning = "log-warning", Broker;
     SiteStopped = "site-stopped", Routine;
     BridgeStopped = "bridge-stopped", Stuck;
     BridgePaused = "bridge-paused", Stuck;
@@ -110,6 +125,9 @@ causes! {
     ProtocolError = "protocol-error", Waiting;
     ClientTimeout = "client-timeout", Waiting;
     ClientError = "client-error", Waiting;
+    ConnectionLeak = "connection-leak", Waiting;
+    SessionLeak = "session-leak", Waiting;
+    ConsumerLeak = "consumer-leak", Waiting;
     CertificateExpiring = "certificate-expiring", Waiting;
     DestinationRefused = "destination-refused", Routine;
     ClosedByBroker = "closed-by-broker", Routine;
@@ -138,7 +156,9 @@ causes! {
     Dropped = "dropped", Loss;
     Refused = "refused", Loss;
     Duplicate = "duplicate", Loss;
+    DeadLetters = "dead-letters", Waiting;
     NoConsumer = "no-consumer", Waiting;
+    RepliesLost = "replies-lost", Loss;
     Unrouted = "unrouted", Loss;
     Replaced = "replaced", Routine;
     RedeliveryDelay = "redelivery-delay", Routine;

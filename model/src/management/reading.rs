@@ -12,7 +12,12 @@ use crate::json::Json;
 pub const BROWSE: &str = "browse";
 
 /// The findings that quote a property: the cause, and a text and a remedy without it.
-const QUOTING_FINDINGS: [(&str, &str, &str); 2] = [
+const QUOTING_FINDINGS: [(&str, &str, &str); 3] = [
+    (
+        "dead-letters",
+        "The queue holds dead letters. Only a user who may browse the queue sees where they came from.",
+        "Examine them, and retry them when their cause is mended.",
+    ),
     (
         "group-pinned",
         "A group is pinned to a consumer that takes no messages. Only a user who may browse the queue sees which group.",
@@ -117,6 +122,21 @@ pub fn conceal_findings(result: &mut Json, mut is_denied: impl FnMut(&str) -> bo
                 if let Some(value) = member(finding, name) {
                     *value = words.into();
                 }
+            }
+        }
+    }
+    *result = report.to_string().into();
+}
+
+/// Takes the quoted lines of the log out of a result of `explainBroker`, for a user who may not read the log.
+pub fn conceal_log(result: &mut Json) {
+    let Some(Ok(mut report)) = result.as_text().map(Json::parse) else {
+        return;
+    };
+    for list in ["findings", "warnings"] {
+        if let Some(Json::List(items)) = member(&mut report, list) {
+            for lines in items.iter_mut().filter_map(|it| member(it, "logged")) {
+                *lines = Json::List(Vec::new());
             }
         }
     }

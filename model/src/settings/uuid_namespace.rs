@@ -8,11 +8,17 @@ use super::EngineSettings;
 use crate::uuid::Uuid;
 
 impl EngineSettings {
+    /// Whether a name is one that clients and brokers generate for temporary queues.
+    #[doc(hidden)]
+    pub fn is_generated_name(name: &str) -> bool {
+        is_uuid(name) || is_openwire_uuid(name)
+    }
+
     /// The name by which settings and permissions of an address are looked up.
     #[inline]
     pub fn lookup_name<'a>(&self, address: &'a str) -> Cow<'a, str> {
         match &self.uuid_namespace {
-            Some(namespace) if is_uuid(address) || is_openwire_uuid(address) => {
+            Some(namespace) if Self::is_generated_name(address) => {
                 Cow::Owned(format!("{namespace}{}{address}", self.wildcard.delimiter))
             }
             _ => Cow::Borrowed(address),

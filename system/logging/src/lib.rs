@@ -22,3 +22,5 @@ mod scale_down_lines;
 mod shared_store_lines;
 mod site_lines;
 mod stall_lines;
+#[doc(hidden)]
+pub mod warnings;

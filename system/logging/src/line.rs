@@ -122,6 +122,7 @@ impl Line {
 
     /// Writes the line to the log.
     pub fn log(&self) {
+        crate::warnings::note(self);
         let label = thread_label().map_or_else(String::new, |it| format!(" [{it}]"));
         macro_rules! emit {
             ($target:expr) => {

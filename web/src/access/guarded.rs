@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use hind_model::json::Json;
-use hind_model::management::reading::{Queues, Reading, conceal_findings};
+use hind_model::management::reading::{Queues, Reading, conceal_findings, conceal_log};
 use hind_model::management::{Answer, Caller, Fault, Kind, Query, Resource};
 
 use super::reader::Reader;
 use super::{Access, Member, denied};
-use crate::broker::{Broker, LogLine, Management, Pending};
+use crate::broker::{Broker, LogLine, Management, Pending, READ_LOG};
 use crate::mbean::class::Class;
 use crate::mbean::naming_attributes;
 use crate::mbean::object_name::ObjectName;
@@ -39,6 +39,10 @@ impl Broker for Guarded {
 
     fn recent_log(&self) -> Vec<LogLine> {
         self.broker.recent_log()
+    }
+
+    fn process_load(&self) -> Option<crate::status::Load> {
+        self.broker.process_load()
     }
 }
 
@@ -177,6 +181,9 @@ impl Guarded {
     }
 
     async fn conceal_findings(&self, caller: &Caller, result: &mut Json) {
+        if !self.may_change(caller, &Resource::broker(), READ_LOG) {
+            conceal_log(result);
+        }
         let (mut quoted, mut hidden) = (Vec::new(), Vec::new());
         // A queue's MBean name takes a query, so the first pass only collects the queues.
         conceal_findings(result, |queue| {

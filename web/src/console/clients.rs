@@ -17,7 +17,7 @@ use super::widget::{Button, Tag};
 pub const CONNECTIONS: List = List {
     path: "/connections",
     title: "Connections",
-    operation: "listConnections",
+    operation: "listConnectionStates",
     searched: &[
         ("remoteAddress", "Client address"),
         ("clientID", "Client ID"),
@@ -39,6 +39,15 @@ pub const CONNECTIONS: List = List {
         column("User", "users", |_, row| Cell::name(&row.text("users"))),
         numbers("Sessions", "sessionCount", |_, row| {
             Cell::count(row.number("sessionCount"))
+        }),
+        column("TLS", "tlsVersion", |_, row| {
+            Cell::plain(row.text("tlsVersion"))
+        }),
+        numbers("Received", "bytesReceived", |_, row| {
+            Cell::figure(text::bytes(row.number("bytesReceived")))
+        }),
+        numbers("Sent", "bytesSent", |_, row| {
+            Cell::figure(text::bytes(row.number("bytesSent")))
         }),
         // IDs rise with time, and `creationTime` would be sorted as text.
         column("Connected", "connectionID", |_, row| {

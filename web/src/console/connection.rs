@@ -85,6 +85,15 @@ fn facts(of: &Record) -> Html {
         ("Client address", name("remoteAddress")),
         ("Broker address", name("localAddress")),
         ("Proxy", name("proxyAddress")),
+        (
+            "TLS",
+            match &*name("tlsVersion") {
+                "" => "none".to_owned(),
+                version => format!("{version}, {}", name("tlsCipherSuite")),
+            },
+        ),
+        ("Received", text::bytes(of.number("bytesReceived"))),
+        ("Sent", text::bytes(of.number("bytesSent"))),
         ("Connected", text::java_date(&of.text("creationTime"))),
         ("Connection ID", name("connectionID")),
     ];

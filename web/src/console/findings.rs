@@ -25,6 +25,8 @@ struct Attention {
     /// The number of all findings.
     count: u64,
     findings: Vec<(Notice, Subject)>,
+    /// The warnings in the log that are no findings.
+    warnings: Vec<Notice>,
     /// The page of all findings, if this is an excerpt.
     all: Option<String>,
     notes: Vec<Html>,
@@ -90,6 +92,7 @@ pub async fn excerpt(cx: &Context<'_>) -> Option<Html> {
             attention.findings.truncate(EXCERPT);
             attention.all = Some(cx.plain_url("/attention"));
             attention.notes.clear();
+            attention.warnings.clear();
             Some(Html::of(&attention))
         }
         Err(fault) if fault.cause == Cause::Denied => None,
@@ -113,6 +116,7 @@ impl Attention {
         Ok(Self {
             count: answer.number("count"),
             findings: Vec::from_iter(findings.iter().map(|it| (notice(it), Subject::of(cx, it)))),
+            warnings: answer.list("warnings").iter().map(notice).collect(),
             all: None,
             notes: answer.notes(),
         })
@@ -127,6 +131,12 @@ impl Attention {
 pub fn notice(finding: &Record) -> Notice {
     Notice {
         remedy: text::line(&finding.text("remedy"), TEXT_MAX),
+        logged: Vec::from_iter(
+            finding
+                .words("logged")
+                .iter()
+                .map(|it| text::line(it, TEXT_MAX)),
+        ),
         ..Notice::new("warning", text::line(&finding.text("text"), TEXT_MAX))
             .titled(&finding.text("cause"))
     }

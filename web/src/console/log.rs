@@ -7,16 +7,12 @@ use super::context::Context;
 use super::page::Page;
 use super::table::{Cell, Heading, Table};
 use super::text;
-use crate::broker::LogLine;
-
-/// The operation whose access rules decide who sees the log. It names users, hosts and every queue, so no rule for readers,
-/// such as `get*` or `list*`, covers it.
-pub const OPERATION: &str = "readLog";
+use crate::broker::{LogLine, READ_LOG};
 
 /// The page.
 pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     let broker = Resource::broker();
-    cx.management.invoke(&broker, OPERATION, Vec::new()).await?;
+    cx.management.invoke(&broker, READ_LOG, Vec::new()).await?;
     let mut lines = cx.management.broker.recent_log();
     if cx.parameters.get("level") == "warn" {
         lines.retain(|line| line.level != "INFO");

@@ -57,6 +57,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     if let Ok(longest) = longest_queues(cx).await {
         page.add(&longest);
     }
+    add_process(cx, &mut page);
     page.add(&Charts::new(cx, &series, BROKER_SPAN));
     let bridges = BridgeState::all(cx.management).await.unwrap_or_default();
     let sites = SiteState::all(cx.management).await.unwrap_or_default();
@@ -91,6 +92,7 @@ pub fn inactive(cx: &Context<'_>) -> Page {
         );
         page.add(&Notice::new("info", text));
     }
+    add_process(cx, &mut page);
     add_topology(cx, &mut page, &[], None);
     page
 }
@@ -112,6 +114,54 @@ fn resources(status: &Status) -> Vec<Tile> {
         )
     });
     [memory].into_iter().chain(disk).collect()
+}
+
+/// The process against its limits.
+fn add_process(cx: &Context<'_>, page: &mut Page) {
+    let Some(load) = cx.management.broker.process_load() else {
+        return;
+    };
+    let against = |label, used: Option<u64>, limit: Option<u64>, words: fn(u64) -> String| {
+        let note = limit.map_or_else(|| "no limit".to_owned(), |it| format!("of {}", words(it)));
+        used.map(|used| Tile::new(label, words(used), note).filled(used, limit.unwrap_or(0)))
+    };
+    let process = load.process;
+    let (age, note) = match load.oldest_disk_operation {
+        Some(age) => (
+            format!(
+                "{} ms",
+                text::count(age.as_millis().try_into().unwrap_or(u64::MAX))
+            ),
+            "since it began",
+        ),
+        None => ("none".to_owned(), "the disk is idle"),
+    };
+    let tiles = [
+        against(
+            "Process memory",
+            process.resident_bytes,
+            load.memory_max,
+            text::bytes,
+        ),
+        against(
+            "File descriptors",
+            process.descriptors,
+            process.descriptors_max,
+            text::count,
+        ),
+        Some(Tile {
+            is_rate: true,
+            ..Tile::new(
+                "New connections",
+                text::rate(load.connection_rate),
+                "in the last 10 s",
+            )
+        }),
+        Some(Tile::new("Oldest disk operation", age, note)),
+    ];
+    page.add(&Tiles {
+        tiles: tiles.into_iter().flatten().collect(),
+    });
 }
 
 fn add_topology(

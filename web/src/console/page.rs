@@ -8,8 +8,8 @@ use http::{HeaderValue, StatusCode};
 
 use super::configuration;
 use super::context::Context;
+use super::text;
 use super::widget::{Button, Html, Link, Notice, Tag};
-use super::{log, text};
 use crate::Response;
 use crate::status::{Role, Severity};
 
@@ -95,7 +95,7 @@ impl Page {
     pub fn respond(&self, cx: &Context<'_>, outcome: Option<Notice>) -> Response {
         let status = cx.visit.status;
         let may_compare = cx.may(&Resource::broker(), configuration::OPERATION);
-        let may_read_log = cx.may(&Resource::broker(), log::OPERATION);
+        let may_read_log = cx.may(&Resource::broker(), crate::broker::READ_LOG);
         let sections = SECTIONS.map(|group| {
             let offered = group
                 .iter()

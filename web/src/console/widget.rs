@@ -196,6 +196,8 @@ pub struct Notice {
     pub text: String,
     /// What mends it: a command, or a sentence.
     pub remedy: String,
+    /// The lines of the log that it is about.
+    pub logged: Vec<String>,
     /// Where to read more.
     pub link: Option<Link>,
 }
@@ -207,6 +209,7 @@ impl Notice {
             title: String::new(),
             text: text.into(),
             remedy: String::new(),
+            logged: Vec::new(),
             link: None,
         }
     }

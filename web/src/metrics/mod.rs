@@ -62,6 +62,11 @@ impl Metrics {
         let (status, format) = (monitor.status(), Format::accepted_by(request));
         let mut text = Text::new(format, &status.name);
         broker::write(&mut text, &status, monitor);
+        text.by_label(
+            ("artemis_findings", "cause"),
+            "Findings of this broker that hind why lists; a cause without any has no sample",
+            table.findings.with(&status.findings(monitor)),
+        );
         let (body, remainder) = table::begin(table, text);
         let mut response = Response::new(body);
         let content_type = HeaderValue::from_static(format.content_type());

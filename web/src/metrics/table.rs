@@ -13,6 +13,7 @@ use super::text::{Label, Text, push_labels};
 use crate::bridges::BridgeState;
 use crate::broker::Management;
 use crate::broker_connections::{self, SiteState};
+use crate::finding_counts::FindingCounts;
 
 /// The size at which a piece of the text ends.
 const PIECE: usize = 128 * 1024;
@@ -23,7 +24,10 @@ const ENABLED: &str = "MetricsEnabled";
 
 /// The values of the broker, its addresses, queues, bridges and broker connections.
 #[derive(Debug, Default)]
-pub(super) struct Table(Vec<Section>);
+pub(super) struct Table {
+    sections: Vec<Section>,
+    pub findings: FindingCounts,
+}
 
 /// The resources of one kind.
 #[derive(Debug)]
@@ -79,13 +83,14 @@ impl Table {
             mirror_section(&sites, broker),
             policy_section(&sites, broker),
         ];
-        Ok(Self(
-            [own, addresses, queues]
+        Ok(Self {
+            sections: [own, addresses, queues]
                 .into_iter()
                 .chain(bridges)
                 .chain(sites.into_iter().filter(|it| !it.labels.is_empty()))
                 .collect(),
-        ))
+            findings: FindingCounts::ask(management).await,
+        })
     }
 }
 
@@ -277,7 +282,7 @@ impl Iterator for Remainder {
     fn next(&mut self) -> Option<Bytes> {
         let table = self.table.take()?;
         self.text.out.reserve(PIECE + 1024);
-        while let Some(section) = table.0.get(self.section) {
+        while let Some(section) = table.sections.get(self.section) {
             if let Some(row) = section.write(self.column, self.row, &mut self.text) {
                 (self.row, self.table) = (row, Some(table));
                 return Some(self.text.take());

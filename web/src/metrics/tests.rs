@@ -57,7 +57,12 @@ impl Broker for Scripted {
                     .map(|name| row(name, &attributes))
                     .collect()
             }
-            Query::Invoke(..) => panic!("a scrape only reads"),
+            Query::Invoke(_, operation, _) => {
+                assert_eq!(&*operation, "countFindings", "a scrape only reads");
+                return Box::pin(std::future::ready(Ok(Answer::Value(
+                    r#"{"paused":2}"#.into(),
+                ))));
+            }
         };
         Box::pin(std::future::ready(Ok(Answer::Rows { rows, next: None })))
     }

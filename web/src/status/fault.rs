@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use hind_model::finding::{Cause, HostFault, HostFindings};
 use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 
 use super::{AcceptorState, DiskStall, Monitor, Pair, Replica, Role, Status};
@@ -19,7 +20,7 @@ pub struct Fault {
     pub condition: Condition,
     /// How bad it is.
     pub severity: Severity,
-    /// The consequence and what to do, in whole sentences.
+    /// The consequence in whole sentences, of which the last says what to do.
     pub text: String,
 }
 
@@ -140,6 +141,28 @@ impl Condition {
         }
     }
 
+    /// Its cause in the list of findings. `None`: it is no fault, or one that passes by itself.
+    const fn cause(self) -> Option<Cause> {
+        Some(match self {
+            Self::Starting | Self::Stopping | Self::Passive | Self::Spare => return None,
+            Self::TurnStuck => Cause::TurnStuck,
+            Self::JournalStuck => Cause::JournalStuck,
+            Self::NoLease => Cause::NoLease,
+            Self::AcceptorDown => Cause::AcceptorDown,
+            Self::DiskFull => Cause::DiskFull,
+            Self::ReplicaMissing => Cause::ReplicaMissing,
+            Self::ReplicaStuck => Cause::ReplicaStuck,
+            Self::ReplicaSynchronizing => Cause::ReplicaSynchronizing,
+            Self::PeerMissing => Cause::PeerMissing,
+            Self::ArbiterUnreachable => Cause::ArbiterUnreachable,
+            Self::ArbiterCannotStore => Cause::ArbiterCannotStore,
+            Self::MinInSync => Cause::MinInSync,
+            Self::ClusterCredentials => Cause::ClusterCredentials,
+            Self::FilesUnavailable => Cause::FilesUnavailable,
+            Self::DiskStalled => Cause::DiskStalled,
+        })
+    }
+
     fn fault(self, severity: Severity, text: impl Into<String>) -> Fault {
         Fault {
             condition: self,
@@ -149,7 +172,34 @@ impl Condition {
     }
 }
 
+impl Fault {
+    /// The same as a finding, whose remedy is the last sentence of the text.
+    fn into_finding(self) -> Option<HostFault> {
+        let cause = self
+            .condition
+            .cause()
+            .filter(|_| self.severity != Severity::Standby)?;
+        let end = self.text.rfind(". ").map_or(self.text.len(), |it| it + 1);
+        let (text, remedy) = self.text.split_at(end);
+        Some(HostFault {
+            cause,
+            text: text.to_owned(),
+            remedy: remedy.trim_start().to_owned(),
+        })
+    }
+}
+
 impl Status {
+    /// The findings that the host contributes to the broker's list.
+    #[doc(hidden)]
+    pub fn findings(&self, monitor: &dyn Monitor) -> HostFindings {
+        let faults = self.all_faults(monitor).into_iter();
+        HostFindings {
+            faults: faults.filter_map(Fault::into_finding).collect(),
+            warnings: monitor.warnings(),
+        }
+    }
+
     /// The current faults, the worst first.
     pub fn faults(&self) -> Vec<Fault> {
         let pair = self.pair.as_ref();
@@ -356,7 +406,7 @@ impl Pair {
             ),
             (_, Replica::Synchronizing | Replica::AwaitedSynchronizing) => (
                 Condition::ReplicaSynchronizing,
-                "The replica is catching up, and cannot take over yet.".to_owned(),
+                "The replica is catching up, and cannot take over yet. Keep the active broker running until the replica is in sync.".to_owned(),
             ),
         };
         Some(condition.fault(Severity::Degraded, text))

@@ -7,12 +7,15 @@ mod measurements;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::finding::Warning;
 use hind_model::security::certificate::ServerCertificate;
 use hind_model::security::rates::Throttling;
 use hind_model::topology::Member;
 
 pub use fault::{Condition, Fault, Severity};
 pub use hind_model::measurement::{Histogram, Process};
+#[doc(hidden)]
+pub use measurements::Load;
 pub use measurements::{Dropped, Measurements};
 
 /// Supplies the [`Status`]. It answers at once, also on a backup and while a turn or the journal is stuck.
@@ -53,6 +56,18 @@ pub trait Monitor: Send + Sync {
     #[doc(hidden)]
     fn failing_voters(&self) -> Vec<String> {
         Vec::new()
+    }
+
+    /// The warnings in the log whose conditions have not ended.
+    #[doc(hidden)]
+    fn warnings(&self) -> Vec<Warning> {
+        Vec::new()
+    }
+
+    /// How much of its resources the process uses. This reads files in `/proc`.
+    #[doc(hidden)]
+    fn load(&self) -> Option<Load> {
+        None
     }
 
     /// Whom the rate limits have affected.

@@ -89,6 +89,7 @@ pub fn refresh(acceptor: &str, tls: &Server) {
         Ok((true, warnings)) => {
             let text = format!("Reloaded the key store and trust store of acceptor {acceptor}");
             Line::server_info(text).log();
+            security::KEY_RELOAD_FAILED.end_for(&format!("of acceptor {acceptor}:"));
             for warning in warnings {
                 security::CERTIFICATE_NOT_VALID.log(warning);
             }

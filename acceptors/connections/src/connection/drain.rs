@@ -78,7 +78,13 @@ impl Connection {
     /// Writes the outbox, or discards it if the socket has broken. Returns whether nothing is left to write.
     pub(super) fn write(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
         if self.drain.broken.is_none() {
-            match self.wire.poll_write(cx, &mut self.outbox) {
+            let waiting = self.outbox.bytes();
+            let written = self.wire.poll_write(cx, &mut self.outbox);
+            self.registration
+                .mailbox
+                .traffic
+                .count_sent(waiting - self.outbox.bytes());
+            match written {
                 Poll::Ready(Err(error)) => {
                     self.socket_broke(error, now)?;
                     // No read or write may be pending that would wake the task.

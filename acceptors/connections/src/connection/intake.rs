@@ -43,6 +43,9 @@ impl Connection {
             // A large frame: straight behind what has come of it.
             self.input.reserve(READ_MAX);
             let read = self.wire.poll_read(cx, &mut self.input);
+            if let Poll::Ready(Ok(bytes)) = read {
+                self.registration.mailbox.traffic.count_received(bytes);
+            }
             return arrived(read).and_then(|any| self.feed(now).map(|()| any));
         }
         let mut shared = SHARED_INPUT.take();
@@ -55,6 +58,7 @@ impl Connection {
         }
         let read = self.wire.poll_read(cx, &mut shared);
         if let Poll::Ready(Ok(bytes)) = read {
+            self.registration.mailbox.traffic.count_received(bytes);
             self.ack_batching.count_bytes(bytes);
             self.wire
                 .set_low_water(self.coalescing.read(now.monotonic, bytes));

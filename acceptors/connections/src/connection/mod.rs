@@ -194,7 +194,7 @@ impl Connection {
         facts: ConnectionFacts,
         entrance: Entrance,
     ) -> Box<Self> {
-        let mailbox = Arc::new(Mailbox::default());
+        let mailbox = Arc::new(Mailbox::with(wire.traffic(&read)));
         let protocol = Protocol::ALL
             .into_iter()
             .find(|it| it.word() == facts.protocol);
@@ -357,6 +357,7 @@ impl Connection {
         // Producers may wait for the acknowledgements of a link's target.
         let is_acknowledging = !self.is_dialled && self.commands.iter().all(is_acknowledgement);
         let count = self.commands.len();
+        self.note_commands(now);
         self.submit();
         let handled = self.handle_events(now)?;
         if has_read {

@@ -34,6 +34,14 @@ impl Connection {
         }
     }
 
+    /// Records that the client is active, if it has commands for the node.
+    #[inline]
+    pub(super) fn note_commands(&self, now: Now) {
+        if !self.commands.is_empty() {
+            self.registration.mailbox.traffic.note_command(now.wall);
+        }
+    }
+
     /// Submits the new and the held commands that the user's rate allows.
     #[inline(never)]
     pub(super) fn pace(&mut self) {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
+use hind_engine::management::facts::Traffic;
 use tokio::io::AsyncWrite;
 use tokio::net::TcpStream;
 use tokio_util::io::poll_read_buf;
@@ -52,6 +53,13 @@ impl Wire {
             Self::WebSocket(socket) => Some(socket.socket()),
             Self::Lost => None,
         }
+    }
+
+    /// The counters for a connection that begins on it, and has read this much.
+    pub(super) fn traffic(&self, read: &[u8]) -> Traffic {
+        let traffic = Traffic::new(self.socket().and_then(Socket::tls));
+        traffic.count_received(read.len());
+        traffic
     }
 
     /// The TCP connection, if no layer above it can hold input that was read.

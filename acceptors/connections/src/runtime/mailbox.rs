@@ -3,9 +3,11 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 
+use hind_engine::management::facts::Traffic;
 use hind_model::event::Event;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
@@ -20,6 +22,7 @@ pub struct Mailbox {
     is_throttled: AtomicBool,
     /// See [`Mailbox::request_input`].
     is_input_requested: AtomicBool,
+    pub(crate) traffic: Arc<Traffic>,
 }
 
 /// Whoever has requested input waits until every copy of this is dropped.
@@ -36,6 +39,16 @@ struct Inner {
 }
 
 impl Mailbox {
+    pub(crate) fn with(traffic: Traffic) -> Self {
+        let traffic = Arc::new(traffic);
+        Self {
+            inner: Mutex::default(),
+            is_throttled: AtomicBool::default(),
+            is_input_requested: AtomicBool::default(),
+            traffic,
+        }
+    }
+
     /// Adds events, in order. Returns the task to wake, the first time after it fell asleep.
     #[must_use]
     pub fn put(&self, events: impl IntoIterator<Item = Event>) -> Option<Waker> {

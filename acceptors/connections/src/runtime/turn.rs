@@ -376,8 +376,10 @@ impl Turn {
                     continue;
                 }
                 Entry::Join(id, mailbox, facts) => {
+                    let traffic = Arc::clone(&mailbox.traffic);
                     self.register(id, mailbox, &facts, locked);
-                    Input::Introduced(id, facts)
+                    locked.inputs.push(Input::Introduced(id, facts));
+                    Input::Traffic(id, traffic)
                 }
                 Entry::RequestInput(request) => {
                     for mailbox in locked.mailboxes.iter() {

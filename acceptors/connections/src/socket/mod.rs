@@ -102,6 +102,22 @@ impl Socket {
         Certificate::read(self.chain()?.first()?)
     }
 
+    /// The version and the cipher suite of its TLS.
+    pub(crate) fn tls(&self) -> Option<(&'static str, &'static str)> {
+        let state: &hind_tls::rustls::CommonState = match self {
+            Self::Plain(_) => return None,
+            Self::Accepted(socket) => return socket.tunnel()?.socket().tls(),
+            Self::Tls(socket) => socket.get_ref().1,
+            Self::AcceptedTls(socket) => socket.get_ref().1,
+        };
+        let version = match state.protocol_version()? {
+            hind_tls::rustls::ProtocolVersion::TLSv1_2 => "TLS 1.2",
+            hind_tls::rustls::ProtocolVersion::TLSv1_3 => "TLS 1.3",
+            other => other.as_str()?,
+        };
+        Some((version, state.negotiated_cipher_suite()?.suite().as_str()?))
+    }
+
     /// The host name that a client has asked for in its TLS handshake.
     pub(crate) fn sni_host(&self) -> Option<&str> {
         match self {

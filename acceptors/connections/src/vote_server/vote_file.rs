@@ -204,6 +204,7 @@ impl VoteFile {
                  part in a failover; check the disk and its free space."
             )),
             (Some(_), None) => {
+                arbiters::VOTE_NOT_STORED.end_for(&format!("in {path}:"));
                 Line::server_info(format!("Votes can be stored in {path} again")).log();
             }
             _ => {}

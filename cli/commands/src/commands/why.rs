@@ -184,7 +184,7 @@ fn print(report: &Value) {
         }
     }
     match (findings, queue) {
-        ([], _) if !list(report, "notes").is_empty() => {
+        ([], _) if !list(report, "notes").is_empty() || !list(report, "warnings").is_empty() => {
             terminal::line(format_args!("No fault was found, but see the notes."))
         }
         ([], Some(_)) => {
@@ -205,7 +205,7 @@ fn print(report: &Value) {
             text(finding, "cause"),
             text(finding, "text")
         ));
-        terminal::line(format_args!("  Remedy: {}", text(finding, "remedy")));
+        print_remedy(finding);
     }
     let count = report["count"].as_u64().unwrap_or(0);
     if count > findings.len() as u64 {
@@ -215,6 +215,17 @@ fn print(report: &Value) {
         ));
     }
     print_notes(report);
+    for warning in list(report, "warnings") {
+        terminal::line(format_args!("Note: {}", text(warning, "text")));
+        print_remedy(warning);
+    }
+}
+
+fn print_remedy(finding: &Value) {
+    for line in list(finding, "logged").iter().filter_map(Value::as_str) {
+        terminal::line(format_args!("  Logged: {line}"));
+    }
+    terminal::line(format_args!("  Remedy: {}", text(finding, "remedy")));
 }
 
 pub(super) fn print_notes(report: &Value) {

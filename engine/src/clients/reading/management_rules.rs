@@ -112,6 +112,10 @@ impl Rules<'_> {
         queues.try_for_each(|it| self.on_browse(it.name()).1)
     }
 
+    pub fn grants(&self, resource: &str, method: &str) -> bool {
+        self.on(resource, method).0.is_granted
+    }
+
     pub fn on_browse(&self, queue: &str) -> (Verdict, Result<(), Refusal>) {
         self.on(&format!("queue.{queue}"), BROWSE)
     }

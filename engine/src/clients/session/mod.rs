@@ -8,6 +8,7 @@ pub(crate) mod metadata;
 pub(crate) mod reserved;
 pub(crate) mod reviews;
 pub(crate) mod role;
+pub(crate) mod traffic;
 pub(crate) mod transaction;
 pub(crate) mod transfer;
 
@@ -75,6 +76,7 @@ pub struct Client {
     pub last: Position,
     /// Its protocol and socket addresses.
     pub facts: Arc<ConnectionFacts>,
+    pub(crate) traffic: Option<Arc<traffic::Traffic>>,
     /// When it connected, ms since 1970.
     pub since: u64,
     /// The address it last sent to, so that the next send need not look it up.

@@ -14,12 +14,15 @@ use crate::management::view::clients::{
     ALL, Connections, ConsumerRow, ProducerRow, connection_rows, consumer_rows, session_rows,
 };
 use crate::management::view::{
-    CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow,
+    CONNECTION_STATES, CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow,
 };
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listConnections", |call, (), with| {
         call.list(&CONNECTIONS, with)
+    }),
+    operation("listConnectionStates", |call, (), with| {
+        call.list(&CONNECTION_STATES, with)
     }),
     overload("listSessions", 3, |call, (), with| {
         call.list(&SESSIONS, with)

@@ -108,6 +108,13 @@ pub(super) fn client(facts: &ClientFacts) -> String {
     format!("client{} ({})", id.unwrap_or_default(), parts.join(", "))
 }
 
+/// "The user ann", to begin a sentence.
+pub(super) fn holder(user: Option<&str>) -> String {
+    user.map_or("A client without a user".to_owned(), |it| {
+        format!("The user {}", excerpt(it))
+    })
+}
+
 pub(super) fn sentence(of: Scene<'_>, event: &ClientEvent) -> String {
     let ago = duration(of.age(event.at.monotonic));
     let times = match event.count {

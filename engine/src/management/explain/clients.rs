@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::finding::Cause;
-use hind_model::id::ConnectionId;
 
+use super::census::{Census, Holder, Holding};
 use super::client_wording::{self, Listed, WHY_LOGINS_END, Wording, sentence};
 use super::report::Report;
 use super::wording::{counted, excerpt};
-use super::{EXAMINED_MAX, Scene, Subject, listeners, permissions, throttling};
+use super::{Scene, Subject, listeners, permissions, throttling};
 use crate::management::client_events::{ClientEvent, ClientFacts, Reason};
 
 /// The most events in the result of `explainClient`.
@@ -31,7 +31,7 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    fn is(&self, client: &ClientFacts) -> bool {
+    pub fn is(&self, client: &ClientFacts) -> bool {
         (self.client_id.is_none() || self.client_id == client.client_id)
             && (self.user.is_none() || self.user == client.user)
     }
@@ -60,12 +60,11 @@ const fn is_at_login(reason: Reason) -> bool {
 /// The record beside the open connections.
 struct Evidence<'a> {
     of: Scene<'a>,
-    /// Each connection, with the number of its sessions if its login is valid.
-    open: Vec<(ClientFacts, usize)>,
+    census: &'a Census,
 }
 
-pub(super) fn explain(of: Scene<'_>, wanted: &Wanted) -> Report {
-    let (evidence, mut report) = (Evidence::new(of), Report::default());
+pub(super) fn explain(of: Scene<'_>, wanted: &Wanted, census: &Census) -> Report {
+    let (evidence, mut report) = (Evidence { of, census }, Report::default());
     let record = &of.management.client_events;
     let mut own = Vec::from_iter(record.iter().filter(|it| wanted.is(&it.client)));
     let mut shown =
@@ -81,12 +80,8 @@ pub(super) fn explain(of: Scene<'_>, wanted: &Wanted) -> Report {
         };
         evidence.add(event, !is_over, "", &mut report);
     }
-    let connected = Vec::from_iter(evidence.logged_in().filter(|it| wanted.is(it)));
-    let state = if let Some(last) = connected.last() {
-        let (count, last) = (
-            counted(connected.len(), "connection"),
-            client_wording::client(last),
-        );
+    let state = if let Some((count, last)) = &census.wanted {
+        let (count, last) = (counted(*count, "connection"), client_wording::client(last));
         format!("Connected now: {count}. The latest is the {last}.")
     } else {
         evidence.check_unnamed(wanted, &own, &mut report);
@@ -100,7 +95,7 @@ pub(super) fn explain(of: Scene<'_>, wanted: &Wanted) -> Report {
     if let Some(user) = wanted
         .user
         .as_ref()
-        .or_else(|| connected.last()?.user.as_ref())
+        .or_else(|| census.wanted.as_ref()?.1.user.as_ref())
     {
         throttling::check_user(of, user, &mut report);
     }
@@ -115,8 +110,8 @@ pub(super) fn explain(of: Scene<'_>, wanted: &Wanted) -> Report {
 }
 
 /// The recent events that need attention, for the survey.
-pub(super) fn check_broker(of: Scene<'_>, report: &mut Report) {
-    let (evidence, recent) = (Evidence::new(of), Vec::from_iter(listed(of)));
+pub(super) fn check_broker(of: Scene<'_>, census: &Census, report: &mut Report) {
+    let (evidence, recent) = (Evidence { of, census }, Vec::from_iter(listed(of)));
     for events in by_reason(&recent) {
         let mut events = events.to_vec();
         events.sort_by_key(|it| Reverse(it.count));
@@ -152,7 +147,20 @@ pub(super) fn check_queue(of: Subject<'_>, report: &mut Report) {
     if !report.has(Cause::NoConsumer) {
         return;
     }
-    let evidence = Evidence::new(of.scene);
+    let census = &Census::of_first(of.scene);
+    let evidence = Evidence {
+        of: of.scene,
+        census,
+    };
+    if !census.is_complete && listed(of.scene).next().is_some() {
+        let note = format!(
+            "Only the first {} connections were compared with the failures of clients.",
+            census.open.len()
+        );
+        report
+            .notes
+            .push(note + " `hind why --client` examines all.");
+    }
     let last = of.management.client_events.last_consumer(of.queue.id());
     let subscriber = of.subscriber().map(|it| &*it.client_id);
     let mut others = 0;
@@ -202,25 +210,13 @@ fn is_same(client: &ClientFacts, other: &ClientFacts) -> bool {
     }
 }
 
-impl<'a> Evidence<'a> {
-    fn new(of: Scene<'a>) -> Self {
-        let open = of.clients.accepted(ConnectionId(0)).take(EXAMINED_MAX);
-        let open = Vec::from_iter(open.map(|(id, client)| {
-            let is_valid = client
-                .sessions
-                .values()
-                .next_back()
-                .is_some_and(|it| !it.is_withdrawn);
-            (
-                ClientFacts::of(id, client),
-                if is_valid { client.sessions.len() } else { 0 },
-            )
-        }));
-        Self { of, open }
-    }
-
+impl Evidence<'_> {
     fn logged_in(&self) -> impl Iterator<Item = &ClientFacts> {
-        self.open.iter().filter(|it| it.1 > 0).map(|it| &it.0)
+        self.census
+            .open
+            .iter()
+            .filter(|it| it.1 > 0)
+            .map(|it| &it.0)
     }
 
     /// The clients whose logins have succeeded: those that are connected, and those that have left.
@@ -275,18 +271,22 @@ impl<'a> Evidence<'a> {
         let (client, wording) = (&event.client, Wording::of(event.reason));
         let context = match event.reason {
             _ if self.is_mended(event) => " It has logged in since.".to_owned(),
-            Reason::AcceptorLimit => {
-                self.holders("connection", |it, _| usize::from(it.port == client.port))
-            }
-            Reason::ProcessLimit => self.holders("connection", |_, _| 1),
-            Reason::SessionLimit => {
-                self.holders(
-                    "session",
-                    |it, sessions| if it.user == client.user { sessions } else { 0 },
-                )
-            }
+            Reason::AcceptorLimit => self.holders("connection", |holder, it| {
+                (holder.2 == client.port).then_some(it.connections)
+            }),
+            Reason::ProcessLimit => self.holders("connection", |_, it| Some(it.connections)),
+            Reason::SessionLimit => self.holders("session", |holder, it| {
+                (holder.0 == client.user).then_some(it.sessions)
+            }),
             Reason::ClientIdInUse | Reason::TakenOver => self.rival(client),
             Reason::LoginEnded => format!(" {WHY_LOGINS_END}"),
+            Reason::LoginRefused if self.is_cluster_user(client) => {
+                let text = sentence(self.of, event)
+                    + " That is the cluster user, so another broker has a different cluster password."
+                    + more;
+                let remedy = "Give every broker of the cluster the same cluster-password, and restart those that you have changed.";
+                return report.add_if(is_fault, Cause::ClusterPassword, text, remedy);
+            }
             Reason::LoginRefused => self.credentials(client).to_owned(),
             _ => String::new(),
         };
@@ -295,13 +295,13 @@ impl<'a> Evidence<'a> {
     }
 
     /// The users and hosts that hold the most of something.
-    fn holders(&self, noun: &str, held: impl Fn(&ClientFacts, usize) -> usize) -> String {
+    fn holders(&self, noun: &str, held: impl Fn(&Holder, &Holding) -> Option<usize>) -> String {
         let mut counts = BTreeMap::new();
-        for (client, sessions) in &self.open {
-            if let (Some(remote), count @ 1..) = (client.remote, held(client, *sessions)) {
+        for (holder, holding) in &self.census.holdings {
+            if let Some(count @ 1..) = held(holder, holding) {
                 counts
-                    .entry((&client.user, remote.ip()))
-                    .or_insert((0, &client.client_id))
+                    .entry((&holder.0, holder.1))
+                    .or_insert((0, &holding.client_id))
                     .0 += count;
             }
         }
@@ -311,11 +311,7 @@ impl<'a> Evidence<'a> {
             .into_iter()
             .take(NAMED_MAX)
             .map(|((user, host), (count, id))| {
-                let who = user
-                    .as_deref()
-                    .map_or("A client without a user".to_owned(), |it| {
-                        format!("The user {}", excerpt(it))
-                    });
+                let who = client_wording::holder(user.as_deref());
                 let id = id
                     .as_deref()
                     .map(|it| format!(", the oldest as client {}", excerpt(it)));
@@ -343,6 +339,15 @@ impl<'a> Evidence<'a> {
         rival.map_or_else(String::new, |it| {
             format!(" The other is the {}.", client_wording::client(it))
         })
+    }
+
+    fn is_cluster_user(&self, client: &ClientFacts) -> bool {
+        let cluster = &self.of.store.settings().cluster;
+        let own = cluster
+            .user
+            .as_ref()
+            .filter(|_| !cluster.connections.is_empty());
+        own.is_some_and(|it| client.user.as_deref() == Some(&it.name))
     }
 
     /// What the other logins of its user tell about a refused client.

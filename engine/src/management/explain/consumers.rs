@@ -2,9 +2,11 @@
 //! Why the ready messages of a queue reach no consumer.
 
 use hind_model::address::routing_type::RoutingType;
+use hind_model::client_session::SessionExpiry;
 use hind_model::finding::Cause;
 use hind_model::id::ConnectionId;
 
+use super::purposes::{self, Purpose};
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{STUCK_AFTER, Subject, clients, forwarding, holders, listeners, mirrors, sites};
@@ -101,17 +103,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
         );
         report.add(Cause::WrongRoutingType, text, remedy);
     }
-    let messages = counted(of.messages, "message");
-    let last = match queue.usage().left_at {
-        Some(at) => format!(" The last one left {} ago.", duration(of.age(at))),
-        None => String::new(),
-    };
-    let text = format!("The queue holds {messages} and has no consumer.{last}");
-    report.add(
-        Cause::NoConsumer,
-        text,
-        "Start the application that consumes from it.",
-    );
+    purposes::check_unconsumed(of, report);
 }
 
 /// Offers to delete the messages of a queue without consumers, if all checks have found no other cause.
@@ -120,8 +112,22 @@ pub(super) fn offer_purge(of: Subject<'_>, report: &mut Report) {
         && only.cause == Cause::NoConsumer
         && !may_have_consumer(of)
     {
-        let purge = of.shell.named("queue purge", of.queue.name());
-        only.remedy += &format!(" If there is none any more, delete the messages with `{purge}`.");
+        let command = |it| of.shell.named(it, of.queue.name());
+        only.remedy += &match of.purpose() {
+            Purpose::Subscription => format!(
+                " If it is gone for good, delete the subscription with `{}`.",
+                command("queue delete")
+            ),
+            Purpose::FormerReplies => format!(
+                " If these are not needed, delete the queue with `{}`.",
+                command("queue delete")
+            ),
+            Purpose::Work => format!(
+                " If there is none any more, delete the messages with `{}`.",
+                command("queue purge")
+            ),
+            _ => return,
+        };
     }
 }
 
@@ -167,7 +173,7 @@ fn dispatch_delay(of: Subject<'_>, report: &mut Report) {
             of.connection(key.0),
             counted(held, "message")
         );
-        report.add(Cause::GroupRebalance, text, of.shell.close(key.0));
+        report.add(Cause::GroupRebalance, text, of.release(key.0));
     }
 }
 
@@ -185,6 +191,14 @@ fn ready_messages(of: Subject<'_>, report: &mut Report) {
         if budget == 0 {
             break;
         }
+    }
+    let is_cut = budget == 0
+        || of.queue.ready_len() > HEAD && of.consumers().any(|(_, it)| it.selector.is_some());
+    if seen.is_empty() && is_cut && !of.is_quick {
+        let note = format!(
+            "At most the first {HEAD} ready messages were compared with the consumers. A later one may match no selector."
+        );
+        report.notes.push(note);
     }
     if seen.is_empty() {
         holders::check_connected(of, report);
@@ -213,7 +227,7 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                     let remedy = "Let the application call receive(), or grant link credit, or add a consumer.";
                     report.add(Cause::NoCredit, text, remedy);
                 }
-                (false, false) => report.add(Cause::NoCredit, text, of.shell.close(key.0)),
+                (false, false) => report.add(Cause::NoCredit, text, of.release(key.0)),
             }
         }
         Obstacle::Exclusive(key, consumer) => {
@@ -222,7 +236,7 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                 of.connection(key.0),
                 of.state(consumer)
             );
-            report.add(Cause::ExclusivePinned, text, of.shell.close(key.0));
+            report.add(Cause::ExclusivePinned, text, of.release(key.0));
         }
         Obstacle::Group(group, key, consumer) => {
             let text = format!(
@@ -373,6 +387,39 @@ impl<'a> Subject<'a> {
                 counted(held, "message")
             ),
         }
+    }
+
+    /// The remedy for a consumer that holds up the queue.
+    pub(super) fn release(&self, client: ConnectionId) -> String {
+        let close = self.shell.close(client);
+        match self.closing_deletes(client) {
+            true => format!(
+                "Let the application receive and acknowledge its messages. `{close}` closes its connection, but also deletes the \
+                 messages that last only as long as that."
+            ),
+            false => close,
+        }
+    }
+
+    /// Whether messages of this or another queue would end with a connection.
+    pub(super) fn closing_deletes(&self, id: ConnectionId) -> bool {
+        let Some(client) = self.clients.get(id) else {
+            return false;
+        };
+        let session = client
+            .client_session
+            .and_then(|it| self.store.client_sessions().get(it));
+        let is_last = self
+            .queue
+            .consumers()
+            .keys()
+            .take(self.examined_max())
+            .all(|it| it.0 == id);
+        let ends_unused = self.queue.options().purge_on_no_consumers || self.queue.is_temporary();
+        let mut temporary = client.temporary.iter().take(self.examined_max());
+        is_last && ends_unused
+            || session.is_some_and(|it| it.expiry == SessionExpiry::AT_ONCE)
+            || temporary.any(|it| self.store.message_count(*it) > 0)
     }
 
     /// A connection with its protocol, user, client id and address.

@@ -4,8 +4,9 @@
 //! What a setting does by design, such as replacing a last value, is a finding only if it befell most of the messages.
 
 use hind_model::finding::Cause;
+use hind_model::settings::EngineSettings;
 
-use super::report::Report;
+use super::report::{Culprit, Report};
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject, similar};
 use crate::address::registry::Address;
@@ -309,7 +310,7 @@ pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mu
 }
 
 fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, report: &mut Report) {
-    let (record, settings) = (&address.record, &address.settings);
+    let record = &address.record;
     let name = &record.name;
     let explained = [
         Cause::Disabled,
@@ -321,22 +322,24 @@ fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, rep
     let is_expected = record.auto_created && !record.anycast
         || record.temporary
         || !is_announced(of.store.settings(), name);
+    if record.auto_created && address.queues.is_empty() && EngineSettings::is_generated_name(name) {
+        let text = format!(
+            "{} to {name} and reached no queue. That is the name of a temporary queue, so they are probably replies whose \
+             requester has disconnected. {}",
+            of.tell(recent, "sent"),
+            fate_of_unrouted(address)
+        );
+        let remedy = "Let the requester wait for its replies, or use a reply queue that outlasts its connection.";
+        report.add(Cause::RepliesLost, text, remedy);
+        return report.blame(Culprit::FormerReplyQueues);
+    }
     if explained.iter().any(|it| report.has(*it)) || is_expected && of.is_quick {
         return;
     }
     if !report.has(Cause::SimilarName) {
         similar::check_consumers(of, name, name, report);
     }
-    let fate = match Undeliverable::Dead
-        .address(settings)
-        .filter(|_| settings.send_to_dla_on_no_route)
-    {
-        Some(address) => format!(
-            "They went to {} (send-to-dla-on-no-route).",
-            excerpt(address)
-        ),
-        None => "They are lost.".to_owned(),
-    };
+    let fate = fate_of_unrouted(address);
     let text = format!(
         "{} to {name} and reached no queue: there was none, or none accepted them. {fate}",
         of.tell(recent, "sent")
@@ -346,6 +349,20 @@ fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, rep
         of.shell.route(name)
     );
     report.add_if(is_most, Cause::Unrouted, text, remedy);
+}
+
+fn fate_of_unrouted(address: &Address) -> String {
+    let settings = &address.settings;
+    match Undeliverable::Dead
+        .address(settings)
+        .filter(|_| settings.send_to_dla_on_no_route)
+    {
+        Some(address) => format!(
+            "They went to {} (send-to-dla-on-no-route).",
+            excerpt(address)
+        ),
+        None => "They are lost.".to_owned(),
+    }
 }
 
 impl Scene<'_> {

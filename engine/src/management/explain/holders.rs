@@ -79,13 +79,17 @@ pub(super) fn check_connected(of: Subject<'_>, report: &mut Report) {
     };
     if let Some((key, consumer, held)) = of.holder(is_late) {
         let text = format!(
-            "The consumer on {} has received {} and has acknowledged nothing for {}. Closing its connection returns them \
-             to the queue.",
+            "The consumer on {} has received {} and has acknowledged nothing for {}.{}",
             of.connection(key.0),
             counted(held, "message"),
-            duration(of.unanswered_for(consumer))
+            duration(of.unanswered_for(consumer)),
+            if of.closing_deletes(key.0) {
+                ""
+            } else {
+                " Closing its connection returns them to the queue."
+            }
         );
-        report.add(Cause::Unacknowledged, text, of.shell.close(key.0));
+        report.add(Cause::Unacknowledged, text, of.release(key.0));
     }
 }
 

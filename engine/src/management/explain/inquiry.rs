@@ -16,6 +16,7 @@ use hind_model::ordered::OrderedMap;
 use hind_model::time::{Instant, Now};
 
 use super::Scene;
+use super::census::Census;
 use super::clients::{self, EVENTS_MAX, Wanted};
 use super::report::Report;
 use super::survey::{LISTED_MAX, Survey};
@@ -36,6 +37,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const NAME_MAX: usize = 1_024;
 /// The longest answer, in bytes. It must not become a large message.
 const ANSWER_MAX: usize = 64 << 10;
+const WARNINGS_CUT: &str = "The log has further warnings; run the command there.";
 /// The most questions of other nodes that wait. Further ones are not answered.
 const QUESTIONS_MAX: usize = 64;
 
@@ -45,6 +47,8 @@ pub(super) enum Question {
     /// A queue, and the user whose permissions are checked.
     Queue(Arc<str>, Option<Arc<str>>),
     Broker,
+    /// How many findings about the broker each cause has. No other node is asked.
+    Counts,
     Client(Wanted),
 }
 
@@ -54,6 +58,7 @@ struct Task {
     /// Pairs an answer with its question.
     number: i64,
     question: Question,
+    census: Census,
     survey: Survey,
 }
 
@@ -84,11 +89,26 @@ impl Task {
         Self {
             number,
             question,
+            census: Census::default(),
             survey: Survey::new(),
         }
     }
 
     fn step<'a>(&'a mut self, of: Scene<'a>) -> (u64, Option<Report>) {
+        let counted = match &self.question {
+            Question::Queue(..) => 0,
+            question => {
+                let wanted = match question {
+                    Question::Client(wanted) => Some(wanted),
+                    _ => None,
+                };
+                let units = self.census.step(of, wanted, of.store.work().budget());
+                if !self.census.is_complete {
+                    return (units, None);
+                }
+                units
+            }
+        };
         let (units, mut report) = match &self.question {
             Question::Queue(name, user) => {
                 let queues = of.store.queues();
@@ -96,18 +116,21 @@ impl Task {
                 let units = of.units(queues.named(name).or_else(|| queues.named(last)));
                 (units, Some(of.explain(name, user.as_deref())))
             }
-            Question::Client(wanted) => (of.units(None), Some(clients::explain(of, wanted))),
-            Question::Broker => self.survey.step(of),
+            Question::Client(wanted) => (
+                of.units(None),
+                Some(clients::explain(of, wanted, &self.census)),
+            ),
+            Question::Broker | Question::Counts => self.survey.step(of, &mut self.census),
         };
         report.iter_mut().for_each(Report::sort);
-        (units, report)
+        (counted + units, report)
     }
 
     fn to_json(&self) -> Json {
         let number = ("number", self.number.into());
         let (queue, user) = match &self.question {
             Question::Queue(queue, user) => (Some(queue), user.as_ref()),
-            Question::Broker => (None, None),
+            Question::Broker | Question::Counts => (None, None),
             Question::Client(Wanted { client_id, user }) => {
                 return Json::object([
                     number,
@@ -145,7 +168,10 @@ impl Call<'_, '_> {
         let mut answers = OrderedMap::new();
         // With `max-hops` 0 the nodes are independent brokers that only vote for each other.
         let connections = &self.router.store.settings().cluster.connections;
-        let members = cluster.members.values();
+        let members = cluster
+            .members
+            .values()
+            .filter(|_| !matches!(task.question, Question::Counts));
         for member in members.filter(|it| {
             connections
                 .get(it.connection)
@@ -214,6 +240,12 @@ impl Inquiry {
             let (spent, Some(report)) = self.task.step(Scene::new(look)) else {
                 return (look.store.work().budget(), None);
             };
+            if matches!(self.task.question, Question::Counts) {
+                let counts = report.counts_by_cause().into_iter();
+                let counts =
+                    Json::object(counts.map(|(cause, count)| (cause.name(), count.into())));
+                return (spent, Some(counts.to_string().into()));
+            }
             (units, own.report) = (spent, Ok(report));
         }
         if self.waits_until().is_some_and(|it| it > look.now.monotonic) {
@@ -226,6 +258,11 @@ impl Inquiry {
     fn merged(&mut self) -> Json {
         let (is_cluster, mut merged, mut nodes) =
             (self.answers.len() > 1, Report::default(), Vec::new());
+        let mut reports = self
+            .answers
+            .values()
+            .filter_map(|it| it.report.as_ref().ok());
+        let is_known = reports.any(|it| !it.has(Cause::Missing));
         for (id, Answer { name, report }) in std::mem::take(&mut self.answers) {
             let mut report = match report {
                 Ok(report) => report,
@@ -255,9 +292,7 @@ impl Inquiry {
                 )
             }));
             let placed = |text: &mut String| *text = format!("On {}: {text}", excerpt(&name));
-            for finding in report
-                .findings
-                .iter_mut()
+            for finding in (report.findings.iter_mut().chain(&mut report.warnings))
                 .filter(|it| is_cluster && it.cause != Cause::Missing)
             {
                 placed(&mut finding.text);
@@ -269,6 +304,7 @@ impl Inquiry {
                 .filter(|_| is_cluster)
                 .for_each(placed);
             merged.findings.append(&mut report.findings);
+            merged.warnings.append(&mut report.warnings);
             merged.notes.append(&mut report.notes);
             if let Some(events) = report.events {
                 merged.events.get_or_insert_default().extend(events);
@@ -277,7 +313,7 @@ impl Inquiry {
         }
         merged
             .findings
-            .retain(|it| it.cause != Cause::Missing || nodes.is_empty());
+            .retain(|it| it.cause != Cause::Missing || !is_known);
         merged.sort();
         merged.merge_lost_nodes();
         if let Some(events) = &mut merged.events {
@@ -368,6 +404,13 @@ impl Management {
             if text.len() <= ANSWER_MAX {
                 let answer = message(ANSWER, router.store.node_id(), text);
                 return router.cluster.outbox.push((node, answer));
+            }
+            if !report.warnings.is_empty() {
+                report.warnings.truncate(report.warnings.len() / 2);
+                if report.notes.last().is_none_or(|it| it != WARNINGS_CUT) {
+                    report.notes.push(WARNINGS_CUT.to_owned());
+                }
+                continue;
             }
             if let Some(events) = report.events.as_mut().filter(|it| !it.is_empty()) {
                 events.truncate(events.len() / 2);

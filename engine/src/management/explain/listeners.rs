@@ -33,9 +33,11 @@ pub(super) fn check(of: Scene<'_>, report: &mut Report) {
     }
     for name in of.management.stopped_acceptors.iter() {
         let start = of.shell.manage(&format!("acceptor.{name}"), "start", &[]);
-        report.notes.push(format!(
-            "The acceptor {name} is stopped and takes no clients. `{start}` starts it."
-        ));
+        report.add(
+            Cause::AcceptorDown,
+            format!("The acceptor {name} is stopped and takes no clients."),
+            start,
+        );
     }
 }
 

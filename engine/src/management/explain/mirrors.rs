@@ -22,16 +22,27 @@ const STALLED_AFTER: u64 = 10_000;
 
 /// Reports a synchronous mirror that holds up the producers of an address.
 pub(super) fn check_sync(of: Scene<'_>, address: &Address, report: &mut Report) {
+    // A quick look at all addresses would list one cause for each.
+    let is_mirrored = of.store.is_mirrored_address(address.record.id)
+        && (!of.is_quick || is_awaited(of, address));
+    let mut sources = of.store.mirrors().sources.iter();
+    if let Some(source) =
+        sources.find(|it| is_mirrored && it.is_sync && it.settings.selects(&address.record.name))
+    {
+        check_source(of, source, report);
+    }
+}
+
+/// Reports each synchronous mirror that holds up producers, or would.
+pub(super) fn check_sources(of: Scene<'_>, report: &mut Report) {
+    for source in of.store.mirrors().sources.iter().filter(|it| it.is_sync) {
+        check_source(of, source, report);
+    }
+}
+
+fn check_source(of: Scene<'_>, source: &Source, report: &mut Report) {
     let watch = of.store.mirrors();
     let is_late = |since| of.now.monotonic.since(since) >= Duration::from_secs(1);
-    let is_mirrored = of.store.is_mirrored_address(address.record.id);
-    let Some(source) = watch
-        .sources
-        .iter()
-        .find(|it| is_mirrored && it.is_sync && it.settings.selects(&address.record.name))
-    else {
-        return;
-    };
     let name = excerpt(&source.name);
     let wait = of
         .clients
@@ -61,15 +72,10 @@ pub(super) fn check_sync(of: Scene<'_>, address: &Address, report: &mut Report) 
     } else {
         return;
     };
-    // A quick look at all addresses would list one cause for each.
-    if !of.is_quick || wait.is_some() && is_awaited(of, address) {
-        report.add(
-            Cause::MirrorSync,
-            text,
-            format!("{remedy} To go on without it after a time, set the mirror's sync-timeout."),
-        );
-        report.blame(Culprit::SynchronousMirror(source.name.clone()));
-    }
+    let remedy =
+        format!("{remedy} To go on without it after a time, set the mirror's sync-timeout.");
+    report.add(Cause::MirrorSync, text, remedy);
+    report.blame(Culprit::SynchronousMirror(source.name.clone()));
 }
 
 /// Whether a producer of the address waits for a mirror.
@@ -191,7 +197,10 @@ fn check_pause(of: Subject<'_>, report: &mut Report) -> bool {
         report.add(
             Cause::MirrorPaused,
             text,
-            "Connect the consumers to the other site, or run `hind site switch` for this one.",
+            match is_other_site_lost(of.scene) {
+                true => "The other site is not connected. Start it, or if it is lost, take over with `hind site switch --force`.",
+                false => "Connect the consumers to the other site, or run `hind site switch` for this one.",
+            },
         );
         return true;
     }
@@ -224,6 +233,11 @@ fn check_standby(of: Subject<'_>, report: &mut Report) -> bool {
             "The queue holds {messages}. Its link leaves the oldest to the other site of the mirror, which is not connected or has no link on this queue."
         );
         report.add(Cause::MirrorLeftToOtherSite, text, "Start that site and its link, or run `hind site switch` for this site; with `--force` if the other site is lost.");
+    } else if is_other_site_lost(of.scene) {
+        let text = format!(
+            "This broker is the standby of a mirror, and the other site is not connected. The queue holds {messages}, which this broker neither expires nor bridges."
+        );
+        report.add(Cause::MirrorStandby, text, take_over(of.scene));
     } else {
         let text = format!(
             "This broker is the standby of a mirror, and the queue's consumers are at the other site. It holds {messages}, which this broker neither expires nor bridges."
@@ -232,6 +246,35 @@ fn check_standby(of: Subject<'_>, report: &mut Report) -> bool {
         report.add(Cause::MirrorStandby, text, format!("None while the other site works. If that is lost, take over with `hind site switch --force` or `{command}`."));
     }
     true
+}
+
+/// Whether the mirrors know other sites, and none is connected. A site that runs Artemis is not known.
+fn is_other_site_lost(of: Scene<'_>) -> bool {
+    of.store.peer_sites().next().is_some()
+        && !of
+            .store
+            .mirrors()
+            .contacts
+            .values()
+            .any(|it| it.is_connected)
+}
+
+fn take_over(of: Scene<'_>) -> String {
+    format!(
+        "Start the other site, or restore its connection. If it is lost, take over with `{}`, and connect the clients here.",
+        of.shell.command("site switch --force")
+    )
+}
+
+/// Reports a standby whose source is gone. A site with a mirror of its own reports that connection instead.
+pub(super) fn check_standby_site(of: Scene<'_>, report: &mut Report) {
+    let mut peers = of.store.peer_sites();
+    let stands_by =
+        peers.any(|it| !it.is_dual && of.store.standing(&it.node) != Some(Standing::TakenOver));
+    if stands_by && of.store.mirrors().acting.foreign.is_some() && is_other_site_lost(of) {
+        let text = "This broker is the standby of a mirror, and its source is not connected. It gets no further changes.";
+        report.add(Cause::MirrorSourceLost, text, take_over(of));
+    }
 }
 
 /// Reports that this site has not caught up with another since its start.

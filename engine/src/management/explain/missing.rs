@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A queue that does not exist, and the name that was probably meant.
+//! A name that is no queue's: an address, or a mistake for another name.
 
 use std::sync::Arc;
 
@@ -7,17 +7,80 @@ use hind_model::address::name::WildcardSyntax;
 use hind_model::finding::Cause;
 
 use super::report::Report;
-use super::{EXAMINED_MAX, Scene};
+use super::wording::counted;
+use super::{EXAMINED_MAX, QUICK_UNITS, Scene};
+use crate::address::registry::Address;
 use crate::routing::plan::is_read_as_stream;
 use crate::store::Store;
 
 /// Longer names are not compared.
 const NAME_MAX: usize = 255;
 
+/// The most queues of an address that get a full look. The others get a quick one.
+const EXPLAINED_MAX: usize = 4;
+
+/// Explains the queues that get the messages of an address or an MQTT topic. Returns the address, if it has a queue or a
+/// history.
+pub(super) fn explain_address<'a>(
+    of: Scene<'a>,
+    asked: &str,
+    report: &mut Report,
+) -> Option<&'a Address> {
+    let (addresses, topic) = (of.store.state().addresses(), topic_address(of.store, asked));
+    let address = addresses.named(topic.as_deref().unwrap_or(asked))?;
+    let (name, queues) = (&address.record.name, addresses.queues_reached(address));
+    if queues.is_empty() {
+        let is_stream = is_read_as_stream(of.store, name)
+            && of.router.pages.is_sure_of_history(of.store, address);
+        let note = format!(
+            "{name} is an address whose history keeps its durable messages for stream consumers."
+        );
+        report.notes.extend(is_stream.then_some(note));
+        return is_stream.then_some(address);
+    }
+    let examined = queues
+        .len()
+        .min(of.store.work().budget() as usize / QUICK_UNITS as usize);
+    let more = match examined < queues.len() {
+        true => format!(
+            " Only the first {examined} were examined; `{}` examines all.",
+            of.shell.command("why")
+        ),
+        false => String::new(),
+    };
+    report.notes.push(format!(
+        "{name} is an address, whose messages go to {}.{more}",
+        counted(queues.len(), "queue")
+    ));
+    for (place, id) in queues.into_iter().take(examined).enumerate() {
+        let scene = if place < EXPLAINED_MAX {
+            of
+        } else {
+            of.quick()
+        };
+        let Some(subject) = of
+            .store
+            .state()
+            .queues()
+            .get(id)
+            .and_then(|it| scene.subject(it))
+        else {
+            continue;
+        };
+        let mut found = Report::default();
+        subject.check(&mut found);
+        for mut finding in found.findings {
+            finding.queue = Some(subject.queue.name().to_string());
+            finding.address = Some(name.to_string());
+            report.findings.push(finding);
+        }
+    }
+    Some(address)
+}
+
 pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
     let (state, why) = (of.store.state(), |name: &str| of.shell.why(name));
     let address = state.addresses().named(asked);
-    let bound = address.and_then(|it| state.queues().get(*it.queues.first()?));
     let nearest = || nearest(asked, state.queues().names_around(asked, EXAMINED_MAX / 2));
     let create = |routing: &str| {
         format!(
@@ -25,26 +88,12 @@ pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
             of.shell.named("queue create", asked)
         )
     };
-    let (detail, remedy) = match (address, bound) {
-        (Some(_), Some(queue)) => {
-            let name = queue.name();
-            (
-                format!(" That is an address, whose first queue is {name}."),
-                why(name),
-            )
-        }
-        (Some(address), None)
-            if is_read_as_stream(of.store, asked)
-                && of.router.pages.is_sure_of_history(of.store, address) =>
-        {
-            let detail = " That is an address whose history keeps its durable messages for stream consumers.";
-            (detail.to_owned(), of.shell.route(asked))
-        }
-        (None, _) if let Some(address) = topic_address(of.store, asked) => (
+    let (detail, remedy) = match address {
+        None if let Some(address) = topic_address(of.store, asked) => (
             format!(" As an MQTT topic, that is the address {address}."),
             of.shell.route(&address),
         ),
-        (Some(address), None) => {
+        Some(address) => {
             let detail = " That is an address without queues, so its messages are not kept.";
             let routing = if address.record.anycast {
                 "anycast"
@@ -53,7 +102,7 @@ pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
             };
             (detail.to_owned(), create(routing))
         }
-        (None, _) => match nearest() {
+        None => match nearest() {
             Some(name) => (format!(" Did you mean {name}?"), why(name)),
             None => (String::new(), create("anycast")),
         },

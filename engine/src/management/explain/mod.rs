@@ -4,20 +4,25 @@
 //! One queue is explained in one turn: each check examines a bounded number of messages, consumers and transactions. A
 //! [`survey`] of all queues takes several, and an [`inquiry`] adds the answers of the other nodes.
 
+mod census;
 mod client_wording;
 mod clients;
 mod configuration;
 mod consumers;
+mod dead_letters;
 mod forwarding;
 pub(super) mod history;
 mod holders;
+mod host;
 mod inquiry;
+mod leaks;
 mod listeners;
 mod mirrors;
 pub(super) mod missing;
 pub(super) mod permissions;
 pub(super) mod policies;
 mod producers;
+mod purposes;
 mod report;
 mod sharing;
 pub(super) mod similar;
@@ -67,6 +72,9 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     }),
     operation("explainBroker", |call, (), _| {
         Ok(call.inquire(Question::Broker))
+    }),
+    operation("countFindings", |call, (), _| {
+        Ok(call.inquire(Question::Counts))
     }),
 ];
 
@@ -188,9 +196,13 @@ impl<'a> Scene<'a> {
         } else {
             let remote = Vec::from_iter(self.remote_queues(part.unwrap_or(asked)));
             let address = remote.first().map_or(address, |it| &it.announced.address);
-            if remote.is_empty() {
+            let explained = remote
+                .is_empty()
+                .then(|| missing::explain_address(self, asked, &mut report));
+            if matches!(explained, Some(None)) {
                 missing::report(self, asked, &mut report);
             }
+            let address = explained.flatten().map_or(address, |it| &it.record.name);
             forwarding::check_in_transit(self, address, &mut report);
             if remote.iter().any(|it| !it.consumers.is_empty()) {
                 similar::check_messages(self, address, false, &mut report);
@@ -245,24 +257,6 @@ impl<'a> Subject<'a> {
         self.queues_of(self.address)
     }
 
-    /// Whether address settings name the queue's address as a dead-letter or expiry address.
-    fn is_for_dead_letters(&self) -> bool {
-        let (own, name) = (&self.address.settings, Some(&**self.queue.address_name()));
-        let others = self
-            .store
-            .settings()
-            .address_settings
-            .values()
-            .take(self.examined_max());
-        let others = others
-            .flat_map(|it| [&it.dead_letter_address, &it.expiry_address])
-            .flatten();
-        let mut named = [&own.dead_letter_address, &own.expiry_address]
-            .into_iter()
-            .chain(others);
-        named.any(|it| it.as_deref() == name)
-    }
-
     /// The queue as a management resource.
     fn resource(&self) -> String {
         format!("queue.{}", self.queue.name())
@@ -292,9 +286,7 @@ pub(super) fn state_of(look: Look<'_, Queue>) -> &'static str {
     }
     let is_abandoned = report.has(Cause::NoConsumer) && !report.has(Cause::SessionOffline);
     let rates = of.management.rates.of(of.queue).unwrap_or_default();
-    if report.has_class(Class::Stuck)
-        || is_abandoned && !of.holds_by_design() && !of.is_for_dead_letters()
-    {
+    if report.has_class(Class::Stuck) || is_abandoned && !of.holds_by_design() {
         "stuck"
     } else if of.address.paging.active && of.messages > 0 {
         "paging"

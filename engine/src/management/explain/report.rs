@@ -2,6 +2,7 @@
 //! The findings of an explanation, and their JSON form, which also passes between nodes.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::finding::{Cause, Class};
@@ -20,6 +21,10 @@ pub(super) struct Report {
     pub findings: Vec<Finding>,
     /// The findings about the broker that are left out.
     pub omitted: u64,
+    /// Those of them that this node has left out, by cause.
+    pub omitted_causes: BTreeMap<Cause, u64>,
+    /// The warnings in the log that are no findings.
+    pub warnings: Vec<Finding>,
     /// Remarks that are no fault.
     pub notes: Vec<String>,
     /// The refusals and disconnections; only `explainClient` has them.
@@ -43,6 +48,8 @@ pub(super) struct Finding {
     pub node: Option<String>,
     /// The broker connection or bridge that is at fault. Several checks may come upon it, and it is listed once.
     pub culprit: Option<Culprit>,
+    /// The id of a warning in the log, and its latest lines.
+    pub log: Option<(String, Vec<String>)>,
 }
 
 /// What several findings can have in common, by its name.
@@ -52,6 +59,8 @@ pub(super) enum Culprit {
     /// By the name of its queue.
     Bridge(Arc<str>),
     SynchronousMirror(Arc<str>),
+    /// The temporary queues that are gone. Each request may have had its own.
+    FormerReplyQueues,
 }
 
 /// The place of a finding about the broker; the lowest is the most severe.
@@ -89,10 +98,13 @@ impl Finding {
             ("text", text(&self.text)),
             ("remedy", text(&self.remedy)),
         ];
-        if names_subject {
+        if names_subject || self.queue.is_some() {
             members.push(("queue", self.queue.as_deref().into()));
             members.push(("address", self.address.as_deref().into()));
             members.extend(self.messages.map(|it| ("messageCount", it.into())));
+        }
+        if let Some((id, lines)) = &self.log {
+            members.extend([("logID", text(id)), ("logged", lines.clone().into())]);
         }
         members.extend(self.node.as_deref().map(|it| ("node", text(it))));
         Json::object(members)
@@ -114,6 +126,12 @@ impl Finding {
                 .and_then(|it| it.as_number()?.try_into().ok()),
             node: None,
             culprit: None,
+            log: match (text("logID"), json.get("logged")) {
+                (Some(id), Some(Json::List(lines))) => {
+                    Some((id, lines.iter().map(Json::to_word).collect()))
+                }
+                _ => None,
+            },
         })
     }
 }
@@ -134,6 +152,12 @@ impl Report {
             remedy: remedy.into(),
             ..Finding::default()
         });
+    }
+
+    /// Counts a finding that is left out.
+    pub fn omit(&mut self, cause: Cause) {
+        self.omitted += 1;
+        *self.omitted_causes.entry(cause).or_default() += 1;
     }
 
     /// Names the culprit of the last finding.
@@ -159,6 +183,15 @@ impl Report {
 
     pub fn has(&self, cause: Cause) -> bool {
         self.findings.iter().any(|it| it.cause == cause)
+    }
+
+    /// How many findings each cause has, including those that are left out.
+    pub fn counts_by_cause(&self) -> BTreeMap<Cause, u64> {
+        let mut counts = self.omitted_causes.clone();
+        for finding in &self.findings {
+            *counts.entry(finding.cause).or_default() += 1;
+        }
+        counts
     }
 
     pub fn has_class(&self, class: Class) -> bool {
@@ -203,6 +236,10 @@ impl Report {
         };
         members.push(("findings", Json::List(findings.collect())));
         members.push(("notes", self.notes.clone().into()));
+        if !self.warnings.is_empty() {
+            let warnings = self.warnings.iter().map(|it| it.to_json(false));
+            members.push(("warnings", Json::List(warnings.collect())));
+        }
         members.extend(self.events.clone().map(|it| ("events", Json::List(it))));
         Json::object(members)
     }
@@ -221,6 +258,12 @@ impl Report {
             counts: count("messageCount").zip(consumers),
             omitted: count("count").map_or(0, |it| it.saturating_sub(findings.len() as u64)),
             findings,
+            omitted_causes: BTreeMap::new(),
+            warnings: list("warnings")
+                .into_iter()
+                .flatten()
+                .filter_map(Finding::read)
+                .collect(),
             events: list("events").map(|it| it.cloned().collect()),
             notes: list("notes")?.map(Json::to_word).collect(),
         })

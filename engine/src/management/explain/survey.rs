@@ -7,13 +7,15 @@ use hind_model::finding::{Cause, Class};
 use hind_model::id::{AddressId, QueueId};
 use hind_model::ordered::OrderedMap;
 
+use super::census::Census;
 use super::report::{Culprit, Finding, Report, Severity};
-use super::wording::excerpt;
+use super::wording::{counted, excerpt};
 use super::{
-    QUICK_UNITS, Scene, Subject, clients, forwarding, history, listeners, mirrors, permissions,
-    producers, sites, throttling, waiting,
+    EXAMINED_QUICKLY, QUICK_UNITS, Scene, Subject, clients, forwarding, history, host, leaks,
+    listeners, mirrors, permissions, producers, sites, throttling, waiting,
 };
 use crate::cluster::outbound::is_announced;
+use crate::queue::Queue;
 use crate::settings::store_and_forward::is_store_and_forward;
 
 /// The most findings that are listed.
@@ -25,7 +27,11 @@ pub(super) struct Survey {
     /// The last queue or address that has had its quick look; `None` when all have.
     last: Option<Item>,
     /// The most severe of those with a finding.
-    suspects: OrderedMap<(Severity, Item), ()>,
+    suspects: OrderedMap<(Severity, Item), Cause>,
+    /// The addresses and queues that have had replies for a requester that is gone. The first is listed.
+    former_reply_queues: u64,
+    /// The queues without a finding that have messages, and more consumers than a quick look examines.
+    crowded_queues: u64,
     /// By broker connection. Its queues are not listed themselves.
     backlogs: OrderedMap<Arc<str>, sites::Backlog>,
     report: Report,
@@ -42,13 +48,15 @@ impl Survey {
         Self {
             last: Some(Item::Queue(QueueId(0))),
             suspects: OrderedMap::new(),
+            former_reply_queues: 0,
+            crowded_queues: 0,
             backlogs: OrderedMap::new(),
             report: Report::default(),
         }
     }
 
     /// Does one turn's work. Returns its units and, at the end, the report.
-    pub fn step(&mut self, of: Scene<'_>) -> (u64, Option<Report>) {
+    pub fn step(&mut self, of: Scene<'_>, census: &mut Census) -> (u64, Option<Report>) {
         let mut units = 0;
         while units < of.store.work().budget() {
             if let Some(last) = self.last {
@@ -57,7 +65,7 @@ impl Survey {
                 if let Some(item) = self.last {
                     self.triage(of, item);
                 }
-            } else if let Some(((.., item), ())) = self.suspects.pop_first() {
+            } else if let Some(((.., item), _)) = self.suspects.pop_first() {
                 let queue = match item {
                     Item::Queue(id) => of.store.queue(id),
                     Item::Address(_) => None,
@@ -69,7 +77,8 @@ impl Survey {
                 producers::check_replica(of.management.backup, &mut report);
                 producers::check_disk(of, None, &mut report);
                 permissions::check_recent(of, &mut report);
-                clients::check_broker(of, &mut report);
+                clients::check_broker(of, census, &mut report);
+                leaks::check(of, census, &mut report);
                 listeners::check(of, &mut report);
                 throttling::check_broker(of, &mut report);
                 forwarding::check_credentials(of, &mut report);
@@ -78,6 +87,10 @@ impl Survey {
                 mirrors::check_differences(of, None, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);
                 super::configuration::check_broker(of, &mut report);
+                mirrors::check_sources(of, &mut report);
+                mirrors::check_standby_site(of, &mut report);
+                self.note_limits(&mut report);
+                host::check(of, &mut report);
                 return (units + of.units(None), Some(report));
             }
         }
@@ -86,6 +99,10 @@ impl Survey {
 
     fn triage(&mut self, of: Scene<'_>, item: Item) {
         let Some(finding) = item.finding(of.quick()) else {
+            let is_crowded = |it: &Queue| it.consumers().len() > EXAMINED_QUICKLY && it.len() > 0;
+            self.crowded_queues += u64::from(
+                matches!(item, Item::Queue(id) if of.store.queue(id).is_some_and(is_crowded)),
+            );
             return;
         };
         if let Some(Culprit::Connection(name)) = finding.culprit {
@@ -95,10 +112,38 @@ impl Survey {
             self.backlogs.insert(name, backlog);
             return;
         }
-        self.suspects.insert((finding.severity(), item), ());
-        if self.suspects.len() > LISTED_MAX {
-            self.suspects.pop_last();
-            self.report.omitted += 1;
+        if finding.culprit == Some(Culprit::FormerReplyQueues) {
+            self.former_reply_queues += 1;
+            if self.former_reply_queues > 1 {
+                return;
+            }
+        }
+        self.suspects
+            .insert((finding.severity(), item), finding.cause);
+        if self.suspects.len() > LISTED_MAX
+            && let Some((_, cause)) = self.suspects.pop_last()
+        {
+            self.report.omit(cause);
+        }
+    }
+
+    /// Says what the list does not show.
+    fn note_limits(&self, report: &mut Report) {
+        let first = report
+            .findings
+            .iter_mut()
+            .find(|it| it.culprit == Some(Culprit::FormerReplyQueues));
+        if let Some(first) = first.filter(|_| self.former_reply_queues > 1) {
+            first.text += &format!(
+                " {} had such replies.",
+                counted(self.former_reply_queues - 1, "further name")
+            );
+        }
+        if self.crowded_queues > 0 {
+            report.notes.push(format!(
+                "Only the first {EXAMINED_QUICKLY} consumers were examined on {} with messages. `hind why QUEUE` examines more.",
+                counted(self.crowded_queues, "queue")
+            ));
         }
     }
 }

@@ -22,6 +22,10 @@ impl Shell<'_> {
         self.0.map_or_else(String::new, option)
     }
 
+    pub fn command(self, command: &str) -> String {
+        format!("hind {command}{}", self.url())
+    }
+
     /// `hind COMMAND --name NAME`.
     pub fn named(self, command: &str, name: &str) -> String {
         let separator = if name.starts_with('-') { '=' } else { ' ' };

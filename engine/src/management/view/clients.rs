@@ -18,6 +18,7 @@ use super::job::Row;
 use super::{Column, List, Shown};
 use crate::clients::Clients;
 use crate::clients::session::facts::{ConnectionFacts, OPENWIRE};
+use crate::clients::session::traffic::Traffic;
 use crate::management::operation::Look;
 use crate::store::Store;
 use crate::wall_time::WallTime;
@@ -27,6 +28,7 @@ use crate::wall_time::WallTime;
 pub(in crate::management) struct ConnectionRow {
     pub id: ConnectionId,
     pub facts: Arc<ConnectionFacts>,
+    pub traffic: Option<Arc<Traffic>>,
     pub since: u64,
     pub users: String,
     pub client_id: Option<Arc<str>>,
@@ -143,6 +145,46 @@ pub(in crate::management) const CONNECTIONS: List<ConnectionRow> = List {
         column("proxyProtocolVersion", Text, |of| {
             let proxy = of.at.facts.proxy;
             proxy.map_or(Json::Null, |it| it.version.into())
+        }),
+    ],
+    sorted_by: "connectionID",
+};
+
+/// `listConnectionStates`, for the console: most columns of `listConnections`, with the traffic and TLS.
+pub(in crate::management) const CONNECTION_STATES: List<ConnectionRow> = List {
+    columns: &[
+        column("connectionID", Text, |of| of.at.id.0.into()),
+        column("remoteAddress", Text, |of| of.at.facts.remote().into()),
+        column("users", Text, |of| of.at.users.as_str().into()),
+        column("creationTime", Text, |of| date(of.at.since).into()),
+        column("protocol", Text, |of| of.at.facts.protocol.into()),
+        column("clientID", Text, |of| of.at.client_id.as_ref().into()),
+        column("localAddress", Text, |of| of.at.facts.local().into()),
+        column("sessionCount", Plain, |of| of.at.sessions.into()),
+        column("proxyAddress", Text, |of| {
+            of.at.facts.proxy.map(|it| it.address.to_string()).into()
+        }),
+        column("bytesReceived", Plain, |of| {
+            of.at.traffic.as_ref().map(|it| it.received()).into()
+        }),
+        column("bytesSent", Plain, |of| {
+            of.at.traffic.as_ref().map(|it| it.sent()).into()
+        }),
+        column("tlsVersion", Text, |of| {
+            of.at
+                .traffic
+                .as_ref()
+                .and_then(|it| it.tls)
+                .map(|it| it.0)
+                .into()
+        }),
+        column("tlsCipherSuite", Text, |of| {
+            of.at
+                .traffic
+                .as_ref()
+                .and_then(|it| it.tls)
+                .map(|it| it.1)
+                .into()
         }),
     ],
     sorted_by: "connectionID",
@@ -302,6 +344,7 @@ pub(in crate::management) fn connection_rows(
             ConnectionRow {
                 id,
                 facts: client.facts.clone(),
+                traffic: client.traffic.clone(),
                 since: client.since,
                 users: users.into_iter().collect::<Vec<_>>().join(","),
                 client_id: client_ids.next(),

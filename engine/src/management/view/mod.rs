@@ -21,7 +21,9 @@ use super::pending_reply::Content;
 use crate::failure::Failure;
 
 pub(super) use addresses::ADDRESSES;
-pub(super) use clients::{CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow};
+pub(super) use clients::{
+    CONNECTION_STATES, CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow,
+};
 pub(super) use job::ListJob;
 use job::{AllRows, Listing, Row};
 pub(super) use mqtt_sessions::MQTT_SESSIONS;

@@ -62,6 +62,8 @@ const STAGES: &[(&str, Stage)] = &[
     ("min-in-sync", Alone(|| { let [primary, _] = min_in_sync::alone(pairs::settings).brokers; primary })),
     ("cluster-credentials", Alone(|| { let mut settings = clustered(0, Settings::default()); settings.cluster.user = None; super::explain::staged(Broker::come_up(settings), "") })),
     ("auto-deleted", Alone(|| { let mut it = super::explain::plain(r#","auto-delete":true,"auto-delete-message-count":-1"#); it.produce_for_q(2); it.consume_from_q(2); it.lose(2); it.pass(31_000); it })),
+    ("dead-letters", On(PLAIN, |it, _| it.dead_letter_address = Some(Some("q".into())), |it| it.produce_for_q(2))),
+    ("replies-lost", Named(|| { let (mut it, name) = (super::explain::plain(""), "0f8fad5b-d9cb-469f-a165-70867728950e"); it.send(1, message(name, "x"), Some(Multicast)); (it, name.to_owned()) })),
     ("missing", On(None, DEFAULTS, |_| {})),
     ("disk-full", On(PLAIN, DEFAULTS, |it| it.input(Input::DiskUsage(DiskUsage { total: 100, free: 1 })))),
     ("paused", On(PLAIN, DEFAULTS, |it| { it.call(queue("q"), "pause", "[]"); it.produce_for_q(2) })),

@@ -630,9 +630,13 @@ fn an_address_that_is_only_a_stream_needs_no_queue() {
     let mut broker = crate::harness::history::keeping(crate::harness::history::ON);
     broker.send(1, message("events", "x"), Some(Multicast));
     let asked = r#"["events",null]"#;
-    assert_eq!(broker.findings(asked, "cause"), ["missing"]);
-    assert!(broker.findings(asked, "text")[0].contains("history keeps"));
-    assert!(broker.findings(asked, "remedy")[0].starts_with("hind route"));
+    assert_eq!(broker.findings(asked, "cause"), HEALTHY);
+    assert!(
+        broker
+            .explanation(asked)
+            .to_string()
+            .contains("history keeps")
+    );
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod client_events;
 mod clients;
 mod explain;
 mod failures;
+mod findings;
 mod host;
 mod message_counters;
 mod messages;

@@ -155,6 +155,9 @@ impl KeyCache {
                 self.options.provider.url
             ));
         }
+        if result.is_ok() {
+            security::KEYS_UNAVAILABLE.end_for(&format!("provider {}:", self.options.provider.url));
+        }
         self.state.send_modify(|state| {
             (state.fetching_since, state.ended_at) = (None, Some(Instant::now()));
             (state.url, state.has_failed) = (None, result.is_err());

@@ -12,16 +12,16 @@ subject! {
         meaning: "An imported queue, with the number of its messages.";
     DONE = HIND4304, Info,
         meaning: "The import is complete and synced. It is not repeated.";
-    NOT_IMPORTED = HIND4305, Warn,
+    NOT_IMPORTED = HIND4305, Warn, ends: Event,
         meaning: "Something in Artemis's data is not imported, or not in full.",
         action: "Check whether you need what the line names. Artemis's files still hold it.";
-    SKIPPED = HIND4306, Warn,
+    SKIPPED = HIND4306, Warn, ends: Event,
         meaning: "`--import-skip-unreadable` has passed over a record that cannot be read.",
         action: "Keep Artemis's files if you need the record.";
-    DISK_FULL_AFTERWARDS = HIND4307, Warn,
+    DISK_FULL_AFTERWARDS = HIND4307, Warn, ends: Event,
         meaning: "The import fits on the disk, but leaves so little space that producers are blocked.",
         action: "Add space, consume messages, or remove Artemis's files.";
-    AWAITING_PEER = HIND4308, Warn,
+    AWAITING_PEER = HIND4308, Warn, ends: Line[AMQ221007, AMQ221024],
         meaning: "A broker of a replicated pair waits for its peer, because one broker's Artemis files do not show which of \
             the two was active last. It serves no clients meanwhile.",
         action: "Start the peer with Hind, or name the importing broker with `--import-on`.";

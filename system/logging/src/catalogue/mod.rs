@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The catalogue of log messages: id, level, meaning and action of every WARN and ERROR line, and of the INFO lines that
+//! The catalogue of log messages: id, level, end, meaning and action of every WARN and ERROR line, and of the INFO lines that
 //! have one of Artemis's ids. `docs/reference/log-messages.md` is generated from it.
 //!
 //! Each subject is a file, and numbers its ids in a block of one hundred:
@@ -31,19 +31,32 @@
 //!
 //! *Invariant*: a released id keeps its meaning and is never reused. The text after it may change.
 
+use std::collections::HashMap;
 use std::fmt;
+use std::sync::LazyLock;
+
+use hind_model::finding::Cause;
 
 use super::line::{Level, Line};
 
+/// The [`End`] of an entry.
+macro_rules! end {
+    () => { None };
+    (With[$($cause:ident),+]) => { Some(super::End::With(&[$(hind_model::finding::Cause::$cause),+])) };
+    (Line[$($id:ident),+]) => { Some(super::End::Line(&[$(stringify!($id)),+])) };
+    ($end:ident) => { Some(super::End::$end) };
+}
+
 /// Defines a constant for each entry of a subject, and `SUBJECT`, which lists them.
 macro_rules! subject {
-    ($title:literal; $($(#[$attribute:meta])* $name:ident = $id:ident, $level:ident, meaning: $meaning:literal $(, action: $action:literal)?;)+) => {
+    ($title:literal; $($(#[$attribute:meta])* $name:ident = $id:ident, $level:ident, $(ends: $end:ident $([$($by:ident),+])?,)? meaning: $meaning:literal $(, action: $action:literal)?;)+) => {
         $(
             #[doc = $meaning]
             $(#[$attribute])*
             pub const $name: super::Entry = super::Entry {
                 id: stringify!($id),
                 level: super::Level::$level,
+                end: end!($($end $([$($by),+])?)?),
                 meaning: $meaning,
                 action: concat!($($action)?),
             };
@@ -141,11 +154,47 @@ pub struct Subject {
 pub struct Entry {
     id: &'static str,
     level: Level,
+    /// `None` only for an INFO entry.
+    pub(crate) end: Option<End>,
     meaning: &'static str,
     action: &'static str,
 }
 
+/// What ends the condition of a warning or an error. Until then, `hind why` shows its lines.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum End {
+    /// It reports no condition that an operator can end. It is a note for some minutes.
+    Event,
+    /// The end of the findings of these causes, which watch the condition.
+    With(&'static [Cause]),
+    /// A line with one of these ids, or as [`End::Silence`].
+    Line(&'static [&'static str]),
+    /// Some minutes without a further line, or [`Entry::end_for`].
+    Silence,
+    /// Only [`Entry::end_for`].
+    Recovery,
+    Restart,
+}
+
+/// The entry of an id.
+pub(crate) fn entry(id: &str) -> Option<&'static Entry> {
+    static BY_ID: LazyLock<HashMap<&str, &Entry>> = LazyLock::new(|| {
+        SUBJECTS
+            .iter()
+            .flat_map(|it| it.entries)
+            .map(|it| (it.id, it))
+            .collect()
+    });
+    BY_ID.get(id).copied()
+}
+
 impl Entry {
+    /// Ends the condition of the lines that contain `subject`.
+    #[doc(hidden)]
+    pub fn end_for(&self, subject: &str) {
+        crate::warnings::end(self.id, subject);
+    }
+
     /// The line `ID: text`, at the entry's level.
     #[must_use]
     pub fn line(&self, text: impl fmt::Display) -> Line {
@@ -212,9 +261,15 @@ mod tests {
     }
 
     #[test]
-    fn every_warning_and_error_has_an_action() {
+    fn every_warning_and_error_has_an_action_and_an_end() {
         for entry in entries().filter(|entry| entry.level != Level::Info) {
             assert!(!entry.action.is_empty(), "{} has no action", entry.id);
+            match entry.end {
+                Some(End::Line(ids)) => {
+                    assert!(ids.iter().all(|it| super::entry(it).is_some()), "{ids:?}")
+                }
+                end => assert!(end.is_some(), "{} has no end", entry.id),
+            }
         }
     }
 

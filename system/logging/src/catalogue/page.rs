@@ -3,7 +3,7 @@
 
 use expect_test::expect_file;
 
-use super::{Entry, SUBJECTS, Subject};
+use super::{End, Entry, SUBJECTS, Subject};
 
 const REGENERATE: &str = "UPDATE_EXPECT=1 cargo test -p hind-logging catalogue";
 
@@ -19,6 +19,17 @@ releases, while the text after it may change, so match alerts on the id. With `-
 
 The tables include the INFO lines that have an id. Lines of libraries, such as the ZooKeeper client, have none, and the
 [audit log](../guides/security.md#audit-log) has its own. [Configuration](configuration.md#logging) covers levels and files.
+
+[`hind why`](../guides/why.md#warnings-in-the-log) shows a warning or error until its condition ends, as the last column says:
+
+| Ends | What `hind why` shows |
+|---|---|
+| Event | A note, for 5 minutes |
+| With a cause | A note, while there is a finding of that cause, and for at most 5 minutes |
+| At an id | A finding, until that id is logged, or the warning has not been repeated for 5 minutes |
+| By silence | A finding, until the warning has not been repeated for 5 minutes, or the broker sees that its subject works again |
+| At recovery | A finding, until the broker sees that its subject works again |
+| At a restart | A finding, until the process ends |
 ";
 
 fn page() -> String {
@@ -33,7 +44,7 @@ fn section(subject: &Subject) -> String {
     entries.sort_by_key(Entry::id);
     let rows: String = entries.iter().map(row).collect();
     format!(
-        "\n## {}\n\n| Id | Level | Meaning | What to do |\n|---|---|---|---|\n{rows}",
+        "\n## {}\n\n| Id | Level | Meaning | What to do | Ends |\n|---|---|---|---|---|\n{rows}",
         subject.title
     )
 }
@@ -41,7 +52,22 @@ fn section(subject: &Subject) -> String {
 fn row(entry: &Entry) -> String {
     let level = format!("{:?}", entry.level).to_uppercase();
     let [meaning, action] = [entry.meaning, entry.action].map(|cell| cell.replace('|', "\\|"));
-    format!("| `{}` | {level} | {meaning} | {action} |\n", entry.id)
+    let any = |names: &mut dyn Iterator<Item = &str>| {
+        Vec::from_iter(names.map(|it| format!("`{it}`"))).join(" or ")
+    };
+    let end = match entry.end {
+        None => String::new(),
+        Some(End::Event) => "Event".to_owned(),
+        Some(End::With(causes)) => format!("With {}", any(&mut causes.iter().map(|it| it.name()))),
+        Some(End::Line(ids)) => format!("At {}", any(&mut ids.iter().copied())),
+        Some(End::Silence) => "By silence".to_owned(),
+        Some(End::Recovery) => "At recovery".to_owned(),
+        Some(End::Restart) => "At a restart".to_owned(),
+    };
+    format!(
+        "| `{}` | {level} | {meaning} | {action} | {end} |\n",
+        entry.id
+    )
 }
 
 #[test]
