@@ -157,6 +157,8 @@ pub struct Settings {
     pub(crate) stamps: Vec<(String, Stamps)>,
     pub(crate) histories: Histories,
     pub(crate) preserved_counts: Vec<(String, Option<bool>)>,
+    /// `acknowledgement-timeout` by match.
+    pub(crate) acknowledgement_timeouts: Vec<(String, Option<Option<std::time::Duration>>)>,
     pub(crate) departures: Vec<(String, DeparturePolicy)>,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
@@ -271,6 +273,7 @@ pub(crate) fn read(
         plugins,
         stamps: address_settings::stamps(core),
         preserved_counts: address_settings::preserved_counts(core),
+        acknowledgement_timeouts: address_settings::acknowledgement_timeouts(core),
         departures: departures::read(core, findings),
         histories: Histories::read(core, findings),
         message_rbac: is_for_messages.then(|| rbac.clone()),

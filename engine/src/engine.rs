@@ -278,6 +278,7 @@ impl Engine {
         self.roaming.restore(&mut router!(self), turn);
         self.cluster.start_grouping(&mut self.store, turn);
         Drift::warn_of_overrides(self.store.state(), turn);
+        self.routing.system_topics.statistics.started = turn.now.monotonic;
         self.deployment.deploy_all(&mut router!(self), turn);
         self.publish_facts(turn);
         self.transactions

@@ -116,6 +116,13 @@ pub enum Notice {
         /// Its rate since the last check.
         actual: u64,
     },
+    /// A consumer has held a message beyond `acknowledgement-timeout`, and its connection is closed.
+    #[doc(hidden)]
+    AcknowledgementOverdue {
+        queue: Arc<str>,
+        client: String,
+        timeout: std::time::Duration,
+    },
     /// A transaction was open for too long and is rolled back (AMQ222103).
     TransactionTimedOut {
         /// The connection.
@@ -360,6 +367,7 @@ impl Notice {
                 | Self::DroppedAfterAttempts { .. }
                 | Self::DroppedExpired { .. }
                 | Self::SlowConsumer { .. }
+                | Self::AcknowledgementOverdue { .. }
                 | Self::TransactionTimedOut { .. }
                 | Self::BranchTimedOut { .. }
                 | Self::DeadLettered { .. }

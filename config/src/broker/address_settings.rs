@@ -75,15 +75,36 @@ pub(crate) fn stamps(core: &Element) -> Vec<(String, Stamps)> {
     set.map(|(pattern, it)| (pattern.to_owned(), it)).collect()
 }
 
-/// `preserve-delivery-count-on-redistribution` of every match. Of two equal matches the first applies.
+/// `preserve-delivery-count-on-redistribution` of every match.
 pub(crate) fn preserved_counts(core: &Element) -> Vec<(String, Option<bool>)> {
+    of_every_match(
+        core,
+        "preserve-delivery-count-on-redistribution",
+        bool::from_xml,
+    )
+}
+
+/// `acknowledgement-timeout` of every match; `Some(None)` for -1.
+pub(crate) fn acknowledgement_timeouts(core: &Element) -> Vec<(String, Option<Option<Duration>>)> {
+    of_every_match(
+        core,
+        "acknowledgement-timeout",
+        crate::xml::reader::milliseconds,
+    )
+}
+
+/// One setting of every match. Of two equal matches the first applies.
+fn of_every_match<T>(
+    core: &Element,
+    name: &str,
+    read: impl Fn(&str) -> Option<T>,
+) -> Vec<(String, Option<T>)> {
     let mut all = BTreeMap::new();
     for setting in core
         .all("address-settings")
         .flat_map(|all| all.all("address-setting"))
     {
-        let written = setting.child("preserve-delivery-count-on-redistribution");
-        let value = written.and_then(|it| bool::from_xml(&it.text));
+        let value = setting.child(name).and_then(|it| read(&it.text));
         if let Some(pattern) = setting.attribute("match") {
             all.entry(pattern.value.clone()).or_insert(value);
         }

@@ -65,6 +65,11 @@ impl Settings {
         for (pattern, value) in &self.preserved_counts {
             address_settings.put_preserves_count(pattern, *value);
         }
+        for (pattern, timeout) in &self.acknowledgement_timeouts {
+            if let Some(timeout) = timeout {
+                address_settings.put_acknowledgement_timeout(pattern, *timeout);
+            }
+        }
         let departures = self.cluster.connections.iter().map(|connection| {
             let found = self.departures.iter().find(|it| it.0 == connection.name);
             found.map(|it| it.1).unwrap_or_default()

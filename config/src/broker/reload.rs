@@ -60,6 +60,7 @@ impl Settings {
         settings.address_settings.clone_from(&anew.address_settings);
         settings.stamps.clone_from(&anew.stamps);
         settings.preserved_counts.clone_from(&anew.preserved_counts);
+        (settings.acknowledgement_timeouts).clone_from(&anew.acknowledgement_timeouts);
         (settings.histories.matches).clone_from(&anew.histories.matches);
         settings.security.matches.clone_from(&anew.security.matches);
         settings.rates.clone_from(&anew.rates);

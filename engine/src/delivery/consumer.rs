@@ -274,6 +274,8 @@ impl Consumers {
         register(router, &access, (from, id), queue_id, open, turn);
         router.store.set_alarm(queue_id);
         self.start_slow_checks(router.store, queue_id, turn.now.monotonic);
+        self.acknowledgement_checks
+            .watch(router.store, queue_id, turn.now.monotonic);
         restart_depaging(router.store, queue_id);
 
         if !is_stream {
@@ -402,6 +404,11 @@ pub(crate) fn close_consumer(
         return;
     };
     router.clients.count_forwarded(key.0, &consumer);
+    router
+        .own
+        .system_topics
+        .statistics
+        .note_closed_consumer(&consumer);
     let unsent = waiting_for_file(router.clients, key, &consumer.unsettled);
     let mut unsettled = consumer.unsettled.drain();
     if failed && let Some(naming) = &consumer.naming {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Consumers and browsers: subscription, credit, settlement and redelivery.
 
+mod acknowledgement_timeout;
 mod browse;
 pub(crate) mod consumer;
 pub(crate) mod credit;
@@ -29,6 +30,7 @@ pub(crate) struct Consumers {
     flushes: Vec<(ConsumerKey, Ticket)>,
     browsing: Browsing,
     slow_checks: SlowChecks,
+    pub acknowledgement_checks: acknowledgement_timeout::AcknowledgementChecks,
     copies: Copies,
     pub streams: Streams,
 }

@@ -122,8 +122,13 @@ impl Engine {
 
     fn begin_release(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         self.store.spend(2);
-        self.mqtt_sessions
-            .disconnect_session(&mut router!(self), &mut self.purges, client, turn);
+        self.mqtt_sessions.disconnect_session(
+            &mut router!(self),
+            &mut self.purges,
+            client,
+            "tcp_closed",
+            turn,
+        );
         audit_connection(&self.store, &self.clients, client, false, turn);
         let Some(state) = self.clients.get(client) else {
             return;
@@ -168,6 +173,10 @@ impl Engine {
             .clients
             .remove(&mut self.store, client)
             .unwrap_or_default();
+        self.routing
+            .system_topics
+            .statistics
+            .note_closed_connection(&state);
         for session in state.sessions.into_values() {
             self.metadata.forget(*session);
         }

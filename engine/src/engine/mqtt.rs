@@ -109,7 +109,7 @@ impl Engine {
             // It has closed in time, and its last packets still count.
             Action::Disconnect(holder) if self.deferred.is_leaving(holder) => {}
             Action::Disconnect(holder) => {
-                sessions.disconnect_session(router, &mut self.purges, holder, turn)
+                sessions.disconnect_session(router, &mut self.purges, holder, "takenover", turn)
             }
             Action::Expire(session) => run_session_timers(router, session, turn),
         }

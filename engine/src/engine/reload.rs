@@ -40,6 +40,7 @@ impl Engine {
         self.management
             .reopen_changed_acceptors(self.store.settings(), &before.management.acceptors);
         self.clients.review_permissions(&self.store);
+        self.consumers.acknowledgement_checks.review(&self.store);
         self.deploy_mirrors(turn);
         self.deploy_bridges(turn);
         self.deployment.redeploy_all(&mut router!(self), turn);

@@ -39,6 +39,7 @@ impl Engine {
         mut send: Send,
         turn: &mut Turn<'_>,
     ) {
+        self.routing.system_topics.statistics.received += 1;
         stamp_sent(
             &self.store,
             &self.clients,

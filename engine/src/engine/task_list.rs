@@ -68,6 +68,32 @@ pub(super) const TIMERS: &[Timer] = &[
                 .check_slow_consumers(&mut router!(engine), turn)
         },
     },
+    // `acknowledgement-timeout`.
+    Timer {
+        deadline: |engine, now| {
+            engine
+                .consumers
+                .acknowledgement_checks
+                .deadline(now.monotonic)
+        },
+        step: |engine, turn| {
+            engine
+                .consumers
+                .acknowledgement_checks
+                .run(&mut engine.store, &engine.clients, turn)
+        },
+    },
+    // The statistics under `$SYS`.
+    Timer {
+        deadline: |engine, _| engine.routing.system_topics.deadline(),
+        step: |engine, turn| {
+            engine.routing.system_topics.publish_statistics(
+                &mut engine.store,
+                &engine.clients,
+                turn,
+            )
+        },
+    },
     // Failed reads of large bodies.
     Timer {
         deadline: |engine, _| engine.large.retry_deadline(),

@@ -129,7 +129,7 @@ impl MqttSessions {
                         session.will = None;
                     }
                 }
-                self.disconnect_session(router, purges, caller.connection, turn);
+                self.disconnect_session(router, purges, caller.connection, "normal", turn);
             }
         }
     }
@@ -189,18 +189,31 @@ impl MqttSessions {
         }
     }
 
-    /// Detaches a connection from its session after a DISCONNECT, a lost connection or a takeover.
+    /// Detaches a connection from its session after a DISCONNECT, a lost connection or a takeover. `reason` is that of the event under
+    /// `$SYS`, unless the host knows better.
     pub(crate) fn disconnect_session(
         &mut self,
         router: &mut Router<'_>,
         purges: &mut Purges,
         from: ConnectionId,
+        reason: &'static str,
         turn: &mut Turn<'_>,
     ) {
         let client = router.clients.get_mut(from);
         let Some(id) = client.and_then(|client| client.client_session.take()) else {
             return;
         };
+        let client = router.clients.get(from);
+        let reason = client
+            .and_then(|it| it.traffic.as_ref()?.end())
+            .unwrap_or(reason);
+        (router.own.system_topics).note_client(
+            router.store,
+            router.clients,
+            (from, id),
+            Some(reason),
+            turn,
+        );
         let client = router.clients.get(from);
         let consumers: Vec<_> = client
             .map(|client| client.consumers.keys().copied().collect())
@@ -320,6 +333,7 @@ fn try_attach(
         will,
         turn,
     );
+    (router.own.system_topics).note_client(router.store, router.clients, (from, id), None, turn);
     let may_have_second = present || router.cluster.members.values().any(|it| !it.is_listed());
     if is_first_here && may_have_second && router.cluster.moves_sessions(router.store.settings()) {
         scatter_packet_ids(router.store, id, turn.wall());

@@ -136,7 +136,7 @@ impl MqttSessions {
                 continue;
             }
             if waiting.iter().any(|connect| connect.attach.take_over) {
-                self.disconnect_session(router, purges, holder, turn);
+                self.disconnect_session(router, purges, holder, "takenover", turn);
             }
             for connect in waiting {
                 let WaitingConnect { from, attach, .. } = &connect;

@@ -35,6 +35,7 @@ pub(crate) mod send;
 pub(crate) mod sender;
 pub(crate) mod stamp;
 
+mod system_topics;
 pub(crate) mod target;
 mod temporary_watch;
 pub(crate) mod undelivered;
@@ -81,6 +82,7 @@ pub(crate) struct RoutingState {
     pub ignored_schedules: classic_schedule::IgnoredSchedules,
     pub advisories: Advisories,
     pub auto_deleted: AutoDeleted,
+    pub system_topics: system_topics::SystemTopics,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
     configured: Configured,
@@ -95,6 +97,7 @@ impl RoutingState {
             ignored_schedules: classic_schedule::IgnoredSchedules::default(),
             advisories: Advisories::default(),
             auto_deleted: AutoDeleted::default(),
+            system_topics: system_topics::SystemTopics::default(),
             retroactive: VecDeque::new(),
             configured: Configured::default(),
         }

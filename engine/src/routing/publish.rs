@@ -104,6 +104,9 @@ impl Router<'_> {
                     self.publish_consumer(key, &subscriber, CONSUMER_CREATED, turn);
                 }
                 self.own.advisories.replay(self.store, queue, turn);
+                self.own
+                    .system_topics
+                    .note_consumer(self.store, queue, turn.now.monotonic);
             }
             Fact::ConsumerClosed(key, subscriber) => {
                 self.own

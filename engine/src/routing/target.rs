@@ -142,6 +142,14 @@ pub(super) fn check_sender(
         Permission::Send,
         &send.message.address,
     )?;
+    if super::system_topics::is_reserved(&send.message.address, &store.settings().wildcard) {
+        return Err(Refusal::NotAuthorized {
+            user: clients.user_of(from, session),
+            permission: Permission::Send,
+            address: Arc::clone(&send.message.address),
+            queue: None,
+        });
+    }
     if poses_as_notification(store.settings(), &send.message) {
         clients.authorize_member(
             store,

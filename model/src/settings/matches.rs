@@ -2,6 +2,7 @@
 //! Hierarchical matching: which of the configured patterns rule a name, most specific first (manual, chapters "Address
 //! Settings" and "Authentication & Authorization").
 
+mod acknowledgement;
 mod cluster;
 mod history;
 mod index;
@@ -59,6 +60,8 @@ pub struct Matches<T> {
     history: Option<Box<history::HistoryMatches>>,
     /// Likewise; `None` while no match has the setting.
     preserves_count: Option<Box<Matches<bool>>>,
+    /// Likewise.
+    acknowledgement_timeouts: Option<Box<Matches<Option<std::time::Duration>>>>,
     departures: Vec<DeparturePolicy>,
 }
 
@@ -104,6 +107,7 @@ impl<T> Matches<T> {
             stamps: None,
             history: None,
             preserves_count: None,
+            acknowledgement_timeouts: None,
             departures: Vec::new(),
         }
     }

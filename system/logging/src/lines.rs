@@ -285,6 +285,10 @@ impl Announcer {
                 actual / 1_000,
                 actual % 1_000
             )),
+            Notice::AcknowledgementOverdue { queue, client, timeout } => messages::ACKNOWLEDGEMENT_OVERDUE.line(format!(
+                "Consumer {client} has held a message of queue {queue} for more than its acknowledgement-timeout of {timeout:?}. \
+                 Its connection is closed, and its messages return to the queue; find out why the application does not acknowledge."
+            )),
             Notice::BodyLost {
                 queue,
                 message,

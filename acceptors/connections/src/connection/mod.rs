@@ -198,7 +198,7 @@ impl Connection {
         let protocol = Protocol::ALL
             .into_iter()
             .find(|it| it.word() == facts.protocol);
-        let observer = Observer::new(id, &facts);
+        let observer = Observer::new(id, &facts, &mailbox);
         let admission = Admission::new(protocol, context.clock.monotonic());
         context.turn.join(id, Arc::clone(&mailbox), facts);
         Box::new(Self {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use hind_engine::management::client_events::{
     ClientEvent, ClientFacts, Reason, TOO_SLOW, kept_name,
 };
-use hind_engine::management::facts::ConnectionFacts;
+use hind_engine::management::facts::{ConnectionFacts, Traffic};
 use hind_model::command::{Command, SessionCommand};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::ConnectionId;
@@ -16,6 +16,7 @@ use hind_model::protocol::Login;
 use hind_model::time::Instant;
 
 use super::{End, SharedContext};
+use crate::runtime::mailbox::Mailbox;
 use crate::token;
 
 /// A connection reports the same reason again only after this time, because each of its messages may be refused.
@@ -33,10 +34,11 @@ pub(super) struct Observer {
     /// The reason for the connection's end has been reported.
     is_explained: bool,
     last: Option<(Reason, Instant)>,
+    traffic: Arc<Traffic>,
 }
 
 impl Observer {
-    pub fn new(id: ConnectionId, facts: &ConnectionFacts) -> Self {
+    pub fn new(id: ConnectionId, facts: &ConnectionFacts, mailbox: &Mailbox) -> Self {
         Self {
             client: ClientFacts {
                 connection: Some(id),
@@ -50,6 +52,7 @@ impl Observer {
             awaits_login: false,
             is_explained: false,
             last: None,
+            traffic: Arc::clone(&mailbox.traffic),
         }
     }
 
@@ -120,7 +123,10 @@ impl Observer {
                 (self.awaits_login, self.is_explained) = (false, false);
             }
             // The engine has recorded the end of the login.
-            Event::Detached(_, Refusal::NotAuthenticated { .. }) => self.is_explained = true,
+            Event::Detached(_, Refusal::NotAuthenticated { .. }) => {
+                self.note_end(Reason::LoginEnded);
+                self.is_explained = true;
+            }
             Event::Refused(_, refusal) | Event::Detached(_, refusal) => {
                 self.refused(refusal, has_closed, context)
             }
@@ -163,6 +169,9 @@ impl Observer {
             _ => Reason::RequestRefused,
         };
         let now = context.clock.monotonic();
+        if has_closed {
+            self.note_end(reason);
+        }
         if has_closed
             || self
                 .last
@@ -239,8 +248,23 @@ impl Observer {
 
     fn conclude(&mut self, reason: Reason, detail: &str, context: &SharedContext) {
         if !std::mem::replace(&mut self.is_explained, true) {
+            self.note_end(reason);
             self.report(reason, detail, context);
         }
+    }
+
+    /// With EMQX's words.
+    fn note_end(&self, reason: Reason) {
+        self.traffic.note_end(match reason {
+            Reason::Left => "normal",
+            Reason::Lost => "tcp_closed",
+            Reason::TakenOver => "takenover",
+            Reason::TimedOut => "keepalive_timeout",
+            Reason::Dismissed | Reason::SlowConsumer => "kicked",
+            Reason::Denied | Reason::NotOwner | Reason::LoginEnded => "not_authorized",
+            Reason::Violation => "protocol_error",
+            _ => "internal_error",
+        });
     }
 
     fn report(&self, reason: Reason, detail: &str, context: &SharedContext) {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What the host measures on the transport of a connection.
 
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The connection's task is the only writer. Only management reads it, so the engine's behaviour does not depend on it.
+/// The connection's task is the only writer. The engine only reports it, and decides nothing by it.
 #[derive(Debug, Default)]
 pub struct Traffic {
     /// The version and the cipher suite.
@@ -13,6 +14,7 @@ pub struct Traffic {
     sent: AtomicU64,
     /// In ms since 1970; 0 before the first.
     last_command: AtomicU64,
+    end: OnceLock<&'static str>,
 }
 
 impl Traffic {
@@ -47,6 +49,15 @@ impl Traffic {
     /// As [`Self::received`].
     pub fn sent(&self) -> u64 {
         self.sent.load(Relaxed)
+    }
+
+    /// Records why the connection ends, in a word of the events under `$SYS`. The first reason stays.
+    pub fn note_end(&self, reason: &'static str) {
+        self.end.get_or_init(|| reason);
+    }
+
+    pub(crate) fn end(&self) -> Option<&'static str> {
+        self.end.get().copied()
     }
 
     pub(crate) fn last_command(&self) -> u64 {

@@ -72,6 +72,10 @@ subject! {
         meaning: "A message has `AMQ_SCHEDULED_REPEAT` or `AMQ_SCHEDULED_CRON` of ActiveMQ Classic. As in Artemis, they and \
             `AMQ_SCHEDULED_PERIOD` have no effect. Logged once per address and property, and at most 100 times.",
         action: "Send one message for each delivery, with `AMQ_SCHEDULED_DELAY`.";
+    ACKNOWLEDGEMENT_OVERDUE = HIND3011, Warn, ends: Event,
+        meaning: "A consumer has held a message beyond [`acknowledgement-timeout`](../messaging/retries.md#a-worker-that-hangs). Its \
+            connection was closed, and its messages have returned to the queue.",
+        action: "Find out why the application does not acknowledge. If its work takes that long, raise the timeout.";
     REMOTE_QUEUE_IGNORED = HIND3020, Warn, ends: Silence,
         meaning: "Another node of the cluster has announced a queue that this broker cannot route to: its filter does not \
             parse, or the queues of other nodes have reached their memory limit. Messages sent here do not reach it.",
