@@ -18,7 +18,7 @@ use hind_model::site::SiteSettings;
 use crate::broker::acceptors::{self, Acceptor};
 use crate::broker::addresses::{self, Address};
 use crate::broker::bridges::BridgeContext;
-use crate::broker::broker_connections::{self, SiteContext};
+use crate::broker::broker_connections::{self, SiteContext, mqtt_bridges};
 use crate::broker::colocated::Colocation;
 use crate::broker::connection_routers::{self, ConnectionRouter, ConnectionRouterContext};
 use crate::broker::connectors::{Connectors, Link};
@@ -204,9 +204,7 @@ pub(crate) fn read(
         variables,
     };
     let ha_policy = ha_policy::read(core, &cluster, &connectors, context, findings);
-    ha_policy::check_persistence(core, &ha_policy, persistence_enabled, findings);
-    let network_check = network_check::read(core, &ha_policy, findings);
-    lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
+    let network_check = check_pair(core, &ha_policy, &cluster, persistence_enabled, findings);
     let acceptors = acceptors_of(core, vocabulary, &codec, source, &ha_policy, findings);
     let routers = ConnectionRouterContext {
         connectors: &connectors,
@@ -215,7 +213,7 @@ pub(crate) fn read(
         codec: &codec,
     };
     let connection_routers = connection_routers::read(core, &acceptors, routers, findings);
-    let addresses = addresses::read(core, findings);
+    let mut addresses = addresses::read(core, findings);
     let (rbac, is_for_messages) = core::rbac(core, findings);
     let lock_coordinators = lock_coordinators::read(core, &acceptors, context, findings);
     let periods = core::periods(core, findings);
@@ -225,7 +223,8 @@ pub(crate) fn read(
         locks: &lock_coordinators,
         connection_ttl: periods.connection_ttl_override,
     };
-    let sites = sites(core, context, &cluster, findings);
+    let mut sites = sites(core, context, &cluster, findings);
+    sites.mqtt_bridges = mqtt_bridges::read(core, context, wildcards, &mut addresses, findings);
     Settings {
         position: core.position.clone(),
         name,
@@ -281,6 +280,20 @@ pub(crate) fn read(
         trial_of: None,
         effective: Vec::new(),
     }
+}
+
+/// Notes what the HA policy lacks, and returns its network check.
+fn check_pair(
+    core: &Element,
+    ha_policy: &HaPolicy,
+    cluster: &Cluster,
+    is_persistent: bool,
+    findings: &mut Findings,
+) -> Option<NetworkCheck> {
+    ha_policy::check_persistence(core, ha_policy, is_persistent, findings);
+    let network_check = network_check::read(core, ha_policy, findings);
+    lone_pair::note(core, ha_policy, cluster, network_check.as_ref(), findings);
+    network_check
 }
 
 /// The broker's plugins. That of the metrics is only checked.

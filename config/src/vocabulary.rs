@@ -206,7 +206,7 @@ mod tests {
     fn every_direct_element_of_core_has_a_status() {
         let vocabulary = Vocabulary::new();
         let words = vocabulary.words(ROOT);
-        assert_eq!(words.len(), 148);
+        assert_eq!(words.len(), 149);
         let without: Vec<&str> = words
             .iter()
             .filter(|word| word.status == Status::Inherited)

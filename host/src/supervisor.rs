@@ -147,7 +147,7 @@ impl Supervisor {
             acceptors: Acceptors::new(acceptors, &context, &connections),
             binding: None,
             coordinators: Coordinators::default(),
-            outgoing: Outgoing::new(&context, assembly::outgoing(&options), sites::amqp),
+            outgoing: Outgoing::new(&context, assembly::outgoing(&options), sites::machine),
             searches: Searches::default(),
             routers: Arc::new(ConnectionRouters::new(&context)),
             announcer: Announcer {

@@ -17,6 +17,7 @@ use hind_model::site::Wire;
 
 use crate::configuration::{Configuration, Remark};
 use crate::instance::Instance;
+use crate::other_ends;
 use crate::realms::Realms;
 use crate::variables::variable;
 
@@ -29,17 +30,13 @@ pub(crate) fn faults(instance: &Instance, configuration: &Configuration) -> Vec<
             .iter()
             .flat_map(|web| web.try_key_stores(instance)),
     );
-    for (name, connector) in amqp_connectors(settings) {
+    for ((prefix, name), connector) in uri_connectors(settings) {
         if let Err(error) = Dialer::check_stores(&connector.parameters, configuration.folder()) {
             let text = format!(
-                "broker connection {name}: {error}; it cannot connect to {}:{} until that is corrected",
+                "{name}: {error}; it cannot connect to {}:{} until that is corrected",
                 connector.host, connector.port
             );
-            faults.push(Remark::on_setting(
-                settings,
-                &format!("broker-connections[{name}]"),
-                text,
-            ));
+            faults.push(Remark::on_setting(settings, &prefix, text));
         }
     }
     if let Some(Err(error)) = settings.trace_export.as_ref().map(Exporter::check) {
@@ -91,14 +88,27 @@ pub(crate) fn faults(instance: &Instance, configuration: &Configuration) -> Vec<
     faults
 }
 
-/// The targets of all `<amqp-connection>`s, each with the name of its connection.
-pub(crate) fn amqp_connectors(settings: &Settings) -> impl Iterator<Item = (&str, &Connector)> {
-    settings.sites.connections.iter().flat_map(|connection| {
-        let connectors = match (&connection.wire, &connection.peers) {
-            (Wire::Amqp, Peers::Static { connectors, .. }) => &connectors[..],
+/// The targets of all `<amqp-connection>`s and `<mqtt-bridge>`s, each with the start of its link's effective values, and its name.
+pub(crate) fn uri_connectors(
+    settings: &Settings,
+) -> impl Iterator<Item = ((String, String), &Connector)> {
+    let amqp = settings
+        .sites
+        .connections
+        .iter()
+        .filter(|it| matches!(it.wire, Wire::Amqp));
+    let amqp = amqp.map(|it| (other_ends::names_of(it), &it.peers));
+    let mqtt = settings
+        .sites
+        .mqtt_bridges
+        .iter()
+        .map(|it| (other_ends::names_of_mqtt(it), &it.link.peers));
+    amqp.chain(mqtt).flat_map(|(names, peers)| {
+        let connectors = match peers {
+            Peers::Static { connectors, .. } => &connectors[..],
             _ => &[],
         };
-        connectors.iter().map(|it| (&*connection.name, it))
+        connectors.iter().map(move |it| (names.clone(), it))
     })
 }
 

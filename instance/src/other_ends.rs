@@ -4,7 +4,7 @@
 use hind_config::{Level, Settings};
 use hind_model::security::user::Credentials;
 use hind_model::site::mirror::queue_name;
-use hind_model::site::{BrokerConnection, Direction, PolicyKind, Scope, Wire};
+use hind_model::site::{BrokerConnection, Direction, MqttBridge, PolicyKind, Scope, Wire};
 
 use crate::configuration::Remark;
 
@@ -53,6 +53,15 @@ pub(crate) fn names_of(connection: &BrokerConnection) -> (String, String) {
             format!("federation {}", connection.name),
         ),
     }
+}
+
+/// The same for an MQTT bridge.
+pub(crate) fn names_of_mqtt(bridge: &MqttBridge) -> (String, String) {
+    let name = &bridge.link.name;
+    (
+        format!("mqtt-bridges[{name}]"),
+        format!("MQTT bridge {name}"),
+    )
 }
 
 fn of_connection(connection: &BrokerConnection) -> Vec<String> {

@@ -75,6 +75,9 @@ pub enum Task {
     /// Carry the links to another site.
     #[doc(hidden)]
     Site(Box<SiteTask>),
+    /// Exchange topics with an MQTT broker.
+    #[doc(hidden)]
+    Mqtt(Box<crate::site::MqttTask>),
 }
 
 /// The work of one connection of a Core bridge or a cluster bridge.

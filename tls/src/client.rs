@@ -148,6 +148,16 @@ impl Client {
         self.revocation.as_ref()
     }
 
+    /// The same client, which offers this application protocol (ALPN).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_alpn(mut self, protocol: Option<&str>) -> Self {
+        Arc::make_mut(&mut self.config)
+            .alpn_protocols
+            .extend(protocol.map(|it| it.as_bytes().to_vec()));
+        self
+    }
+
     /// The configuration for a new connection. It asks no OCSP responder.
     pub fn config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.config)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<broker-connections>`: AMQP connections to other sites (manual, chapter Broker Connections).
 
+pub(crate) mod mqtt_bridges;
 mod policies;
 mod target;
 
@@ -72,7 +73,7 @@ fn connection(
     findings: &mut Findings,
 ) -> Option<BrokerConnection> {
     let prefix = format!("broker-connections[{name}]/");
-    let target = Target::read(name, element, context, findings);
+    let target = Target::read("broker-connections", name, element, context, findings);
     let is_pulling = target.as_ref().is_some_and(|it| it.is_pulling);
     let policies = Policies::read(name, element, is_pulling, findings);
     let mirror = mirror(element, &prefix, findings);

@@ -134,6 +134,7 @@ impl Settings {
         self.acceptors.clear();
         self.lock_coordinators.clear();
         self.sites.connections.clear();
+        self.sites.mqtt_bridges.clear();
         self.cluster.broadcast_groups.clear();
         for connection in &mut self.cluster.connections {
             connection.peers = Peers::NONE;

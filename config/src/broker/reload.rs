@@ -9,7 +9,7 @@ use crate::error::Effective;
 use crate::settings::Settings;
 
 /// The elements that always apply without a restart.
-pub(crate) const RELOADABLE: [&str; 8] = [
+pub(crate) const RELOADABLE: [&str; 9] = [
     "address-settings",
     "addresses",
     "bridges",
@@ -17,6 +17,7 @@ pub(crate) const RELOADABLE: [&str; 8] = [
     "connection-routers",
     "diverts",
     "federations",
+    "mqtt-bridges",
     "security-settings",
 ];
 

@@ -209,7 +209,9 @@ impl Engine {
     /// Deploys the configured bridges, those that operators have created, and the connections to other sites.
     pub(super) fn deploy_bridges(&mut self, turn: &mut Turn<'_>) {
         let wanted = bridge_deployments(&self.store, turn);
-        self.bridges.deploy_all(&mut router!(self), wanted, turn);
+        let mqtt = &self.sites.settings.mqtt_bridges;
+        self.bridges
+            .deploy_all(&mut router!(self), wanted, mqtt, turn);
         let wanted = &self.sites.settings;
         self.bridges.deploy_sites(&mut router!(self), wanted, turn);
         self.follow_locks(turn);

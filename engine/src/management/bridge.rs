@@ -136,8 +136,7 @@ pub(super) fn metrics(of: Forwarded) -> Json {
 /// The state of a Core bridge or cluster bridge, for `/metrics` and the console.
 pub(super) fn state(of: Look<'_, Bridge>) -> Json {
     let (bridge, forwarded) = (of.at, of.at.forwarded(of.store, of.clients));
-    let queue = of.store.queues().named(&bridge.queue);
-    let waiting = queue.map_or(0, |it| of.store.message_count(it.id()));
+    let waiting = bridge.waiting(of.store);
     let word = match (bridge.control, bridge.connected_to()) {
         (Control::Started, Some(_)) => "connected",
         (Control::Started, None) => "connecting",
@@ -158,6 +157,10 @@ pub(super) fn state(of: Look<'_, Bridge>) -> Json {
         ("name", (&bridge.name).into()),
         ("queue", (&bridge.queue).into()),
         ("nodeID", node.into()),
+        (
+            "protocol",
+            bridge.target.mqtt().map_or("CORE", |_| "MQTT").into(),
+        ),
         ("state", word.into()),
         ("blocked", (trouble == Some(Trouble::Blocked)).into()),
         ("refused", refusal.is_some().into()),

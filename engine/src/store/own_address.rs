@@ -10,6 +10,11 @@ use crate::settings::store_and_forward::KEPT;
 
 /// Whether other brokers learn of an address and its queues. They do not if it is one of the broker's own.
 pub(crate) fn is_announced(settings: &ClusteredSettings, address: &str) -> bool {
+    !own_prefixes(settings).any(|own| address.starts_with(own))
+}
+
+/// The starts of the broker's own addresses.
+pub(crate) fn own_prefixes(settings: &ClusteredSettings) -> impl Iterator<Item = &str> {
     let management = &settings.management;
     let own: [&str; 7] = [
         KEPT,
@@ -20,6 +25,5 @@ pub(crate) fn is_announced(settings: &ClusteredSettings, address: &str) -> bool 
         RESERVED,
         QUEUE_PREFIX,
     ];
-    !own.iter()
-        .any(|own| !own.is_empty() && address.starts_with(own))
+    own.into_iter().filter(|it| !it.is_empty())
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Makes the AMQP machine of a connection to another site.
+//! Makes the AMQP machine of a connection to another site, and the machine of an MQTT bridge.
 
 use std::io;
 use std::sync::Arc;
 
 use hind_amqp::outgoing::{self, Sasl};
 use hind_config::security::scram::{Hash, ScramClient};
-use hind_model::outgoing::Dial;
+use hind_model::outgoing::{Dial, Task};
 use hind_model::protocol::{Connection, Outbound};
 use hind_model::security::exchange::ClientExchange;
 use hind_model::time::Now;
@@ -14,7 +14,26 @@ use hind_system::entropy;
 
 use crate::assembly;
 
-/// The machine for `dial`. `has_certificate`: the connection has TLS with a key of this broker.
+/// The machine of an attempt that does not speak Core.
+///
+/// # Errors
+/// As [`amqp`].
+#[doc(hidden)]
+pub fn machine(
+    dial: &Dial,
+    has_certificate: bool,
+    now: Now,
+    out: &mut Outbound,
+) -> io::Result<Box<dyn Connection>> {
+    match &dial.task {
+        Task::Mqtt(task) => Ok(Box::new(hind_mqtt::outgoing::Bridge::new(
+            dial, task, now, out,
+        ))),
+        _ => amqp(dial, has_certificate, now, out),
+    }
+}
+
+/// The AMQP machine for `dial`. `has_certificate`: the connection has TLS with a key of this broker.
 ///
 /// # Errors
 /// A parameter is invalid, or the system gives no randomness.

@@ -128,15 +128,13 @@ pub(super) fn all(instance: &Instance, configuration: &Configuration) -> Vec<End
         let subject = Remark::at(&it.position, "the connector".to_owned());
         Endpoint::new(subject, it.address.clone(), it.tls.clone())
     }));
-    all.extend(late_files::amqp_connectors(settings).map(|(name, it)| {
-        let subject = Remark::on_setting(
-            settings,
-            &format!("broker-connections[{name}]"),
-            format!("broker connection {name}"),
-        );
-        let tls = (it.parameter("sslEnabled") == Some("true")).then(|| options(&it.parameters));
-        Endpoint::new(subject, address(&it.host, it.port), tls)
-    }));
+    all.extend(
+        late_files::uri_connectors(settings).map(|((prefix, name), it)| {
+            let subject = Remark::on_setting(settings, &prefix, name);
+            let tls = (it.parameter("sslEnabled") == Some("true")).then(|| options(&it.parameters));
+            Endpoint::new(subject, address(&it.host, it.port), tls)
+        }),
+    );
     for (prefix, lock) in late_files::locks(settings) {
         all.extend(of_lock(
             &Remark::on_setting(settings, &prefix, "the lock manager".to_owned()),

@@ -167,6 +167,10 @@ fn of_links(settings: &Settings) -> Vec<Remark> {
         let (prefix, subject) = other_ends::names_of(it);
         check(prefix, subject, &it.credentials);
     }
+    for it in &settings.sites.mqtt_bridges {
+        let (prefix, subject) = other_ends::names_of_mqtt(it);
+        check(prefix, subject, &it.link.credentials);
+    }
     for it in settings.cluster_settings().bridges {
         check(
             format!("bridges[{}]", it.name),

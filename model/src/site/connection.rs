@@ -9,13 +9,14 @@ use crate::ha::cluster::Peers;
 use crate::outgoing::{Retry, Timeouts};
 use crate::security::user::Credentials;
 
-/// `<broker-connections>` and `<federations>`.
+/// `<broker-connections>`, `<federations>` and `<mqtt-bridges>`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SiteSettings {
     /// Their names are unique.
     pub connections: Vec<Arc<BrokerConnection>>,
     /// `downstream-authorization`: the roles whose users may make this broker the downstream of a Core federation.
     pub downstream_roles: Vec<String>,
+    pub mqtt_bridges: Vec<Arc<super::MqttBridge>>,
 }
 
 /// An `<amqp-connection>`, or an upstream or downstream of a Core federation.

@@ -8,6 +8,7 @@
 mod connection;
 mod link;
 pub mod mirror;
+mod mqtt_bridge;
 mod policy;
 mod stamp;
 pub mod status;
@@ -20,6 +21,7 @@ pub use link::{
     BROKER_CONNECTION, FEDERATION_NAME, Link, LinkId, OWN_LINKS, REACH, REACH_MAX, Resource,
     SiteCommand, SiteOrder, TRANSIENT,
 };
+pub use mqtt_bridge::{BridgedTopic, MqttBridge, MqttTask, RECEIVED_BY};
 pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
 pub use stamp::LinkStamp;
 pub use stream::{CoreStream, Downstream, referenced_policies};

@@ -11,7 +11,7 @@ use hind_model::message::properties::{
     CONTENT_TYPE, CORRELATION_ID, MQTT_CONTENT_TYPE, MQTT_CORRELATION_DATA, MQTT_QOS, MQTT_RETAIN,
     MQTT_USER_PROPERTY, REPLY_TO,
 };
-use hind_model::message::{self, Kind, Message, Properties, PropertiesBuilder, Published, Value};
+use hind_model::message::{self, Kind, Message, PropertiesBuilder, Published, Value};
 use hind_model::time::Now;
 
 use crate::codec::{Property, PropertyBlock, PublishProperties, Qos};
@@ -72,21 +72,21 @@ pub(crate) fn message(
         stored: false,
     });
     if !properties.is_empty() {
-        message.properties = to_properties(properties, header.options);
+        message.properties = to_properties(properties, header.options).finish();
         message.expiration =
             expiry(properties).map_or(0, |seconds| now.wall + u64::from(seconds) * 1000);
     }
     message
 }
 
-fn expiry(properties: PropertyBlock<'_>) -> Option<u32> {
+pub(crate) fn expiry(properties: PropertyBlock<'_>) -> Option<u32> {
     properties.iter().find_map(|property| match property {
         Property::MessageExpiryInterval(seconds) => Some(seconds),
         _ => None,
     })
 }
 
-fn to_properties(properties: PropertyBlock<'_>, options: &Options) -> Properties {
+pub(crate) fn to_properties(properties: PropertyBlock<'_>, options: &Options) -> PropertiesBuilder {
     let is_user = |property: &Property<'_>| matches!(property, Property::UserProperty(..));
     let users = properties.iter().filter(is_user).count();
     let capacity = properties.len() + 40 * (4 + users);
@@ -122,7 +122,7 @@ fn to_properties(properties: PropertyBlock<'_>, options: &Options) -> Properties
             _ => {}
         }
     }
-    builder.finish()
+    builder
 }
 
 /// Appends a message's properties for an MQTT 5.0 client. Properties of other protocols that have no MQTT equivalent become

@@ -10,6 +10,8 @@
 //!                          ├─ subscribe   subscription, shared_subscription, stream, bridge, topic, printable
 //!                          └─ replies     PUBACK … UNSUBACK, in the order of the requests
 //! events ─▶ connection ─▶ delivery (download for a large payload) ─▶ codec ─▶ bytes
+//!
+//! outgoing: the client of an MQTT bridge
 //! ```
 //!
 //! The specifications are those of OASIS (3.1.1, 5.0) and of IBM and Eurotech (3.1). Clause ids refer to 5.0 unless stated
@@ -34,6 +36,8 @@ mod handshake;
 mod in_flight;
 mod keep_alive;
 mod options;
+#[doc(hidden)]
+pub mod outgoing;
 mod printable;
 mod publish;
 mod refusal;

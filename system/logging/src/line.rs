@@ -87,6 +87,11 @@ pub struct Line {
 }
 
 impl Line {
+    /// Whether it is a warning or an error.
+    pub(crate) const fn is_warning(&self) -> bool {
+        matches!(self.level, Level::Warn | Level::Error)
+    }
+
     pub(super) fn server(level: Level, text: String) -> Self {
         Self {
             logger: Logger::Server,

@@ -10,7 +10,7 @@ use hind_model::text::shortened;
 use parking_lot::Mutex;
 
 use crate::catalogue::{self, End, Entry};
-use crate::line::{Level, Line, Logger, id_of, thread_label};
+use crate::line::{Line, Logger, id_of, thread_label};
 
 /// A warning that is not repeated for this long is dropped, unless its [`End`] is another.
 const RECENT: Duration = Duration::from_secs(5 * 60);
@@ -72,7 +72,7 @@ impl Warnings {
         let is_ended =
             |it: &Logged| matches!(it.entry.end, Some(End::Line(ids)) if ids.contains(&entry.id()));
         self.0.retain(|_, it| !is_ended(it) && !it.is_over(now.0));
-        if !matches!(line.level, Level::Warn | Level::Error) {
+        if !line.is_warning() {
             return;
         }
         let logged = self.0.entry(entry.id()).or_insert(Logged {

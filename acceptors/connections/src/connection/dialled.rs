@@ -14,20 +14,19 @@ use hind_model::protocol::{self, Outbound};
 
 use super::wire::Wire;
 use super::{Connection, End, Entrance, SharedContext};
-use crate::socket::Socket;
 
 impl Connection {
     /// Joins the node. `first` is what the machine has appended when it was made.
     pub(crate) fn dialled(
         context: Arc<SharedContext>,
-        socket: Socket,
+        wire: Wire,
         machine: Box<dyn protocol::Connection>,
         mut first: Outbound,
     ) -> Box<Self> {
         let facts = ConnectionFacts {
             protocol: ConnectionFacts::OUTGOING,
-            remote: socket.tcp().peer_addr().ok(),
-            local: socket.tcp().local_addr().ok(),
+            remote: wire.socket().and_then(|it| it.tcp().peer_addr().ok()),
+            local: wire.socket().and_then(|it| it.tcp().local_addr().ok()),
             proxy: None,
         };
         let entrance = Entrance {
@@ -35,7 +34,7 @@ impl Connection {
             certificate: None,
             handshake: None,
         };
-        let (id, wire) = (context.connection_id(), Wire::Plain(socket));
+        let id = context.connection_id();
         let mut connection =
             Self::begin(context, id, wire, machine, BytesMut::new(), facts, entrance);
         connection.is_dialled = true;

@@ -256,6 +256,21 @@ impl Dialer {
         Ok((socket, client.as_ref().is_some_and(has_key)))
     }
 
+    /// As [`connect_site`](Self::connect_site), with this protocol name in the TLS handshake.
+    pub(crate) async fn connect_mqtt(
+        &self,
+        address: &str,
+        parameters: &Parameters,
+        alpn: Option<&str>,
+    ) -> io::Result<Socket> {
+        let client = match has_tls(parameters) {
+            true => Some(self.open(parameters).await?.with_alpn(alpn)),
+            false => None,
+        };
+        self.secure(self.dial(address).await?, address, client.as_ref())
+            .await
+    }
+
     async fn dial(&self, address: &str) -> io::Result<TcpStream> {
         if self.0.is_isolated {
             return Err(io::Error::other(

@@ -13,6 +13,8 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::AmqpMachine;
+use crate::connection::websocket::{self, WebSocket};
+use crate::connection::wire::Wire as Transport;
 use crate::connection::{Connection, End, SharedContext};
 use crate::connector::cluster_login::Dialled;
 
@@ -40,6 +42,7 @@ pub(super) async fn run(
             Task::Site(site) if site.connection.wire == Wire::Amqp => {
                 amqp(&dial, has_certificate, now, &mut out)?
             }
+            Task::Mqtt(_) => amqp(&dial, has_certificate, now, &mut out)?,
             _ if dialled.is_proved => outgoing::connection(&dial, &options, now, &mut out),
             _ => outgoing::connection_with_login(&dial, &options, now, &mut out),
         };
@@ -49,7 +52,11 @@ pub(super) async fn run(
         Ok(opened) => opened,
         Err(error) => return report(error.to_string()),
     };
-    let connection = Connection::dialled(Arc::clone(&context), socket, machine, out);
+    let wire = match web_socket_path(&dial) {
+        Some(_) => Transport::WebSocket(Box::new(WebSocket::of_mqtt_client(socket).await)),
+        None => Transport::Plain(socket),
+    };
+    let connection = Connection::dialled(Arc::clone(&context), wire, machine, out);
     let (end, closing) = connection.serve_dialled(hung_up).await;
     report(end.map_or_else(|| HUNG_UP.to_owned(), |end| reason(&end)));
     closing.await;
@@ -67,6 +74,21 @@ async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<(Dialled, b
                 let (socket, has_certificate) = dialer.connect_site(address, parameters).await?;
                 let is_proved = false;
                 return Ok((Dialled { socket, is_proved }, has_certificate));
+            }
+            Task::Mqtt(task) => {
+                let mut socket = dialer
+                    .connect_mqtt(address, parameters, task.bridge.alpn.as_deref())
+                    .await?;
+                if let Some(path) = web_socket_path(dial) {
+                    websocket::open_for_mqtt(&mut socket, address, path).await?;
+                }
+                return Ok((
+                    Dialled {
+                        socket,
+                        is_proved: false,
+                    },
+                    false,
+                ));
             }
             Task::Site(_) => false,
             Task::Forward(forward) => forward.cluster.is_some(),
@@ -90,6 +112,13 @@ async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<(Dialled, b
         let problem = format!("no connection within {limit:?}");
         Err(io::Error::new(io::ErrorKind::TimedOut, problem))
     })
+}
+
+fn web_socket_path(dial: &Dial) -> Option<&str> {
+    match &dial.task {
+        Task::Mqtt(task) => task.bridge.web_socket_path.as_deref(),
+        _ => None,
+    }
 }
 
 fn reason(end: &End) -> String {

@@ -24,7 +24,7 @@ use crate::connection::SharedContext;
 /// How long a connection may take to finish once the node has stopped serving.
 const STOP_GRACE: Duration = Duration::from_secs(1);
 
-/// Makes the AMQP machine of a connection to another site. The flag is whether its TLS has a key of this broker.
+/// Makes the machine of an AMQP connection to another site, or of an MQTT bridge. The flag is whether its TLS has a key of this broker.
 pub type AmqpMachine = fn(&Dial, bool, Now, &mut Outbound) -> io::Result<Box<dyn Connection>>;
 
 /// The attempts that are running.

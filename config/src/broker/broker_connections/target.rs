@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The `uri` of an `<amqp-connection>`: the brokers that it tries in turn.
+//! The `uri` of an `<amqp-connection>` or `<mqtt-bridge>`: the brokers that it tries in turn.
 
 use std::time::Duration;
 
@@ -24,8 +24,9 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// `None` after an error.
+    /// `all` is the element in which the connection stands. `None` after an error.
     pub fn read(
+        all: &str,
         name: &str,
         connection: &Element,
         context: SiteContext<'_>,
@@ -38,7 +39,7 @@ impl Target {
         let earlier = findings.errors.len();
         for element in transports(connection) {
             for uri in uri::read_list(&element, context.vocabulary, context.codec, findings) {
-                target.add(name, uri, context, findings);
+                target.add(all, name, uri, context, findings);
             }
         }
         if target.connectors.is_empty() && findings.errors.len() == earlier {
@@ -49,12 +50,19 @@ impl Target {
         (!target.connectors.is_empty()).then_some(target)
     }
 
-    fn add(&mut self, name: &str, mut uri: Uri, context: SiteContext<'_>, findings: &mut Findings) {
+    fn add(
+        &mut self,
+        all: &str,
+        name: &str,
+        mut uri: Uri,
+        context: SiteContext<'_>,
+        findings: &mut Findings,
+    ) {
         let label = match self.connectors.len() {
             0 => name.to_owned(),
             index => format!("{name}#{index}"),
         };
-        let (all, vocabulary) = ("broker-connections", context.vocabulary);
+        let vocabulary = context.vocabulary;
         acceptors::keep_supported_mechanisms(&mut uri, "the connection uses", findings);
         acceptors::effective(all, &label, &uri, Side::Site, vocabulary, findings);
         acceptors::tls(&uri, hind_tls::Options::connector(), findings);

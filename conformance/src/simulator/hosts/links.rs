@@ -97,6 +97,7 @@ impl<D: Deployment> Hosts<D> {
             Task::ScaleDown(_) => "a scale-down",
             Task::Membership => "the cluster",
             Task::Site(task) => &*task.connection.name,
+            Task::Mqtt(task) => &*task.bridge.link.name,
         };
         let (id, address) = (dial.id, &dial.address);
         let what = format_args!("dials {address} for {task}: {id:?}, link {link}");

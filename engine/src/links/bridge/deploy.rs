@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Adds, replaces and removes Core bridges.
+//! Adds, replaces and removes Core bridges and MQTT bridges.
 
 use std::sync::Arc;
 
 use hind_model::ordered::OrderedMap;
 use hind_model::settings::BridgeDeployment;
+use hind_model::site::MqttBridge;
 
 use super::target::Configured;
 use super::{Bridge, BridgeId, Bridges, Control, Target, group_name};
@@ -22,27 +23,66 @@ impl Bridges {
         })
     }
 
-    /// Makes these the Core bridges. One that has not changed keeps its connection and its state.
+    /// Makes these the Core bridges and MQTT bridges. One that has not changed keeps its connection and its state.
     pub(crate) fn deploy_all(
         &mut self,
         router: &mut Router<'_>,
-        wanted: Vec<BridgeDeployment>,
+        core: Vec<BridgeDeployment>,
+        mqtt: &[Arc<MqttBridge>],
         turn: &mut Turn<'_>,
     ) {
         let present = self
             .configured()
-            .map(|(_, _, it)| (Arc::clone(&it.name), it));
+            .map(|(_, bridge, it)| (Arc::clone(&it.name), (it, bridge.target.mqtt())));
         let present = OrderedMap::from_iter(present);
-        let is_present = |it: &BridgeDeployment| present.get(&it.name) == Some(&it);
-        let (kept, new): (Vec<_>, Vec<_>) = wanted.into_iter().partition(is_present);
+        // A Core bridge that management has stored keeps its name.
+        let mqtt = mqtt
+            .iter()
+            .filter(|it| core.iter().all(|core| core.name != it.link.name));
+        let mqtt = Vec::from_iter(mqtt.map(|it| (it.link.clone(), Some(Arc::clone(it)))));
+        let wanted = core.into_iter().map(|it| (it, None)).chain(mqtt);
+        let (kept, new): (Vec<_>, Vec<_>) =
+            wanted.partition(|(it, mqtt)| present.get(&it.name) == Some(&(it, mqtt.as_ref())));
         let outdated = present.into_keys();
-        let outdated = outdated.filter(|name| kept.iter().all(|it| it.name != *name));
+        let outdated = outdated.filter(|name| kept.iter().all(|it| it.0.name != *name));
         for name in Vec::from_iter(outdated) {
             self.undeploy(router, &name, turn);
         }
-        for deployment in new {
-            self.deploy(router, deployment, turn);
+        for (deployment, mqtt) in new {
+            match mqtt {
+                None => self.deploy(router, deployment, turn),
+                Some(_) => self.add_configured(
+                    router,
+                    Arc::clone(&deployment.name),
+                    deployment.into(),
+                    mqtt,
+                    turn,
+                ),
+            }
         }
+        self.reschedule();
+    }
+
+    fn add_configured(
+        &mut self,
+        router: &mut Router<'_>,
+        name: Arc<str>,
+        deployment: Arc<BridgeDeployment>,
+        mqtt: Option<Arc<MqttBridge>>,
+        turn: &mut Turn<'_>,
+    ) {
+        let queue = Arc::clone(&deployment.queue);
+        let mut bridge = Bridge::new(
+            name,
+            queue,
+            Target::Configured(Configured {
+                deployment,
+                mqtt,
+                node: None,
+            }),
+        );
+        bridge.set_control(router, Control::Started, &mut self.requests, turn);
+        self.add(bridge);
     }
 
     /// Starts a Core bridge whose name is not in use.
@@ -60,13 +100,7 @@ impl Bridges {
                 1 => Arc::clone(&deployment.name),
                 _ => format!("{}-{number}", deployment.name).into(),
             };
-            let target = Target::Configured(Configured {
-                deployment: Arc::clone(&deployment),
-                node: None,
-            });
-            let mut bridge = Bridge::new(name, Arc::clone(&deployment.queue), target);
-            bridge.set_control(router, Control::Started, &mut self.requests, turn);
-            self.add(bridge);
+            self.add_configured(router, name, Arc::clone(&deployment), None, turn);
         }
         let share = self.share_of(&deployment.queue);
         let all = self.all.values_mut();

@@ -583,8 +583,7 @@ impl Bridge {
         let Some(attempt) = &self.attempt else {
             return;
         };
-        let queue = store.queues().named(&self.queue);
-        let has_messages = queue.is_some_and(|it| store.message_count(it.id()) > 0);
+        let has_messages = self.waiting(store) > 0;
         let is_in_vain = match attempt.established {
             Some(_) => has_messages && !self.has_confirmation(store, clients),
             None => attempt.connection.is_some(),

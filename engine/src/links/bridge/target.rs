@@ -10,17 +10,18 @@ use hind_model::ha::cluster::{ClusterConnection, Peers};
 use hind_model::outgoing::{ClusterLink, Forward, Retry, Task, Timeouts};
 use hind_model::security::user::Credentials;
 use hind_model::settings::{BridgeDeployment, DivertRouting};
-use hind_model::site::{BrokerConnection, SiteTask};
+use hind_model::site::{BrokerConnection, MqttBridge, MqttTask, SiteTask};
 use hind_model::topology::Member;
 
 use super::endpoint::{Discovered, Endpoint, connector_at, group_name, static_connectors};
 use crate::settings::ClusteredSettings;
 use crate::store::Store;
+use crate::store::own_address::own_prefixes;
 
 /// What kind of bridge it is.
 #[derive(Debug)]
 pub(crate) enum Target {
-    /// A Core bridge.
+    /// A Core bridge or an MQTT bridge.
     Configured(Configured),
     /// A cluster bridge.
     Member(MemberTarget),
@@ -32,6 +33,8 @@ pub(crate) enum Target {
 #[derive(Debug)]
 pub(crate) struct Configured {
     pub deployment: Arc<BridgeDeployment>,
+    /// Set for an MQTT bridge, whose `link` is the deployment.
+    pub mqtt: Option<Arc<MqttBridge>>,
     /// The node that the bridge was last connected to.
     pub(super) node: Option<KnownNode>,
 }
@@ -64,6 +67,13 @@ impl Target {
             Self::Configured(it) => group_name(&it.deployment.peers),
             Self::Site(it) => group_name(&it.peers),
             Self::Member(_) => None,
+        }
+    }
+
+    pub fn mqtt(&self) -> Option<&Arc<MqttBridge>> {
+        match self {
+            Self::Configured(it) => it.mqtt.as_ref(),
+            Self::Site(_) | Self::Member(_) => None,
         }
     }
 
@@ -155,6 +165,18 @@ impl Target {
                     connection: Arc::clone(connection),
                     node_id: Arc::clone(store.node_id()),
                     wildcard: store.settings().wildcard,
+                }));
+            }
+            Self::Configured(Configured {
+                mqtt: Some(bridge), ..
+            }) => {
+                // Both brokers of a pair have the node id, so the session at the other broker follows a failover.
+                let generated = || format!("hind-{name}-{}", store.node_id()).into();
+                return Task::Mqtt(Box::new(MqttTask {
+                    bridge: Arc::clone(bridge),
+                    client_id: bridge.link.client_id.clone().unwrap_or_else(generated),
+                    wildcard: store.settings().wildcard,
+                    own_addresses: own_prefixes(store.settings()).map(Arc::from).collect(),
                 }));
             }
             Self::Configured(Configured { deployment, .. }) => Forward {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Recognises a bridge that reaches its target and still forwards nothing.
 
+use std::sync::Arc;
+
 use hind_model::time::Now;
 
 use super::link::{Bridge, Control};
@@ -39,16 +41,39 @@ impl Refusals {
 }
 
 impl Bridge {
+    /// The queues from which it forwards. Only an MQTT bridge has several.
+    pub fn queues(&self) -> impl Iterator<Item = &Arc<str>> {
+        let further = self
+            .target
+            .mqtt()
+            .into_iter()
+            .flat_map(|it| it.outgoing.iter().skip(1));
+        [&self.queue].into_iter().chain(further.map(|it| &it.1))
+    }
+
+    /// The messages on its queues.
+    pub fn waiting(&self, store: &Store) -> u64 {
+        let queues = self.queues().filter_map(|it| store.queues().named(it));
+        queues.map(|it| store.message_count(it.id())).sum()
+    }
+
     /// What keeps the bridge from forwarding.
     pub fn trouble(&self, store: &Store, clients: &Clients, now: Now) -> Option<Trouble<'_>> {
-        let queue = store.queues().named(&self.queue);
-        let queue = queue.filter(|_| self.control == Control::Started)?;
+        let mut queues = self
+            .queues()
+            .filter_map(|it| store.queues().named(it))
+            .peekable();
+        if self.control != Control::Started
+            || queues.peek().is_none() && self.target.mqtt().is_none()
+        {
+            return None;
+        }
         if self.connected_to().is_some() {
-            if self.is_blocked(queue, now) {
+            if queues.any(|it| self.is_blocked(it, now)) {
                 return Some(Trouble::Blocked);
             }
             // A bridge whose next message is refused connects again and again, so a connection proves nothing yet.
-            if self.has_confirmation(store, clients) || store.message_count(queue.id()) == 0 {
+            if self.has_confirmation(store, clients) || self.waiting(store) == 0 {
                 return None;
             }
         }

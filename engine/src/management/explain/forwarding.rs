@@ -21,7 +21,11 @@ use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
 /// Returns whether a bridge explains the queue, so that its consumers need no finding of their own.
 pub(super) fn check_bridges(of: Subject<'_>, report: &mut Report) -> bool {
     let name = of.queue.name();
-    let bridges = Vec::from_iter(of.bridges.iter().filter(|(_, it)| it.queue == *name));
+    let bridges = Vec::from_iter(
+        of.bridges
+            .iter()
+            .filter(|(_, it)| it.queues().any(|it| it == name)),
+    );
     if bridges.is_empty() && is_store_and_forward(of.store.settings(), name) {
         if of.messages > 0 {
             let text = "This is a store-and-forward queue, and there is no bridge to its node: the node is not in the \
@@ -35,6 +39,47 @@ pub(super) fn check_bridges(of: Subject<'_>, report: &mut Report) -> bool {
     faulty
         .inspect(|(_, it)| report.blame(Culprit::Bridge(it.queue.clone())))
         .is_some()
+}
+
+/// Reports the MQTT bridges that only subscribe, and so have no queue at which a check would come upon them.
+pub(super) fn check_subscribing_bridges(of: Scene<'_>, report: &mut Report) {
+    for (_, bridge) in of
+        .bridges
+        .iter()
+        .filter(|(_, it)| it.target.mqtt().is_some() && it.queue.is_empty())
+    {
+        let call = |operation| {
+            of.shell
+                .manage(&format!("bridge.{}", bridge.name), operation, &[])
+        };
+        let (cause, state, remedy) = match (bridge.control, bridge.connected_to()) {
+            (Control::Started, Some(_)) => continue,
+            (Control::Started, None) => {
+                let remedy =
+                    "Start the other broker, or correct the bridge's URI, credentials or topics.";
+                (
+                    Cause::BridgeDisconnected,
+                    "not connected",
+                    remedy.to_owned(),
+                )
+            }
+            (Control::Paused, _) => (Cause::BridgePaused, "paused", call("resume")),
+            _ => (Cause::BridgeStopped, "stopped", call("start")),
+        };
+        let error = bridge
+            .last_error
+            .as_deref()
+            .map(|it| format!(" Last error: {}", excerpt(it)));
+        report.add(
+            cause,
+            format!(
+                "The bridge {} is {state}.{}",
+                bridge.name,
+                error.unwrap_or_default()
+            ),
+            remedy,
+        );
+    }
 }
 
 fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {

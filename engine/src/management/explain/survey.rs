@@ -87,6 +87,7 @@ impl Survey {
                 mirrors::check_differences(of, None, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);
                 super::configuration::check_broker(of, &mut report);
+                forwarding::check_subscribing_bridges(of, &mut report);
                 mirrors::check_sources(of, &mut report);
                 mirrors::check_standby_site(of, &mut report);
                 self.note_limits(&mut report);

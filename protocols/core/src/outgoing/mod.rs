@@ -112,6 +112,7 @@ fn open(
             })),
             Wire::Amqp => unreachable!("the host runs another machine for AMQP"),
         },
+        Task::Mqtt(_) => unreachable!("the host runs another machine for MQTT"),
         Task::Membership => Box::new(Link::open(dial.id, client, now, out, |cx| {
             Membership::start(&dial.credentials, options.reach.clone(), cx)
         })),

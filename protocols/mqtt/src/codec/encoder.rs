@@ -14,7 +14,7 @@ use super::{Kind, Qos, Reason, Version};
 const VARIABLE_MAX: usize = 268_435_455;
 
 /// Appends a number in as few bytes as it needs [MQTT-1.5.5-1].
-fn put_variable(mut value: usize, out: &mut BytesMut) {
+pub(super) fn put_variable(mut value: usize, out: &mut BytesMut) {
     debug_assert!(value <= VARIABLE_MAX, "{value}");
     while value > 0x7f {
         out.put_u8(value as u8 | 0x80);
@@ -34,7 +34,7 @@ const fn variable_len(value: usize) -> usize {
 }
 
 /// Appends a length-prefixed string, truncated to 65,535 bytes. Callers ensure that a client's data is never truncated.
-fn put_string(bytes: &[u8], out: &mut BytesMut) {
+pub(super) fn put_string(bytes: &[u8], out: &mut BytesMut) {
     let bytes = &bytes[..bytes.len().min(usize::from(u16::MAX))];
     out.put_u16(bytes.len() as u16);
     out.put_slice(bytes);

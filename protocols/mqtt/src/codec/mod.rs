@@ -10,6 +10,7 @@
 //! mistake that Artemis serves is accepted if its meaning is clear.
 
 mod acknowledge;
+pub(crate) mod client;
 mod connect;
 mod cursor;
 mod disconnect;

@@ -23,6 +23,9 @@ pub enum Carrier {
     Disconnect,
     /// AUTH.
     Auth,
+    /// A CONNACK or a DISCONNECT of another broker.
+    #[doc(hidden)]
+    Server,
 }
 
 /// One property and its value.
@@ -270,6 +273,10 @@ const fn allowed(carrier: Carrier) -> &'static [u8] {
         Carrier::Unsubscribe => &[0x26],
         // A Server Reference from a client is ignored: it is harmless in the connection's last packet.
         Carrier::Disconnect => &[0x11, 0x1c, 0x1f, 0x26],
+        Carrier::Server => &[
+            0x11, 0x12, 0x13, 0x15, 0x16, 0x1a, 0x1c, 0x1f, 0x21, 0x22, 0x24, 0x25, 0x26, 0x27,
+            0x28, 0x29, 0x2a,
+        ],
         Carrier::Auth => &[0x15, 0x16, 0x1f, 0x26],
     }
 }

@@ -50,7 +50,7 @@ const PACKETS: [(u8, &str); 18] = [
     (0x10, "<MQTT> 05 02 003c 00 <c>"),
 ];
 
-const MUTATION: Mutation = Mutation {
+pub const MUTATION: Mutation = Mutation {
     insertions: &[
         b"\0",
         b"\xff",

@@ -15,6 +15,7 @@ mod leaving;
 mod limits;
 mod message;
 mod options;
+mod outgoing;
 mod publishing;
 mod resuming;
 mod splitting;

@@ -71,13 +71,39 @@ impl WebSocket {
         config: WebSocketConfig,
         negotiated: Negotiated,
     ) -> Self {
+        Self::with_role(socket, config, negotiated, Role::Server).await
+    }
+
+    /// That of an MQTT bridge, after [`open_for_mqtt`].
+    pub(crate) async fn of_mqtt_client(socket: Socket) -> Self {
+        /// A server may put the largest packet of MQTT into one frame.
+        const RECEIVED_MAX: usize = 257 << 20;
+        let config = WebSocketConfig::default()
+            .max_frame_size(Some(RECEIVED_MAX))
+            .max_message_size(Some(RECEIVED_MAX));
+        let negotiated = Negotiated {
+            protocol: Protocol::Mqtt,
+            compression: None,
+            text: false,
+            inflated_max: 0,
+            payload_max: 64 << 10,
+        };
+        Self::with_role(socket, config, negotiated, Role::Client).await
+    }
+
+    async fn with_role(
+        socket: Socket,
+        config: WebSocketConfig,
+        negotiated: Negotiated,
+        role: Role,
+    ) -> Self {
         let inflater = negotiated
             .compression
             .map(|_| Inflater::new(negotiated.inflated_max));
         let binary_only = negotiated.protocol == Protocol::Mqtt;
         let socket = Unfragmented::new(Inflated::new(socket, inflater), binary_only);
         Self {
-            stream: WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await,
+            stream: WebSocketStream::from_raw_socket(socket, role, Some(config)).await,
             compression: negotiated.compression,
             deflater: None,
             text: negotiated.text && !binary_only,
@@ -242,6 +268,22 @@ impl WebSocket {
     pub fn poll_shutdown(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(self.stream.get_mut()).poll_shutdown(cx)
     }
+}
+
+/// Does a client's opening handshake. The library keeps no input, because an MQTT server sends nothing before it has a CONNECT.
+pub(crate) async fn open_for_mqtt(
+    socket: &mut Socket,
+    address: &str,
+    path: &str,
+) -> io::Result<()> {
+    let uri = format!("ws://{address}{path}")
+        .parse()
+        .map_err(io::Error::other)?;
+    let request = tungstenite::ClientRequestBuilder::new(uri).with_sub_protocol("mqtt");
+    let opened = tokio_tungstenite::client_async(request, socket).await;
+    opened
+        .map(drop)
+        .map_err(|error| io::Error::other(format!("the WebSocket handshake has failed: {error}")))
 }
 
 fn close(code: CloseCode) -> Message {
