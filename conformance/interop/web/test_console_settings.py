@@ -197,7 +197,7 @@ def test_the_overview_shows_the_other_site_at_both_ends_and_counts_a_mirrored_me
                     client.send("work", "x", persistent="true")
             page.reload()
             expect(tile(page, "Backlog")).to_have_text("7")
-            expect(page.locator(".tiles")).to_contain_text(re.compile(r"in 3 queues, plus \d+ internal"))
+            expect(page.locator(".tiles").first).to_contain_text(re.compile(r"in 3 queues, plus \d+ internal"))
             expect(page.locator(".attention p").first).to_be_visible()
             assert page.locator(".attention p").evaluate_all("(all) => all.every((it) => it.scrollWidth <= it.clientWidth)")
 

@@ -8,12 +8,14 @@ from contextlib import ExitStack
 
 import pytest
 from playwright.sync_api import expect
+from proton import Endpoint
 
 from security.test_why_clients import key_store
 from sites.dual import await_agreement, mirror_to, switch
 from sites.linked import addresses
 from support.broker import PASSWORD, USER, Broker, acceptor_parameters, address_setting, changes, core_settings, free_offsets, wait_until
 from support.console import WithViewer, follow, go, log_in, rows, tile, watched
+from support.qpid_proton import Client as Amqp
 from support.replicated_pair import ReplicatedPair
 from support.stomp_py import Client
 
@@ -168,6 +170,16 @@ def test_a_leak_of_consumers(broker):
         for number in range(1000):
             client.subscribe("leaked", str(number))
         assert "1000 consumers of leaked" in mend(broker, "consumer-leak")["text"]
+
+
+def test_a_leak_of_sessions(broker):
+    client = Amqp(broker)
+    sessions = [client.connection.session() for _ in range(1000)]
+    for session in sessions:
+        session.open()
+    client.wait(lambda: sessions[-1].state & Endpoint.REMOTE_ACTIVE, "the last session")
+    mend(broker, "session-leak")
+    client.forget()
 
 
 def test_a_stopped_acceptor(broker):

@@ -267,6 +267,8 @@ def test_prometheus_has_data_for_the_whole_dashboard_and_raises_the_alerts(hind,
         families = re.findall(r"^# TYPE (\w+)", scrape(pair.primary), re.MULTILINE)
         assert [name for name in families if name not in documented] == []
 
+        # Messages that no selector matches are a finding.
+        client.subscribe("orders", "all", ack="auto")
         # The disk's trend and speed are the machine's.
         wait_until(lambda: prometheus.alerts() <= {"HindDiskFillingUp", "HindSlowSyncs"}, SECONDS, "no alert", pause=0.1)
         pair.kill_witness()

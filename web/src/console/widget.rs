@@ -219,6 +219,11 @@ impl Notice {
         prose::statement(&self.text)
     }
 
+    /// The text of a warning in the log. It is the catalogue's, so everything in backticks is code.
+    pub fn meaning(&self) -> Html {
+        prose::remedy(&self.text)
+    }
+
     /// The remedy, with its commands as code.
     pub fn advice(&self) -> Html {
         prose::remedy(&self.remedy)

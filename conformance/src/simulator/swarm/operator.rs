@@ -226,7 +226,13 @@ impl Operator {
                 .call(call.node, queue(&call.queue), again, Vec::new())?
                 .ok();
             let exists = inspection::count(&world.hosts, call.node, &call.queue).is_some();
-            if exists || !world.scenario().has(AutoCreate) && !world.scenario().has(Cluster) {
+            // With a history, `why` takes the name of a deleted queue for that of an address which is read as a stream.
+            if exists
+                || !world
+                    .scenario()
+                    .features
+                    .any(&[AutoCreate, Cluster, History])
+            {
                 expect_cause(
                     world,
                     call.node,
