@@ -5,6 +5,8 @@ import json
 import os
 import random
 import shutil
+import socket
+import ssl
 import subprocess
 import threading
 import time
@@ -12,7 +14,9 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from support.broker import PASSWORD, USER, address_setting, changes, core_settings, ports_at, wait_until
+from sites.dual import await_agreement, mirror_to, start_on, switch
+from support.broker import PASSWORD, USER, address_setting, changes, core_settings, free_offsets, ports_at, wait_until
+from support.loopback_cluster import SINGLE, LoopbackCluster, launch
 from support.manual import require_free
 from support.mosquitto import Mosquitto
 from support.paho import Mqtt, user_properties
@@ -96,6 +100,67 @@ def test_the_same_topics_cross_in_both_directions_without_a_loop(start_broker, s
     }.get(transport, (cloud.port("mqtt"), {}))
     # Mosquitto 2.0.11 stops in the middle of a larger packet to any WebSocket client.
     assert_each_arrives_once(start_site(bridge(uri, version=version, **more)), cloud, *[100_000] * (transport == "websocket"))
+
+
+def test_the_server_gets_the_protocol_name_for_tls(start_broker):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(TLS_SAMPLES / "client.pem", TLS_SAMPLES / "client-key.pem")
+    context.set_alpn_protocols(["h2", "x-amzn-mqtt-ca"])
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        uri = f"tcp://localhost:{server.getsockname()[1]}?sslEnabled=true;trustStorePath={TLS_SAMPLES}/authority.pem"
+        start_broker(configure=bridge(uri, alpn="x-amzn-mqtt-ca"))
+        server.settimeout(30)
+        with context.wrap_socket(server.accept()[0], server_side=True) as connection:
+            assert (connection.selected_alpn_protocol(), connection.recv(1)) == ("x-amzn-mqtt-ca", b"\x10")
+
+
+def test_messages_beyond_the_size_of_a_journal_file_cross_and_outlast_a_kill(start_cloud, start_site):
+    cloud, body = start_cloud(lambda _: "max_packet_size 100000000\n"), random.randbytes(30 << 20)
+    site = start_site(bridge(cloud.port("mqtt"), MAPPED))
+    with Mqtt(site.port("mqtt"), "machine", session=600) as near, Mqtt(cloud.port("mqtt")) as far:
+        near.subscribe("down/#")
+        far.subscribe("site/7/#")
+        near.publish("up/image", body)
+        assert far.message(60).payload == body
+    with Mqtt(cloud.port("mqtt")) as far, Mqtt(site.port("mqtt")) as near:
+        near.subscribe("down/after")
+        far.publish("orders/7/image", body)
+        far.publish("orders/7/after")
+        near.message(60)
+    cloud.stop()
+    site.kill9()
+    site.start()
+    with Mqtt(site.port("mqtt"), "machine", clean=False) as near:
+        assert near.message(60).payload == body
+
+
+def test_one_node_bridges_for_its_cluster(hind, cloud):
+    with ExitStack() as stack:
+        cluster = LoopbackCluster(stack, hind, "ab")
+        bridging, other = cluster.create("a", SINGLE, bridge(cloud.port("mqtt"))), cluster.create("b", SINGLE)
+        launch(cluster.members)
+        wait_until(lambda: "Bridge cloud is connected" in bridging.log_text() and other.serves(), 30, "the bridge's connection")
+        with Mqtt(other.port("mqtt")) as near, Mqtt(cloud.port("mqtt")) as far:
+            for sender, receiver, topic in [(near, far, "plant/up"), (far, near, "plant/down")]:
+                receiver.subscribe(topic)
+                wait_until(lambda s=sender, r=receiver, t=topic: s.publish(t) == 0 and not r.messages.empty(), 30, topic, pause=0.05)
+        assert_each_arrives_once(other, cloud)
+
+
+def test_of_two_mirrored_sites_only_the_one_that_acts_publishes(hind, cloud):
+    offsets, change = free_offsets(2), bridge(cloud.port("mqtt"), '<publish filter="plant/#"/>')
+    with ExitStack() as stack, Mqtt(cloud.port("mqtt")) as far:
+        main, second = (start_on(stack, hind, "127.0.0.1", own, mirror_to(other, True), change) for own, other in [offsets, offsets[::-1]])
+        await_agreement(main, second)
+        far.subscribe("plant/#")
+        for site in (main, second):
+            switch(site)
+            with Mqtt(site.port("mqtt")) as near:
+                for number in range(50):
+                    near.publish("plant/n", str(number))
+            assert far.payloads(50) == list(map(str, range(50)))
+            await_agreement(main, second)
+        far.assert_silent()
 
 
 def test_prefixes_retained_flags_and_properties_cross(cloud, start_site):

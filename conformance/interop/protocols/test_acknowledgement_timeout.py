@@ -3,13 +3,14 @@
 
 import subprocess
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 
 import pytest
 from proton import ConnectionException
 
+from differential.jvm import java_class
 from ha.programs import AMQP, CORE, OPENWIRE
-from support.broker import address_setting, die_with_parent, wait_until
+from support.broker import PASSWORD, USER, address_setting, die_with_parent, wait_until
 from support.maven import JAVA, class_path, sources
 from support.paho import Mqtt
 from support.qpid_proton import Capability
@@ -80,14 +81,14 @@ def test_mqtt_gets_the_message_again_in_its_session(broker, version):
 
 
 def test_amqp_is_disconnected_and_its_message_returns(broker):
-    send(broker, "work.proton", "job")
     hung = Amqp(broker)
+    hung.send("work.proton", "job", options=[Capability("queue")])
     hung.receiver("work.proton", Capability("queue")).message()
     with pytest.raises(ConnectionException, match="disconnected"):
         hung.wait(lambda: False, "the close")
     hung.forget()
     with Amqp(broker) as worker:
-        assert list(map(bytes, worker.take("work.proton"))) == [b"job"]
+        assert worker.take("work.proton") == ["job"]
 
 
 @pytest.mark.needs("java", "mvn")
@@ -106,3 +107,28 @@ def test_a_jms_client_reconnects_and_finishes_the_message(broker, name, transact
         manager = stack.enter_context(Amqp(broker))
         wait_until(lambda: manager.manage(f"queue.{queue}", "countMessages") == 0, 60, "the acknowledgement", pause=0.2)
         assert manager.manage(f"queue.{queue}", "getMessagesKilled") == 0
+
+
+@pytest.mark.needs("java")
+def test_a_prepared_branch_is_left_alone(broker, artemis):
+    def find(name):
+        return java_class(artemis.parents[1] / "lib", f"org.apache.activemq.artemis.{name}")
+
+    send(broker, "work.xa", "job")
+    factory = find("jms.client.ActiveMQXAConnectionFactory")(f"tcp://127.0.0.1:{broker.port('core')}")
+    with closing(factory.createXAConnection(USER, PASSWORD)) as connection:
+        connection.start()
+        session, branch = connection.createXASession(), find("core.transaction.impl.XidImpl")(b"branch", 1, b"global")
+        resource = session.getXAResource()
+        resource.start(branch, 0)
+        assert session.createConsumer(session.createQueue("work.xa")).receive(30_000)
+        resource.end(branch, resource.TMSUCCESS)
+        resource.prepare(branch)
+        # Two timeouts pass for another consumer.
+        send(broker, "work.clock", "job")
+        for count in (1, 2):
+            with Client(broker.port("stomp")) as hung:
+                hung.subscribe("work.clock")
+                wait_until(lambda count=count: len(closed(broker, "work.clock")) == count and hung.inbox.disconnected, 30)
+        resource.commit(branch, False)
+    assert not closed(broker, "work.xa")
