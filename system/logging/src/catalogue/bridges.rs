@@ -36,7 +36,7 @@ subject! {
         action: "To rule that out, set `reconnect-attempts-same-node` to -1; see [Bridges](../guides/bridges.md#delivery).";
     FIRST_RELEASE = HIND5402, Warn, ends: Event,
         meaning: "A Core bridge's target runs Hind 0.1.0. A failure can repeat one message, and AMQP messages are converted to Core.",
-        action: "Upgrade the target; see [Upgrading](../guides/upgrading.md#releases-010-and-020).";
+        action: "Upgrade the target; see [Upgrading](../guides/upgrading.md#what-to-know-by-release).";
     NO_QUEUE = HIND5403, Warn, ends: Silence,
         meaning: "The forwarding address of a Core bridge has no queue at the target, and the bridge cannot see whether it has a divert.",
         action: "Create the queue, unless a divert takes the messages; see [Bridges](../guides/bridges.md#the-forwarding-address).";

@@ -57,7 +57,7 @@ subject! {
     #[doc(hidden)]
     STALLED = HIND4124, Warn, ends: With[DiskStalled],
         meaning: "An operation on a data directory has taken `disk-stall-timeout`, and has not finished. Clients that need it wait, \
-            unless the broker [withdraws](../guides/ha.md#a-disk-that-hangs).",
+            unless the broker [withdraws](pairs.md#a-disk-that-hangs).",
         action: "Check the disk, the volume or the file server under the directory that the line names.";
     #[doc(hidden)]
     ABANDONED = HIND4125, Error, ends: Event,

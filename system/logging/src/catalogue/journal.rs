@@ -19,7 +19,7 @@ subject! {
         meaning: "The journal ended in an incomplete write, which was removed.",
         action: "Nothing after a crash or power failure. Otherwise check the disk.";
     LATE_TAIL = HIND4002, Warn, ends: Event,
-        meaning: "A broker wrote to the shared store after it had [lost the lock](../guides/ha.md#when-the-lock-is-lost). Those \
+        meaning: "A broker wrote to the shared store after it had [lost the lock](pairs.md#when-the-lock-is-lost). Those \
             records are not applied.",
         action: "Delete the copy that the line names when you no longer need it.";
     SHARED_STORE_FAILED = HIND4003, Error, ends: Event,

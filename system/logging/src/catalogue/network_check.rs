@@ -5,7 +5,7 @@ subject! {
     "Network check";
 
     FAILOVER_OFF = HIND5301, Warn, ends: Event,
-        meaning: "[Failover by network check](../guides/ha.md#failover-by-network-check) is off, because the peer has no check, \
+        meaning: "[Failover by network check](pairs.md#failover-by-network-check) is off, because the peer has no check, \
             sets `isolation-policy` or is an older version. The policy `safe` applies.",
         action: "Give both brokers the same version and a network check.";
     FAILED_ON_ACTIVE = HIND5302, Warn, ends: Line[AMQ201000, AMQ221007],

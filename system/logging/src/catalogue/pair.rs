@@ -95,11 +95,11 @@ subject! {
     #[doc(hidden)]
     PEER_DISK_STALLED = HIND5013, Warn, ends: With[ReplicaStuck, ReplicaMissing],
         meaning: "Another broker of the pair or set has waited for its disk for its `disk-stall-timeout`. It \
-            [withdraws](../guides/ha.md#a-disk-that-hangs) if the others can serve without it.",
+            [withdraws](pairs.md#a-disk-that-hangs) if the others can serve without it.",
         action: "Check that broker's disk. Its own log may be on the same disk.";
     #[doc(hidden)]
     WITHDRAWN = HIND5014, Warn, ends: With[DiskStalled],
-        meaning: "This broker's disk has stalled, so it has closed its ports and [left the pair](../guides/ha.md#a-disk-that-hangs). \
+        meaning: "This broker's disk has stalled, so it has closed its ports and [left the pair](pairs.md#a-disk-that-hangs). \
             It returns when its disk has worked for the time that the line states.",
         action: "Check the disk. A restart of the process ends the wait.";
     PORT_STAYS_OPEN = HIND5020, Warn, ends: Event,

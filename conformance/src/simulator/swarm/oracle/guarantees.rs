@@ -92,7 +92,7 @@ const ROWS: [(&str, [Guarantee; 8]); 9] = {
         ("Cluster",                 [Once, Once, Many, Once, Many, Many, Many, Many]),
         ("Moving MQTT session",     [Once, Once, Many, Many, Many, Many, Many, Many]),
         ("Bridge or federation",    [Once, Once, Many, Once, Many, Many, Many, Many]),
-        ("Link with a second exit", [Many, Many, Many, Many, Many, Many, Many, Many]),
+        ("Link beside other consumers", [Many, Many, Many, Many, Many, Many, Many, Many]),
         ("Mirror",                  [Once, Once, Many, Once, Once, Many, Lost, Many]),
         ("Mirror with `sync`",      [Once, Once, Many, Once, Once, Once, Once, Many]),
     ]
