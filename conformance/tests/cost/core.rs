@@ -31,7 +31,7 @@ pub const PROTOCOL: Protocol = Protocol {
         }),
         Form("null properties", Message, |size, _| {
             let mut head = head(message_kind::BYTES);
-            (0..size / 5).for_each(|_| _ = head.properties.push("", &Value::Null));
+            (0..size / 5).for_each(|_| head.properties.push("", &Value::Null));
             send(&head, Bytes::new())
         }),
         Form("a property of bytes", Message, |size, _| {

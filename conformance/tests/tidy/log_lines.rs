@@ -70,6 +70,31 @@ pub fn unused_entries(files: &[File]) -> Vec<String> {
     findings
 }
 
+/// The places where live code takes the first characters of a text, without saying that there are more.
+pub fn silent_cuts(files: &[File]) -> Vec<String> {
+    // The start of a node id, a log pattern's `length`, an excerpt that `text::line` marks, and the name of a download.
+    const EXEMPT: &[&str] = &[
+        "model/src/site/status.rs",
+        "system/logging/src/log/pattern.rs",
+        "web/src/console/body_search.rs",
+        "web/src/console/download.rs",
+    ];
+    let mut findings = Vec::new();
+    for file in live_sources(files)
+        .into_iter()
+        .filter(|it| !EXEMPT.contains(&it.path.as_str()))
+    {
+        let source = Source::new(&file.text);
+        for at in source.words("chars").filter(|at| !source.in_test(*at)) {
+            let rest = file.text[at..].strip_prefix("chars()").unwrap_or_default();
+            if rest.trim_start().starts_with(".take(") {
+                findings.push(format!("{}:{}", file.path, source.line(at)));
+            }
+        }
+    }
+    findings
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,29 +131,4 @@ mod tests {
             ["system/logging/src/catalogue/pair.rs: UNUSED is never logged"]
         );
     }
-}
-
-/// The places where live code takes the first characters of a text, without saying that there are more.
-pub fn silent_cuts(files: &[File]) -> Vec<String> {
-    // The start of a node id, a log pattern's `length`, an excerpt that `text::line` marks, and the name of a download.
-    const EXEMPT: &[&str] = &[
-        "model/src/site/status.rs",
-        "system/logging/src/log/pattern.rs",
-        "web/src/console/body_search.rs",
-        "web/src/console/download.rs",
-    ];
-    let mut findings = Vec::new();
-    for file in live_sources(files)
-        .into_iter()
-        .filter(|it| !EXEMPT.contains(&it.path.as_str()))
-    {
-        let source = Source::new(&file.text);
-        for at in source.words("chars").filter(|at| !source.in_test(*at)) {
-            let rest = file.text[at..].strip_prefix("chars()").unwrap_or_default();
-            if rest.trim_start().starts_with(".take(") {
-                findings.push(format!("{}:{}", file.path, source.line(at)));
-            }
-        }
-    }
-    findings
 }

@@ -196,7 +196,7 @@ pub(crate) fn shown(url: &str) -> &str {
 
 /// A text from outside as a log may show it.
 pub(crate) fn quoted(text: &str) -> String {
-    format!("{:?}", shortened(&token::redacted(text), QUOTED_CHARS_MAX))
+    format!("{:?}", shortened(token::redacted(text), QUOTED_CHARS_MAX))
 }
 
 /// The items of a JSON array of strings.

@@ -101,5 +101,5 @@ impl Host for Client {
 
 /// As much of a client's user name as the log shows.
 pub(super) fn logged_name(user: &str) -> String {
-    shortened(&token::redacted(user), LOGGED_NAME_MAX).into_owned()
+    shortened(token::redacted(user), LOGGED_NAME_MAX).into_owned()
 }

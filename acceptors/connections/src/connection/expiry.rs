@@ -170,7 +170,7 @@ impl Connection {
     }
 
     fn report_given_name(&mut self, name: Option<String>) {
-        let name = name.map(|it| shortened(&token::redacted(&it), GIVEN_NAME_MAX).into());
+        let name = name.map(|it| shortened(token::redacted(&it), GIVEN_NAME_MAX).into());
         if std::mem::replace(&mut self.logins.has_given_name, name.is_some()) || name.is_some() {
             self.commands.push(Command::GivenName(name));
         }

@@ -110,7 +110,7 @@ impl SharedThrottle {
             Some(client) => format!("{client} (forwarded by {peer})"),
             None => peer.to_string(),
         };
-        let user = shortened(&token::redacted(attempt.user), NAME_MAX).into_owned();
+        let user = shortened(token::redacted(attempt.user), NAME_MAX).into_owned();
         let mut all = self.throttled.lock();
         *all = rates::Throttled {
             count: all.count + 1,

@@ -100,7 +100,7 @@ impl Survey {
 
     fn triage(&mut self, of: Scene<'_>, item: Item) {
         let Some(finding) = item.finding(of.quick()) else {
-            let is_crowded = |it: &Queue| it.consumers().len() > EXAMINED_QUICKLY && it.len() > 0;
+            let is_crowded = |it: &Queue| it.consumers().len() > EXAMINED_QUICKLY && !it.is_empty();
             self.crowded_queues += u64::from(
                 matches!(item, Item::Queue(id) if of.store.queue(id).is_some_and(is_crowded)),
             );
