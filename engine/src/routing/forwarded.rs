@@ -49,7 +49,7 @@ use crate::turn::{Turn, Unit};
 /// Whether a message must pass through this module.
 #[inline]
 pub(crate) fn has_headers(message: &Message) -> bool {
-    message.properties.has_name(is_forwarding_header)
+    message.properties.has_forwarding_headers()
 }
 
 /// Checks, routes and stores a message that [`has_headers`] and is not part of a transaction. The reply to a duplicate waits

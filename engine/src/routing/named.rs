@@ -7,7 +7,7 @@
 use hind_model::address::name::split_fqqn;
 use hind_model::id::QueueId;
 use hind_model::message::Message;
-use hind_model::message::properties::{ROUTE_TO, Value, is_forwarding_header};
+use hind_model::message::properties::{ROUTE_TO, Value};
 
 use crate::settings::ClusteredSettings;
 use crate::store::chosen::Named;
@@ -31,8 +31,9 @@ pub(super) fn ids_in(message: &Message, property: &str) -> Option<Named> {
 }
 
 /// Removes the forwarding headers from a message, and returns the queue ids in [`ROUTE_TO`].
+#[inline]
 pub(super) fn take_named(message: &mut Message) -> Option<Named> {
-    if !message.properties.has_name(is_forwarding_header) {
+    if !message.properties.has_forwarding_headers() {
         return None;
     }
     let named = ids_in(message, ROUTE_TO);

@@ -64,10 +64,9 @@ impl Sender<'_> {
         if role.moves_to_queues() && split_fqqn(&message.address).1.is_some() {
             sender.duplicates = Duplicates::Ignore;
         }
-        // The properties of an ordinary message are read only once.
-        if message
-            .properties
-            .has_name(|it| is_forwarding_header(it) || is_classic_schedule(it))
+        let properties = &message.properties;
+        if properties.has_directives()
+            && properties.has_name(|it| is_forwarding_header(it) || is_classic_schedule(it))
         {
             sender.read_headers(message);
         }

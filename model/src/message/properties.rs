@@ -140,6 +140,21 @@ pub fn is_forwarding_header(name: &[u8]) -> bool {
         .any(|start| name.starts_with(start.as_bytes()))
 }
 
+/// Whether a property of this name may direct the broker: Artemis's names, except those that ordinary messages have, and the schedules of
+/// ActiveMQ Classic.
+#[inline]
+fn is_directive(name: &[u8]) -> bool {
+    let describes = [
+        ROUTING_TYPE,
+        CONTENT_TYPE,
+        PREFIX,
+        GROUP_SEQUENCE,
+        VALIDATED_USER,
+    ];
+    name.starts_with(b"AMQ_")
+        || name.starts_with(b"_AMQ_") && !describes.iter().any(|it| it.as_bytes() == name)
+}
+
 /// One property value, borrowed from the encoded block.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Value<'a> {
@@ -248,30 +263,67 @@ const MARK_END: u8 = 0xfe;
 /// The properties of a message, in the order they were set.
 ///
 /// *Invariants*: the block was written by [`PropertiesBuilder`] or accepted by [`Properties::decode`], so reading it
-/// cannot fail.
+/// cannot fail. `has_directives` follows from the block.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub struct Properties(Bytes);
+pub struct Properties {
+    block: Bytes,
+    /// It is set where the block is made, so that a turn need not search the properties of an ordinary message.
+    has_directives: bool,
+}
 
 impl Properties {
+    fn of_block(block: Bytes) -> Self {
+        let mut properties = Self {
+            block,
+            has_directives: false,
+        };
+        properties.has_directives = properties.has_name(is_directive);
+        properties
+    }
+
+    /// Whether a property may direct the broker, as a duplicate id, a schedule, a group or a forwarding header does.
+    #[doc(hidden)]
+    #[inline]
+    pub fn has_directives(&self) -> bool {
+        self.has_directives
+    }
+
+    /// Whether a property is a [forwarding header](is_forwarding_header).
+    #[doc(hidden)]
+    #[inline]
+    pub fn has_forwarding_headers(&self) -> bool {
+        self.has_directives && self.has_name(is_forwarding_header)
+    }
+
     /// The encoded block.
     pub fn encoded(&self) -> &Bytes {
-        &self.0
+        &self.block
     }
 
     /// Takes an encoded block after checking every length, tag and text in it; `None` if it is malformed.
     pub fn decode(block: Bytes) -> Option<Self> {
-        let mut cursor = Cursor::new(&block);
+        let (mut cursor, mut has_directives) = (Cursor::new(&block), false);
         while !cursor.is_empty() {
-            read_property(&mut cursor)?;
+            has_directives |= is_directive(read_property(&mut cursor)?.0.as_bytes());
         }
-        Some(Self(block))
+        Some(Self {
+            block,
+            has_directives,
+        })
     }
 
     /// Like [`Properties::decode`], for a block from the broker's own files, which may have a mark.
     #[doc(hidden)]
     pub fn decode_marked(block: Bytes) -> Option<Self> {
-        let properties = Self(block);
-        Self::decode(properties.without_mark().0).map(|_| properties)
+        let marked = Self {
+            block,
+            has_directives: false,
+        };
+        let checked = Self::decode(marked.without_mark().block)?;
+        Some(Self {
+            block: marked.block,
+            ..checked
+        })
     }
 
     /// The bytes that the broker has added behind the properties for [mirrors](crate::site::mirror). They are stored with the
@@ -279,7 +331,7 @@ impl Properties {
     #[doc(hidden)]
     #[inline]
     pub fn mark(&self) -> Option<&[u8]> {
-        let block = self.0.strip_suffix(&[MARK_END])?;
+        let block = self.block.strip_suffix(&[MARK_END])?;
         let start = self.entries().map(|(_, it)| it.len()).sum::<usize>();
         block.get(start..)?.strip_prefix(&MARK_START)
     }
@@ -288,31 +340,45 @@ impl Properties {
     #[doc(hidden)]
     #[must_use]
     pub fn without_mark(&self) -> Self {
-        Self(self.0.slice(..self.unmarked_len()))
+        Self {
+            block: self.block.slice(..self.unmarked_len()),
+            ..*self
+        }
     }
 
     /// These properties with the mark that `write` appends, which is `length` bytes long.
     pub(crate) fn with_mark(&self, length: usize, write: impl FnOnce(&mut BytesMut)) -> Self {
-        let kept = &self.0[..self.unmarked_len()];
+        let kept = &self.block[..self.unmarked_len()];
         let mut block = BytesMut::with_capacity(kept.len() + MARK_START.len() + length + 1);
         block.put_slice(kept);
         block.put_slice(&MARK_START);
         write(&mut block);
         block.put_u8(MARK_END);
-        Self(block.freeze())
+        Self {
+            block: block.freeze(),
+            ..*self
+        }
     }
 
     fn unmarked_len(&self) -> usize {
-        self.0.len() - self.mark().map_or(0, |it| MARK_START.len() + it.len() + 1)
+        self.block.len() - self.mark().map_or(0, |it| MARK_START.len() + it.len() + 1)
     }
 
     /// Whether there are no properties.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.block.is_empty()
     }
 
     /// The value of the first property of that name.
+    #[inline]
     pub fn get(&self, name: &str) -> Option<Value<'_>> {
+        if !self.has_directives && is_directive(name.as_bytes()) {
+            return None;
+        }
+        self.search(name)
+    }
+
+    fn search(&self, name: &str) -> Option<Value<'_>> {
         self.find(|key| key == name.as_bytes())
     }
 
@@ -320,7 +386,7 @@ impl Properties {
     #[inline]
     pub(super) fn find(&self, wanted: impl Fn(&[u8]) -> bool) -> Option<Value<'_>> {
         // The engine looks up several properties that most messages lack, so other values are skipped without decoding.
-        let mut cursor = Cursor::new(&self.0);
+        let mut cursor = Cursor::new(&self.block);
         while !wanted(read_key(&mut cursor)?) {
             skip_value(&mut cursor).ok()?;
         }
@@ -338,7 +404,7 @@ impl Properties {
 
     /// All properties in order.
     pub fn iter(&self) -> Iter<'_> {
-        Iter(Cursor::new(&self.0))
+        Iter(Cursor::new(&self.block))
     }
 
     /// Whether `wanted` accepts the name of any property.
@@ -353,14 +419,14 @@ impl Properties {
         let leading = self
             .entries()
             .take_while(|(name, _)| is_forwarding_header(name));
-        let rest = Self(
-            self.0
+        let rest = Self::of_block(
+            self.block
                 .slice(leading.map(|(_, it)| it.len()).sum::<usize>()..),
         );
-        if !rest.has_name(is_forwarding_header) {
+        if !rest.has_forwarding_headers() {
             return rest;
         }
-        let mut builder = PropertiesBuilder::with_capacity(rest.0.len());
+        let mut builder = PropertiesBuilder::with_capacity(rest.block.len());
         builder.extend(&rest, |name| !is_forwarding_header(name));
         builder.finish()
     }
@@ -368,7 +434,7 @@ impl Properties {
     /// The name and the whole encoding of each property.
     #[inline]
     fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        let mut cursor = Cursor::new(&self.0);
+        let mut cursor = Cursor::new(&self.block);
         std::iter::from_fn(move || {
             let from = cursor.rest();
             let name = read_key(&mut cursor)?;
@@ -408,13 +474,19 @@ impl<'a> Iterator for Iter<'a> {
 
 /// Collects properties into an encoded block.
 #[derive(Debug, Default)]
-pub struct PropertiesBuilder(BytesMut);
+pub struct PropertiesBuilder {
+    block: BytesMut,
+    has_directives: bool,
+}
 
 impl PropertiesBuilder {
     /// A builder with a capacity of `bytes` bytes.
     #[inline]
     pub fn with_capacity(bytes: usize) -> Self {
-        Self(BytesMut::with_capacity(bytes))
+        Self {
+            block: BytesMut::with_capacity(bytes),
+            has_directives: false,
+        }
     }
 
     /// Appends a property; a key longer than 65,535 bytes is refused and left out.
@@ -422,7 +494,8 @@ impl PropertiesBuilder {
         let Ok(length) = u16::try_from(key.len()) else {
             return false;
         };
-        let out = &mut self.0;
+        self.has_directives |= is_directive(key.as_bytes());
+        let out = &mut self.block;
         out.put_u16(length);
         out.put_slice(key.as_bytes());
         core::Value::from(value).put(out, |text, out| put_block(text.as_bytes(), out));
@@ -431,17 +504,22 @@ impl PropertiesBuilder {
 
     /// Appends the properties whose names `wanted` accepts, without decoding them.
     pub fn extend(&mut self, from: &Properties, wanted: impl Fn(&[u8]) -> bool) {
-        for (_, encoded) in from.entries().filter(|(name, _)| wanted(name)) {
-            self.0.put_slice(encoded);
+        for (name, encoded) in from.entries().filter(|(name, _)| wanted(name)) {
+            self.has_directives |= is_directive(name);
+            self.block.put_slice(encoded);
         }
     }
 
     /// The finished block, exactly as large as it needs to be.
     pub fn finish(self) -> Properties {
-        match self.0.len() == self.0.capacity() {
-            true => Properties(self.0.freeze()),
+        let block = match self.block.len() == self.block.capacity() {
+            true => self.block.freeze(),
             // Freezing would keep the spare capacity, and allocate a header for it.
-            false => Properties(Bytes::copy_from_slice(&self.0)),
+            false => Bytes::copy_from_slice(&self.block),
+        };
+        Properties {
+            block,
+            has_directives: self.has_directives,
         }
     }
 }
@@ -497,6 +575,36 @@ mod tests {
             Properties::decode(properties.encoded().clone()),
             Some(properties)
         );
+    }
+
+    #[test]
+    fn every_way_of_making_properties_finds_their_directives() {
+        let ordinary = ["colour", ROUTING_TYPE, CONTENT_TYPE, CONNECTION_CLIENT_ID];
+        let directives = [
+            DUPLICATE_ID,
+            GROUP_ID,
+            SCHEDULED_DELIVERY,
+            "AMQ_SCHEDULED_CRON",
+        ];
+        for name in ordinary.into_iter().chain(directives) {
+            let mut builder = PropertiesBuilder::default();
+            builder.push(name, Value::Int(1));
+            let built = builder.finish();
+            let mut forwarded = PropertiesBuilder::default();
+            forwarded.push(ROUTE_TO, Value::Null);
+            forwarded.extend(&built, |_| true);
+            let marked = built.with_mark(1, |it| it.put_u8(0));
+            for made in [
+                Properties::decode(built.encoded().clone()).expect("valid"),
+                Properties::decode_marked(marked.encoded().clone()).expect("valid"),
+                marked.without_mark(),
+                forwarded.finish().without_forwarding_headers(),
+                built.without(&[]).finish(),
+            ] {
+                assert_eq!(made.has_directives(), directives.contains(&name), "{name}");
+                assert_eq!(made.get(name), Some(Value::Int(1)), "{name}");
+            }
+        }
     }
 
     #[test]
