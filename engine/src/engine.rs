@@ -49,6 +49,7 @@ mod pending_closes;
 mod query;
 mod reload;
 mod rights;
+mod runs;
 mod scale_down;
 mod send;
 mod session;
@@ -309,8 +310,7 @@ impl Engine {
             resolve_alias(&self.store, &mut command);
         }
         self.publish_facts(turn);
-        let before = self.store.work().done();
-        self.store.spend(1);
+        let before = self.begin_command();
         let Some(command) = self.await_mirror(from, command, turn) else {
             return;
         };
@@ -319,6 +319,19 @@ impl Engine {
         } else if let Some(command) = self.await_group(from, command, turn) {
             self.dispatch_command(from, command, turn);
         }
+        self.end_command(from, before, turn);
+    }
+
+    /// Returns the work that was done before the command.
+    #[inline]
+    fn begin_command(&mut self) -> u64 {
+        let before = self.store.work().done();
+        self.store.spend(1);
+        before
+    }
+
+    #[inline]
+    fn end_command(&mut self, from: ConnectionId, before: u64, turn: &mut Turn<'_>) {
         self.publish_facts(turn);
         let excess = (self.store.work().done() - before).saturating_sub(self.store.work().budget());
         if excess > 0 {

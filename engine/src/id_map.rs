@@ -139,7 +139,26 @@ impl<K: Copy + Ord, V, H: Hints<K>> IdMap<K, V, H> {
     }
 
     /// Sets the value of a key, and returns the previous one.
+    #[inline]
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
+        let index = self.tail.len();
+        if index < CHUNK && self.is_beyond(key) {
+            self.tail.push_back((key, value));
+            self.len += 1;
+            self.remember(key, self.tail_number(), index);
+            return None;
+        }
+        self.insert_by_search(key, value)
+    }
+
+    /// Whether a key is known, without a search, to be above all that are present.
+    #[inline]
+    pub fn is_beyond(&self, key: K) -> bool {
+        self.tail.back().is_some_and(|(last, _)| *last < key)
+    }
+
+    #[inline(never)]
+    fn insert_by_search(&mut self, key: K, value: V) -> Option<V> {
         let (mut chunk, found) = self.find(key);
         let mut index = match found {
             Ok(index) => {

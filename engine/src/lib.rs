@@ -19,6 +19,8 @@ pub mod engine;
 mod failure;
 mod fate;
 pub mod flow_control;
+#[doc(hidden)]
+pub mod garbage;
 pub mod gate;
 mod history;
 mod id_map;

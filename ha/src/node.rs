@@ -18,6 +18,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_engine::engine::{Engine, Turn};
+use hind_engine::garbage::Garbage;
 use hind_engine::journal::checksum::BodyChecksum;
 use hind_engine::journal::{Position, Storage};
 use hind_engine::management::drift::FileReport;
@@ -245,6 +246,12 @@ impl Node {
         let is_serving = matches!(self.activation, Stage::Serving);
         let (membership, own) = self.membership();
         membership.advance_links(own, is_serving, now.monotonic, effects);
+    }
+
+    /// See [`Engine::swap_garbage`].
+    #[doc(hidden)]
+    pub fn swap_garbage(&mut self, empty: &mut Garbage) {
+        self.engine.swap_garbage(empty);
     }
 
     /// See [`Storage::supply_checksums`].
@@ -558,11 +565,7 @@ impl Node {
             }
             Input::Introduced(client, facts) => engine.set_connection_facts(client, facts, turn),
             Input::Rejected(client, user) => engine.login_failed(client, user.as_deref(), turn),
-            Input::Client(client, commands) => {
-                commands
-                    .into_iter()
-                    .for_each(|command| engine.command(client, command, turn));
-            }
+            Input::Client(client, commands) => engine.commands(client, commands, turn),
             Input::Disconnected(client) => engine.disconnected(client, turn),
             Input::DiskUsage(usage) => engine.disk_usage(usage.total, usage.free, turn),
             Input::DiskSpace(space) => engine.disk_space(space, turn),

@@ -67,6 +67,25 @@ impl Clients {
         self.by_id.len() - self.outgoing.len()
     }
 
+    /// Whether [`Self::authorize`] is known to succeed. For each use of that, call [`Self::count_granted`].
+    pub(crate) fn was_granted(
+        &self,
+        store: &Store,
+        caller: SessionKey,
+        permission: Permission,
+        name: &Arc<str>,
+    ) -> bool {
+        let session = self
+            .get(caller.connection)
+            .and_then(|it| it.sessions.get(&caller.session));
+        session.is_some_and(|it| it.was_granted(store.settings(), permission, name))
+    }
+
+    #[inline]
+    pub(crate) fn count_granted(&mut self, store: &Store) {
+        self.authorizations.succeeded += u64::from(store.settings().security_enabled);
+    }
+
     /// Checks that the session's user has a permission on an address or FQQN.
     pub(crate) fn authorize(
         &mut self,
@@ -88,7 +107,7 @@ impl Clients {
             store.note_denied(user, permission, name);
             self.authorizations.failed += 1;
         } else {
-            self.authorizations.succeeded += u64::from(store.settings().security_enabled);
+            self.count_granted(store);
         }
         result
     }

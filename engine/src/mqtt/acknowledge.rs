@@ -17,7 +17,7 @@ use crate::turn::Turn;
 const UNKNOWN: Refusal = Refusal::Unknown("packet id");
 
 /// PUBACK: removes the message from its queue, and frees the packet id.
-pub(super) fn acknowledge_packet(
+pub(crate) fn acknowledge_packet(
     store: &mut Store,
     clients: &Clients,
     from: ConnectionId,

@@ -2,7 +2,7 @@
 //! MQTT sessions, which belong to a client id and may outlive a connection. Their durable state is in
 //! [`mqtt_state`](crate::mqtt_state).
 
-mod acknowledge;
+pub(crate) mod acknowledge;
 pub(crate) mod attach;
 pub(crate) mod ending;
 pub(crate) mod roaming;

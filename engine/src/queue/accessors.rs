@@ -42,6 +42,12 @@ impl Queue {
         self.record.routing
     }
 
+    /// [`Queue::logs`] for all messages with an id above `last`; `None` if that depends on the id.
+    pub(crate) fn logs_next(&self, is_durable: bool, last: MessageId) -> Option<bool> {
+        let is_logged = self.durable && is_durable;
+        (!is_logged || self.logged_from.0 <= last.0 + 1).then_some(is_logged)
+    }
+
     /// Whether this message is in the journal for this queue.
     pub fn logs(&self, message: &Message) -> bool {
         self.durable && message.durable && message.id >= self.logged_from

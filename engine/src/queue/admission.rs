@@ -89,6 +89,11 @@ impl Queue {
         }
     }
 
+    /// Whether its [exclusions](Self::exclusion) do not depend on what a message contains.
+    pub(crate) fn takes_all(&self) -> bool {
+        self.filter.is_none() && self.excludes.is_none()
+    }
+
     /// Whether its filter has matched a message with this exclusion; `None` if no filter was evaluated.
     #[inline]
     pub(crate) fn filter_result(&self, exclusion: Option<Exclusion>) -> Option<bool> {

@@ -338,10 +338,9 @@ impl Unsettled {
             }
             Deliveries::UpTo(id) => {
                 let end = self.slots.partition_point(|(delivery, _)| *delivery <= id);
-                self.slots
-                    .drain(..end)
-                    .filter_map(|(_, message)| message)
-                    .collect()
+                let mut messages = Settled::with_capacity(end);
+                messages.extend(self.slots.drain(..end).filter_map(|(_, message)| message));
+                messages
             }
         };
         self.open -= settled.len();

@@ -357,7 +357,9 @@ impl Queue {
     /// time are replaced.
     pub(crate) fn put(&mut self, message: Arc<Message>, attempts: u32, scheduled: u64) -> bool {
         let id = message.id;
-        if let Some(entry) = self.entries.get_mut(id) {
+        if !self.entries.is_beyond(id)
+            && let Some(entry) = self.entries.get_mut(id)
+        {
             entry.attempts = attempts;
             entry.scheduled = scheduled;
             return false;

@@ -31,6 +31,7 @@ pub(crate) mod replay;
 mod resource;
 pub(crate) mod retain;
 pub(crate) mod retroactive;
+pub(crate) mod run;
 pub(crate) mod send;
 pub(crate) mod sender;
 pub(crate) mod stamp;

@@ -36,23 +36,25 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) -> Result<Target, Refusal> {
         check_sender(self.store, self.clients, from, session, send)?;
-        let name = &send.message.address;
-        let last = self.clients.get(from);
-        if let Some((last, address)) = last.and_then(|client| client.last_address.as_ref())
-            && last == name
-            && serves(self.store.state(), *address, send.routing)
-        {
-            let (address, queue) = (*address, None);
-            return Ok(Target { address, queue });
+        if let Some(target) = self.last_target(from, send) {
+            return Ok(target);
         }
         let target = self.find_or_create(from, session, send, turn)?;
-
+        let name = &send.message.address;
         if split_fqqn(name).1.is_none()
             && let Some(client) = self.clients.get_mut(from)
         {
             client.last_address = Some((name.clone(), target.address));
         }
         Ok(target)
+    }
+
+    /// The address of the connection's last send, if this one can go there too.
+    #[inline]
+    pub(super) fn last_target(&self, from: ConnectionId, send: &Send) -> Option<Target> {
+        let (name, address) = self.clients.get(from)?.last_address.as_ref()?;
+        (*name == send.message.address && serves(self.store.state(), *address, send.routing))
+            .then_some(Target::address(*address))
     }
 
     /// [`Router::target`] before the messages are known, for an upload or a replay.
@@ -142,6 +144,18 @@ pub(super) fn check_sender(
         Permission::Send,
         &send.message.address,
     )?;
+    check_message(store, clients, from, session, send)
+}
+
+/// The checks of [`check_sender`] beyond the permission `send`.
+#[inline]
+pub(super) fn check_message(
+    store: &mut Store,
+    clients: &mut Clients,
+    from: ConnectionId,
+    session: SessionId,
+    send: &Send,
+) -> Result<(), Refusal> {
     if super::system_topics::is_reserved(&send.message.address, &store.settings().wildcard) {
         return Err(Refusal::NotAuthorized {
             user: clients.user_of(from, session),

@@ -18,6 +18,7 @@ use super::{Dropped, Store};
 use crate::address::histories::Histories;
 use crate::address::pages::{Page, Pages};
 use crate::address::registry::{Address, Addresses};
+use crate::garbage::Garbage;
 use crate::gate::Gate;
 use crate::keys::QueuedMessage;
 use crate::mqtt_state::retained::Retained;
@@ -190,6 +191,11 @@ impl Store {
     #[inline]
     pub(crate) fn work(&self) -> &Work {
         &self.state.work
+    }
+
+    #[inline]
+    pub(crate) fn garbage_mut(&mut self) -> &mut Garbage {
+        &mut self.state.garbage
     }
 
     /// See [`Work::spend`](crate::work::Work::spend).

@@ -11,6 +11,7 @@ use smallvec::SmallVec;
 use super::Store;
 use crate::address::pages::Stage;
 use crate::address::paging::Paging;
+use crate::address::registry::Address;
 use crate::journal::record::{Mark, PagePlace};
 use crate::notice::Notice;
 use crate::queue::Entry;
@@ -69,6 +70,23 @@ impl Store {
     }
 }
 
+#[inline]
+fn starts_paging(store: &Store, address: &Address, is_moved: bool) -> bool {
+    match address.pages_by_policy() {
+        true => store.begins_to_page(address),
+        false => is_moved && store.is_full(address),
+    }
+}
+
+impl Store {
+    /// Whether a producer's next message for a queue of this address goes into a page.
+    #[inline]
+    pub(crate) fn would_page(&self, id: AddressId) -> bool {
+        self.address(id)
+            .is_some_and(|it| it.paging.active || starts_paging(self, it, false))
+    }
+}
+
 /// Reserves a place in a page for the address's next message, if the address is paging or has to start.
 /// A message that `is_moved` from another node is paged by a full address of any policy.
 pub(super) fn page_for(
@@ -79,11 +97,7 @@ pub(super) fn page_for(
 ) -> Option<PagePlace> {
     let address = store.address(id)?;
     if !address.paging.active {
-        let begins = match address.pages_by_policy() {
-            true => store.begins_to_page(address),
-            false => is_moved && store.is_full(address),
-        };
-        if !begins {
+        if !starts_paging(store, address, is_moved) {
             return None;
         }
         let notice = Notice::PagingStarted {

@@ -45,6 +45,7 @@ use crate::address::pages::Pages;
 use crate::address::registry::Addresses;
 use crate::body_references::References;
 use crate::compat::with_released_fields;
+use crate::garbage::Garbage;
 use crate::journal::Liveness;
 use crate::journal::record::{
     AddressRecord, BranchStart, Key, MergedRecord, MessageRecord, MirrorsRecord, PagePlace,
@@ -147,6 +148,7 @@ with_released_fields! {
         stale_after: Option<AddressId>,
         /// The work of all subsystems. It is counted here because most of it changes this state.
         pub(super) work: Work,
+        pub(super) garbage: Garbage,
     }
 }
 
@@ -188,6 +190,7 @@ impl State {
             unbound: OrderedMap::new(),
             stale_after: None,
             work: Work::default(),
+            garbage: Garbage::default(),
             merged_settings: MergedSettings::default(),
             made: RuntimeSettings::default(),
             configured: settings.clone(),
@@ -466,7 +469,7 @@ impl State {
     }
 
     fn apply_acknowledge(&mut self, queue: QueueId, message: MessageId, live: &mut Liveness) {
-        self.take_off(queue, message);
+        self.discard(queue, message);
         self.unlog(queue, message, live);
     }
 

@@ -209,7 +209,7 @@ impl Broker {
         self.turn(answers.unwrap_or_default());
     }
 
-    fn turn(&mut self, inputs: Vec<Input>) {
+    pub(crate) fn turn(&mut self, inputs: Vec<Input>) {
         let mut effects = Effects::default();
         self.node.handle_all(self.now, inputs, &mut effects);
         self.carry_out(effects);

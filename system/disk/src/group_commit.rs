@@ -225,6 +225,12 @@ impl DiskQueue {
         Self { parking, ..self }
     }
 
+    /// See [`Parking::dismiss`].
+    #[doc(hidden)]
+    pub fn release_workers(&self) {
+        self.parking.dismiss();
+    }
+
     /// Queues requests, in order. [`DiskQueue::serve`] must follow.
     pub fn push(&self, requests: &mut Vec<Request>) {
         self.bulk.take_from(requests);

@@ -141,7 +141,7 @@ impl Parking {
         });
     }
 
-    /// Releases the held workers, because the only active one is blocked by the disk.
+    /// Releases the held workers, because the only active one is blocked by the disk, or has a backlog of TLS handshakes.
     pub fn dismiss(&self) {
         let mut inner = self.inner.lock();
         if inner.requested > 0 {

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_engine::garbage::Garbage;
 use hind_engine::journal::checksum::BodyChecksum;
 use hind_engine::management::query::Answered;
 use hind_ha::Node;
@@ -21,6 +22,9 @@ pub trait NodeInterface: Send {
     /// Takes the checksums of bodies that the next turn may store.
     #[doc(hidden)]
     fn supply_checksums(&mut self, _checksums: Vec<BodyChecksum>) {}
+    /// Exchanges what the last turn no longer needs for an empty [`Garbage`].
+    #[doc(hidden)]
+    fn swap_garbage(&mut self, _empty: &mut Garbage) {}
     /// When [`Input::Time`] must come at the latest, as things stand at `now`.
     fn deadline(&self, now: Now) -> Option<Instant>;
     /// What health probes and metrics show of the node. It is called after every turn.
@@ -85,6 +89,10 @@ impl NodeInterface for Node {
 
     fn supply_checksums(&mut self, checksums: Vec<BodyChecksum>) {
         Node::supply_checksums(self, checksums);
+    }
+
+    fn swap_garbage(&mut self, empty: &mut Garbage) {
+        Node::swap_garbage(self, empty);
     }
 
     fn deadline(&self, now: Now) -> Option<Instant> {

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use hind_disk::group_commit::{DiskQueue, FollowUp};
 use hind_disk::volatile::VolatileDisk;
+use hind_engine::garbage::Garbage;
 use hind_engine::journal::request::Completion;
 use hind_engine::management::facts::ConnectionFacts;
 use hind_engine::management::query::Answered;
@@ -56,6 +57,8 @@ pub(crate) const TIME_SLICE: Duration = Duration::from_millis(2);
 thread_local! {
     // An empty list to leave with the node, so that a turn allocates none.
     static SPARE_WAKERS: Cell<Vec<Waker>> = Cell::default();
+    // The same for what a turn leaves to be freed.
+    static SPARE_GARBAGE: Cell<Garbage> = Cell::new(Garbage::with_capacity());
 }
 
 /// Where the disk requests of a turn go.
@@ -240,6 +243,13 @@ impl Turn {
         ended.recv().await;
     }
 
+    /// Lets parked workers run, for work that needs no turn.
+    pub(crate) fn release_workers(&self) {
+        if let DiskPort::Shared(queue) = &self.disk {
+            queue.release_workers();
+        }
+    }
+
     /// For how long the turn that runs now has been running.
     pub fn running_for(&self) -> Option<Duration> {
         match self.began.load(Ordering::Relaxed) {
@@ -313,10 +323,14 @@ impl Turn {
             let began = self.began.swap(0, Ordering::Relaxed);
             first_began = first_began.or((began != 0).then(|| Instant::from_nanos(began)));
             let mut woken = std::mem::replace(&mut locked.woken, SPARE_WAKERS.take());
+            let mut garbage = SPARE_GARBAGE.take();
+            locked.node.swap_garbage(&mut garbage);
             drop(locked);
             self.serve_disk(outcome.as_ref().is_ok_and(|awaited| *awaited));
             woken.drain(..).for_each(Waker::wake);
             SPARE_WAKERS.set(woken);
+            garbage.clear();
+            SPARE_GARBAGE.set(garbage);
             if outcome.is_err() {
                 self.broken.store(true, Ordering::Release);
                 self.queries.close();

@@ -251,6 +251,19 @@ impl Session {
         })
     }
 
+    /// Whether the session needs no permissions, or this is the last one that it was granted.
+    #[inline]
+    pub(crate) fn was_granted(
+        &self,
+        settings: &Settings,
+        permission: Permission,
+        name: &Arc<str>,
+    ) -> bool {
+        !settings.security_enabled
+            || self.trusted
+            || (self.granted.as_ref()).is_some_and(|(p, n)| *p == permission && n == name)
+    }
+
     /// `is_reserved` tells whether only cluster members have the permission.
     pub(crate) fn authorize_unless(
         &mut self,
@@ -259,14 +272,7 @@ impl Session {
         name: &Arc<str>,
         is_reserved: impl FnOnce() -> bool,
     ) -> Result<(), Refusal> {
-        if !settings.security_enabled || self.trusted {
-            return Ok(());
-        }
-        if self
-            .granted
-            .as_ref()
-            .is_some_and(|(p, n)| *p == permission && n == name)
-        {
+        if self.was_granted(settings, permission, name) {
             return Ok(());
         }
         let (address, queue) = split_fqqn(name);

@@ -81,7 +81,7 @@ impl Obstacle {
 impl View<'_> {
     /// Applies the policies of an address to a message. `is_first`: the producer has named this address.
     #[inline]
-    pub(super) fn limits(&self, message: &Message, arrival: Arrival, is_first: bool) -> Limits {
+    pub fn limits(&self, message: &Message, arrival: Arrival, is_first: bool) -> Limits {
         use Admission::{Accept, Block, Drop, Refuse};
         let Some(of) = self.address(arrival.target.address) else {
             return Limits::NONE;

@@ -10,6 +10,7 @@ mod mirror_removal;
 pub(crate) mod mirror_send;
 pub(crate) mod mirror_transaction;
 pub(crate) mod placement;
+mod plain;
 pub(crate) mod removal;
 mod unpage;
 

@@ -149,7 +149,7 @@ impl Remover<'_> {
         match paged {
             Some(place) => self.erase_paged(queued, place, turn),
             None if is_logged => self.unit.push(Record::Acknowledge { queue, message }),
-            None => drop(self.store.state.take_off(queue, message)),
+            None => self.store.state.discard(queue, message),
         }
     }
 

@@ -43,6 +43,14 @@ impl State {
         }
     }
 
+    /// [`State::take_off`] for a message that is not needed any more.
+    #[inline]
+    pub(in crate::store) fn discard(&mut self, queue: QueueId, message: MessageId) {
+        if let Some(entry) = self.take_off(queue, message) {
+            self.garbage.add(entry.message);
+        }
+    }
+
     /// Removes a message from a queue's memory.
     pub(in crate::store) fn take_off(
         &mut self,

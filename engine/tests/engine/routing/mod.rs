@@ -6,3 +6,4 @@ mod destinations;
 pub(crate) mod diverts;
 mod fan_out;
 mod forwarded;
+mod runs;
