@@ -52,6 +52,7 @@ use crate::connection::wire::Wire;
 use crate::connection::{Connection, End, Entrance, Handshake, Protocol, SharedContext};
 use crate::login::LoginChecker;
 use crate::socket::login_budget::Metered;
+use crate::socket::start_queue::StartQueue;
 use crate::socket::{Socket, canonical};
 use capacity::ConnectionSlot;
 use close_order::HighestDescriptor;
@@ -94,6 +95,7 @@ struct Acceptor {
     closing: Mutex<Closing>,
     peer_probe: peer_probe::PeerProbe,
     relays: relay::Relays,
+    starts: StartQueue,
     attempts: Option<attempts::Attempts>,
 }
 
@@ -308,12 +310,18 @@ impl Acceptor {
                 () = closed_with_grace(&handshakes) => return None,
             },
         };
-        let handshake = self.handshake();
+        let mut handshake = self.handshake();
         let (wire, protocol, read) = {
             let first_bytes = pin!(self.detect_protocol(socket, peer));
             self.handshake_step(first_bytes, handshake, peer, &handshakes)
                 .await??
         };
+        if self.options.tls.is_none() {
+            let waited = self.starts.wait().await;
+            handshake
+                .iter_mut()
+                .for_each(|it| it.until = it.until.after(waited));
+        }
         if admission == Admission::PeersOnly || self.stopped.load(Ordering::Relaxed) {
             match admission {
                 Admission::PeersOnly => self.report(

@@ -26,6 +26,7 @@ use super::relay::Relays;
 use crate::acceptor::options::AcceptorOptions;
 use crate::connection::SharedContext;
 use crate::login::LoginChecker;
+use crate::socket::start_queue::StartQueue;
 #[doc(hidden)]
 pub use passive::ActiveAt;
 use passive::Passive;
@@ -339,6 +340,7 @@ impl Acceptor {
             gssapi: options
                 .kerberos_scope()
                 .and_then(|it| context.login.gssapi(it)),
+            starts: StartQueue::new(options.tls.is_some()),
             attempts: super::attempts::Attempts::of(&options),
             options,
             context: Arc::clone(context),

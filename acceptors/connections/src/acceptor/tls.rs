@@ -24,7 +24,11 @@ impl Acceptor {
         socket: Metered,
         peer: SocketAddr,
     ) -> Option<Socket> {
-        let why = match socket::tls::accept(tls, socket, peer).await {
+        let accepted = socket::tls::accept_in_order(tls, socket, peer, Some(&self.starts)).await;
+        if self.starts.is_long() {
+            self.context.turn.release_workers();
+        }
+        let why = match accepted {
             Ok(socket) => return Some(socket),
             Err(why) => why?,
         };

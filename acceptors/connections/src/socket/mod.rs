@@ -9,6 +9,7 @@ pub(crate) mod low_water;
 pub mod outbox;
 #[doc(hidden)]
 pub mod revocation;
+pub(crate) mod start_queue;
 #[doc(hidden)]
 pub mod tls;
 

@@ -4,17 +4,20 @@
 use std::future::poll_fn;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::pin::{Pin, pin};
 
 use hind_system::blocking::DEADLINE;
 use hind_system::resolver::lookup_calls;
 use hind_tls::{Certificate, Server};
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 use tokio::time::error::Elapsed;
-use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::server::Acceptor as Hello;
 use tokio_rustls::rustls::{self, InvalidMessage, ProtocolVersion};
+use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
 
 use super::login_budget::Metered;
+use super::start_queue::{StartQueue, has_left};
 use super::{Socket, revocation};
 
 /// Runs the TLS handshake on an accepted connection.
@@ -26,27 +29,59 @@ pub async fn accept(
     socket: impl Into<Metered>,
     peer: SocketAddr,
 ) -> Result<Socket, Option<String>> {
-    let running = handshake(tls, socket.into(), peer);
-    let outcome = match tls.handshake_timeout() {
-        Some(limit) => match tokio::time::timeout(limit, running).await {
-            Ok(outcome) => outcome,
-            Err(Elapsed { .. }) => return Err(Some(format!("timed out after {limit:?}"))),
-        },
-        None => running.await,
-    };
-    match outcome {
-        Ok(socket) => {
-            // Outside the handshake's time limit, which would turn a soft failure into a refusal.
-            revocation::check(tls.revocation().as_ref(), socket.chain()).await?;
-            Ok(socket)
-        }
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(None),
-        Err(error) => Err(Some(reason(&error))),
-    }
+    accept_in_order(tls, socket.into(), peer, None).await
 }
 
-async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<Socket> {
-    let mut hello = LazyConfigAcceptor::new(Hello::default(), socket).await?;
+/// [`accept`], with a wait in `queue` between the client's hello and the costly answer.
+pub(crate) async fn accept_in_order(
+    tls: &Server,
+    socket: Metered,
+    peer: SocketAddr,
+    queue: Option<&StartQueue>,
+) -> Result<Socket, Option<String>> {
+    let mut began = Instant::now();
+    let hello = step(
+        tls,
+        began,
+        pin!(LazyConfigAcceptor::new(Hello::default(), socket)),
+    )
+    .await?;
+    if let Some(queue) = queue {
+        began += queue.wait().await;
+        // Otherwise a long queue would be served only with answers that come too late.
+        if has_left(hello.io.tcp()).await {
+            return Err(None);
+        }
+    }
+    let socket = step(tls, began, pin!(handshake(tls, hello, peer))).await?;
+    // Outside the handshake's time limit, which would turn a soft failure into a refusal.
+    revocation::check(tls.revocation().as_ref(), socket.chain()).await?;
+    Ok(socket)
+}
+
+/// Runs a part of a handshake, within the time limit of the whole.
+async fn step<T>(
+    tls: &Server,
+    began: Instant,
+    running: Pin<&mut impl Future<Output = io::Result<T>>>,
+) -> Result<T, Option<String>> {
+    let outcome = match tls.handshake_timeout() {
+        Some(limit) => {
+            match tokio::time::timeout(limit.saturating_sub(began.elapsed()), running).await {
+                Ok(outcome) => outcome,
+                Err(Elapsed { .. }) => return Err(Some(format!("timed out after {limit:?}"))),
+            }
+        }
+        None => running.await,
+    };
+    outcome.map_err(|error| (error.kind() != io::ErrorKind::UnexpectedEof).then(|| reason(&error)))
+}
+
+async fn handshake(
+    tls: &Server,
+    mut hello: StartHandshake<Metered>,
+    peer: SocketAddr,
+) -> io::Result<Socket> {
     let name = hello.client_hello().server_name().map(str::to_owned);
     if !tls.answers_to(name.as_deref()) {
         let name = name.unwrap_or_default();
