@@ -27,8 +27,11 @@ type wire struct {
 	frame []byte // the buffer of readSized
 }
 
-func dial(o *opts) (*wire, error) {
-	c, err := net.DialTimeout("tcp", o.addr, 10*time.Second)
+func dial(o *opts) (*wire, error) { return dialFrom(o, nil, 64<<10) }
+
+// dialFrom connects from a local address, if one is given, with buffers of this size.
+func dialFrom(o *opts, local net.Addr, buffers int) (*wire, error) {
+	c, err := (&net.Dialer{Timeout: 10 * time.Second, LocalAddr: local}).Dial("tcp", o.addr)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +42,7 @@ func dial(o *opts) (*wire, error) {
 		// The broker under test has a sample certificate.
 		c = tls.Client(c, &tls.Config{InsecureSkipVerify: true})
 	}
-	return &wire{c: c, r: bufio.NewReaderSize(c, 64<<10), w: bufio.NewWriterSize(c, 64<<10)}, nil
+	return &wire{c: c, r: bufio.NewReaderSize(c, buffers), w: bufio.NewWriterSize(c, buffers)}, nil
 }
 
 func (w *wire) flush() error { w.mu.Lock(); e := w.w.Flush(); w.mu.Unlock(); return e }

@@ -41,7 +41,7 @@ func main() {
 	flag.IntVar(&o.e2e, "e2e", 0, "bound on messages sent and not yet consumed, over all producers (0: none)")
 	flag.IntVar(&o.qos, "qos", 1, "mqtt QoS")
 	flag.IntVar(&o.rate, "rate", 0, "messages per second over all producers (0: as fast as it goes)")
-	flag.IntVar(&o.conns, "conns", 2000, "idle connections")
+	flag.IntVar(&o.conns, "conns", 2000, "idle connections, or devices of a fleet")
 	flag.BoolVar(&o.persistent, "persistent", true, "persistent messages")
 	flag.BoolVar(&o.topic, "topic", false, "publish/subscribe destination (mqtt: implied)")
 	flag.BoolVar(&o.durSub, "durable-sub", false, "mqtt: subscriber keeps its session (clean session off)")
@@ -74,6 +74,12 @@ func main() {
 		emit(runPC(d, &o))
 	case "idle":
 		emit(runIdle(&o))
+	case "enrol":
+		enrol(&o)
+	case "bystander":
+		emit(runBystander(&o))
+	case "fleet":
+		runFleet(&o)
 	default:
 		die("unknown mode %q", mode)
 	}

@@ -42,6 +42,11 @@ func mqttDial(o *opts, id string) (*mqttConn, error) {
 	if err != nil {
 		return nil, err
 	}
+	return mqttConnect(w, o, id, o.durSub && id[0] == 'c')
+}
+
+// mqttConnect opens a session, which is kept after the connection if it is durable.
+func mqttConnect(w *wire, o *opts, id string, durable bool) (*mqttConn, error) {
 	c := &mqttConn{wire: w, v5: o.version == "5"}
 	var v []byte
 	v = mstr(v, "MQTT")
@@ -50,7 +55,6 @@ func mqttDial(o *opts, id string) (*mqttConn, error) {
 		lvl = 5
 	}
 	flags := byte(2)
-	durable := o.durSub && id[0] == 'c'
 	if durable {
 		flags = 0
 	}
@@ -168,6 +172,24 @@ func (c *mqttConn) send(p []byte) error {
 
 func (c *mqttConn) close() { c.flush(); c.c.Close() }
 
+func (c *mqttConn) subscribe(filter string, qos int) error {
+	v := []byte{0, 1}
+	if c.v5 {
+		v = append(v, 0)
+	}
+	v = append(mstr(v, filter), byte(qos))
+	c.w.Write(append(varint([]byte{0x82}, len(v)), v...))
+	c.flush()
+	t, b, err := c.read()
+	if err != nil {
+		return err
+	}
+	if t>>4 != 9 || b[len(b)-1] > 2 {
+		return fmt.Errorf("suback %x %x (%s)", t, b, strings.TrimSpace(filter))
+	}
+	return nil
+}
+
 func (mqttDriver) newReceiver(o *opts, id int, dest string, onMsg func([]byte)) (closer, error) {
 	c, err := mqttDial(o, fmt.Sprintf("c%d-%d", os.Getpid(), id))
 	if err != nil {
@@ -177,19 +199,8 @@ func (mqttDriver) newReceiver(o *opts, id int, dest string, onMsg func([]byte)) 
 	if o.shared {
 		f = "$share/g/" + dest
 	}
-	v := []byte{0, 1}
-	if c.v5 {
-		v = append(v, 0)
-	}
-	v = append(mstr(v, f), byte(o.qos))
-	c.w.Write(append(varint([]byte{0x82}, len(v)), v...))
-	c.flush()
-	t, b, err := c.read()
-	if err != nil {
+	if err := c.subscribe(f, o.qos); err != nil {
 		return nil, err
-	}
-	if t>>4 != 9 || b[len(b)-1] > 2 {
-		return nil, fmt.Errorf("suback %x %x (%s)", t, b, strings.TrimSpace(f))
 	}
 	go func() {
 		for {

@@ -48,6 +48,8 @@ type result struct {
 	RSSBefore    float64 `json:"broker_rss_before_mb,omitempty"`
 	CPUPerConn   float64 `json:"broker_cpu_us_per_conn,omitempty"`
 	Threads      int     `json:"threads,omitempty"`
+	// a fleet: the connection attempts that failed and were repeated
+	Retries int64 `json:"retries,omitempty"`
 }
 
 // emit prints the result as a line of JSON.

@@ -7,6 +7,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import javax.jms.BytesMessage;
+import javax.jms.CompletionListener;
 import javax.jms.Connection;
 import javax.jms.ConnectionFactory;
 import javax.jms.DeliveryMode;
@@ -18,11 +19,11 @@ import javax.jms.Session;
 /**
  * One producer and one listener of an official JMS client, with its default settings. The JVM serves many runs, so that it is warm.
  *
- * <p>A run is one line of input: FACTORY_CLASS URL USER PASSWORD QUEUE MESSAGES RATE PERSISTENT TRANSACTION_SIZE BACKLOG. The program
- * answers "ready" after a warm-up, and runs once for each line "start", which it answers with a JSON object. At any other line it
- * disconnects, and answers "closed".
+ * <p>A run is one line of input: FACTORY_CLASS URL USER PASSWORD QUEUE MESSAGES RATE PERSISTENT TRANSACTION_SIZE BACKLOG PENDING_MAX.
+ * If the last is not 0, sends do not block. The program answers "ready" after a warm-up, and runs once for each line "start", which it
+ * answers with a JSON object. At any other line it disconnects, and answers "closed".
  */
-public final class JmsClients {
+public final class JmsClients implements CompletionListener {
   private static final int WARM_UP = 200;
   private static final byte[] BODY = new byte[1024 - Long.BYTES];
 
@@ -32,6 +33,7 @@ public final class JmsClients {
   private final boolean hasBacklog;
   private final long[] latencies;
   private final Semaphore received = new Semaphore(0);
+  private final Semaphore pending;
   private final Connection producing;
   private final Connection consuming;
   private final Session sending;
@@ -47,6 +49,7 @@ public final class JmsClients {
     rate = Integer.parseInt(words[6]);
     transactionSize = Integer.parseInt(words[8]);
     hasBacklog = Boolean.parseBoolean(words[9]);
+    pending = words[10].equals("0") ? null : new Semaphore(Integer.parseInt(words[10]));
     latencies = new long[Math.max(WARM_UP, messages)];
     producing = factory.createConnection(words[2], words[3]);
     consuming = factory.createConnection(words[2], words[3]);
@@ -108,9 +111,25 @@ public final class JmsClients {
       BytesMessage message = sending.createBytesMessage();
       message.writeLong(System.nanoTime());
       message.writeBytes(BODY);
-      producer.send(message);
+      if (pending == null) {
+        producer.send(message);
+      } else {
+        pending.acquireUninterruptibly();
+        producer.send(message, this);
+      }
       commitIfDue(sending, sent);
     }
+  }
+
+  @Override
+  public void onCompletion(Message message) {
+    pending.release();
+  }
+
+  @Override
+  public void onException(Message message, Exception failure) {
+    System.err.println("A send to " + queue + " has failed: " + failure);
+    System.exit(1);
   }
 
   private void receive(Message message) {

@@ -36,6 +36,7 @@ class JmsScenario:
     rate: int = 0
     persistent: bool = True
     transaction_size: int = 0
+    pending_max: int = 0  # sends that do not block, of which so many may be incomplete
 
     @property
     def name(self) -> str:
@@ -56,6 +57,7 @@ def of_each_client(protocol: str) -> list[JmsScenario]:
 
 SINGLE = [
     *(scenario for protocol in CLIENTS for scenario in of_each_client(protocol)),
+    JmsScenario("async", "persistent sends that do not block, 3,000 a second", "core", 8000, 3000, pending_max=100),
     JmsScenario("tls", "TLS, non-persistent, 5,000 a second", "core", 12_000, 5000, persistent=False),
     JmsScenario("paged", "a backlog into and out of pages", "core", 40_000, transaction_size=100),
 ]
@@ -73,7 +75,8 @@ class JmsLoad:
         url = f"tcp://127.0.0.1:{broker.tls_port}{TLS}" if scenario.kind == "tls" else f"{scheme}://{broker.address(scenario.protocol)}"
         is_paged = scenario.kind == "paged"
         queue = f"{PAGED if is_paged else 'jms'}.{uuid.uuid4().hex[:10]}"
-        self.ask(factory, url, USER, PASSWORD, queue, count, scenario.rate, scenario.persistent, scenario.transaction_size, is_paged)
+        self.ask(factory, url, USER, PASSWORD, queue, count, scenario.rate, scenario.persistent, scenario.transaction_size, is_paged,
+                 scenario.pending_max)
 
     def messages(self, broker: Running, scenario: JmsScenario) -> Result:
         # Whole transactions of any size here.

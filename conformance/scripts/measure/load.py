@@ -109,13 +109,17 @@ class Load:
     def scaled(self, count: int) -> int:
         return max(1, round(count * self.scale)) if count else 0
 
-    def run(self, mode: str, broker: Running, protocol: str, flags: str) -> Result:
-        """The result has an `error` if the run was incomplete."""
+    def command(self, mode: str, broker: Running, protocol: str, flags: str) -> list[str]:
         address = f"127.0.0.1:{broker.tls_port}" if "--tls" in flags else broker.address(protocol)
         command = [self.program, mode, "--proto", protocol, "--addr", address, "--broker-pid", str(broker.pid)]
         command += ["--user", USER, "--pass", PASSWORD, *flags.split()]
         if broker.queue_prefix and protocol != "mqtt":
             command += ["--version", "slash"]
+        return command
+
+    def run(self, mode: str, broker: Running, protocol: str, flags: str) -> Result:
+        """The result has an `error` if the run was incomplete."""
+        command = self.command(mode, broker, protocol, flags)
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=TOTAL_SECONDS, check=False)
             result: Result = json.loads(done.stdout)

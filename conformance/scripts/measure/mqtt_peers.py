@@ -3,10 +3,12 @@
 
 import getpass
 import resource
+import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
 from support.broker import DEFAULT_PORTS
+from support.paths import TLS_SAMPLES
 
 
 def flashmq(_home: Path, offset: int) -> str:
@@ -70,3 +72,16 @@ dynamic_filters = true
 
 # By kind of peer: makes the file's text from the peer's folder and its port offset.
 CONFIGURATIONS: dict[str, Callable[[Path, int], str]] = {"flashmq": flashmq, "mosquitto": mosquitto, "nats": nats, "rumqttd": rumqttd}
+TLS_LISTENERS = {
+    "flashmq": "listen {{\nprotocol mqtt\ninet_protocol ip4\ninet4_bind_address 127.0.0.1\nport {}\nfullchain {}\nprivkey {}\ntcp_nodelay true\n}}\n",
+    "mosquitto": "listener {} 127.0.0.1\ncertfile {}\nkeyfile {}\n",
+}
+
+
+def tls_listener(kind: str, home: Path, port: int) -> str:
+    """The further text for a listener with the key that Hind and Artemis use. It is empty for a peer that is not measured with TLS."""
+    if kind not in TLS_LISTENERS:
+        return ""
+    subprocess.run(["openssl", "pkcs12", "-in", TLS_SAMPLES / "server.p12", "-passin", "pass:store-secret", "-nocerts", "-nodes",
+                    "-out", home / "key.pem"], check=True)
+    return TLS_LISTENERS[kind].format(port, TLS_SAMPLES / "server-certificate.pem", home / "key.pem")

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from measure import rabbitmq
 from measure.load import Scenario
-from measure.mqtt_peers import CONFIGURATIONS
+from measure.mqtt_peers import CONFIGURATIONS, tls_listener
 from measure.process import START_SECONDS, Running, port, spawned, wait_for_ports
 from support.broker import Broker, Standby, address_setting, free_offset, free_offsets, wait_until
 from support.paths import TLS_SAMPLES
@@ -49,7 +49,7 @@ def started(contender: Contender, *, is_plain: bool = False) -> contextlib.Abstr
         return relay(contender)
     if contender.kind == "rabbitmq":
         return rabbitmq.started(contender.program)
-    return mqtt_broker(contender) if contender.kind in CONFIGURATIONS else instance(contender, is_plain=is_plain)
+    return (mqtt_broker if contender.kind in CONFIGURATIONS else instance)(contender, is_plain=is_plain)
 
 
 def add_tls_and_paging(broker: Broker) -> int:
@@ -102,14 +102,16 @@ def relay(contender: Contender) -> Iterator[Running]:
 
 
 @contextlib.contextmanager
-def mqtt_broker(contender: Contender) -> Iterator[Running]:
+def mqtt_broker(contender: Contender, *, is_plain: bool) -> Iterator[Running]:
     with tempfile.TemporaryDirectory(prefix="hind-compare.") as folder:
         home, offset, version = Path(folder), free_offset(), reported_version(contender)
         config, log = home / ("config.toml" if contender.kind == "rumqttd" else "broker.conf"), home / "log"
-        config.write_text(CONFIGURATIONS[contender.kind](home, offset))
+        tls_port = port("amqp", offset)
+        config.write_text(CONFIGURATIONS[contender.kind](home, offset) + ("" if is_plain else tls_listener(contender.kind, home, tls_port)))
         began = time.monotonic()
         with spawned([contender.program, "-c", str(config)], log, os.environ) as process:
-            yield Running(process.pid, offset, version, wait_for_ports(process, [port("mqtt", offset)], log, began))
+            yield Running(process.pid, offset, version, wait_for_ports(process, [port("mqtt", offset)], log, began),
+                          tls_port=tls_port)
 
 
 def reported_version(contender: Contender) -> str:
