@@ -20,7 +20,8 @@ from support.stomp_py import Client, text
 pytestmark = pytest.mark.hind_only
 SECONDS = 2
 URLS = {"core": (CORE, "tcp://{}?reconnectAttempts=-1&retryInterval=100"), "amqp": (AMQP, "failover:(amqp://{})"),
-        "openwire": (OPENWIRE, "failover:(tcp://{})")}
+        # If the worker finishes before its client notices the close, the check would reject the redelivery.
+        "openwire": (OPENWIRE, "failover:(tcp://{})?jms.checkForDuplicates=false")}
 
 
 @pytest.fixture(scope="module")
