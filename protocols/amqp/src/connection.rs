@@ -59,6 +59,8 @@ pub struct Connection {
     pub(crate) topology: Option<Arc<Topology>>,
     /// The other brokers of the node, until the open frame has named them.
     pub(crate) other_brokers: Option<Arc<[Arc<str>]>>,
+    /// Why the broker is about to close this connection, if it goes on serving others.
+    dismissal: Option<&'static str>,
     pub(crate) routing: Routing,
     pub(crate) idle: Option<IdleTimeout>,
     login_expiry: Option<Box<LoginExpiry>>,
@@ -115,6 +117,7 @@ impl Connection {
             state: State::AwaitingHeader,
             topology: None,
             other_brokers: None,
+            dismissal: None,
             routing: Routing::Off,
             idle: None,
             login_expiry: None,
@@ -303,15 +306,16 @@ impl Connection {
     pub(crate) fn redirect(&mut self, now: Now, out: &mut Outbound) {
         let next = self.active_broker();
         let mut info = BytesMut::new();
-        let error = failover::redirect_error(next.as_deref(), &self.options, &mut info);
-        self.close(now, error, self.inactive_reason(), out);
+        let mut error = failover::redirect_error(next.as_deref(), &self.options, &mut info);
+        error.description = self.dismissal.or(error.description);
+        self.close(now, error, self.closing_reason(), out);
     }
 
     /// Closes the socket without the close frame of [AMQP 2.4.3], as if the broker had died. Only then does a client
     /// that does not follow redirects try its next address: after an open frame Proton starts again with the first
     /// address, and after a close frame it ignores the socket until its idle timeout.
     pub(crate) fn drop_client(&mut self, out: &mut Outbound) {
-        out.close = Some(Closing::Refused(self.inactive_reason()));
+        out.close = Some(Closing::Refused(self.closing_reason()));
         self.state = State::Closed;
     }
 
@@ -319,7 +323,10 @@ impl Connection {
         self.topology.as_ref()?.redirect_target().cloned()
     }
 
-    fn inactive_reason(&self) -> String {
+    fn closing_reason(&self) -> String {
+        if let Some(why) = self.dismissal {
+            return why.to_owned();
+        }
         match self.active_broker() {
             Some(next) => format!("this broker is not active; clients should connect to {next}"),
             None => "this broker is stopping or not active, and knows no active broker".to_owned(),
@@ -390,6 +397,7 @@ impl Connection {
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Run(order) => self.run_order(now, *order, out),
             Event::OtherBrokers(addresses) => self.other_brokers = Some(addresses),
+            Event::Dismissed(why) => self.dismissal = Some(why),
             Event::Stopping => match &self.state {
                 State::Closed | State::CloseSent { .. } => {}
                 State::Open(channels) if channels.remote_open.follows_redirects() => {
@@ -401,7 +409,6 @@ impl Connection {
             Event::Refused(None, _)
             | Event::Attached(..)
             | Event::TakenOver
-            | Event::Dismissed(_)
             | Event::Blocked(_)
             | Event::Unblocked => {}
             event => {

@@ -267,6 +267,16 @@ fn amqp_2_4_4_both_may_close_at_once() {
 }
 
 #[test]
+fn a_dismissed_client_is_closed_with_the_reason_of_the_dismissal() {
+    for mut driver in [Driver::new().open(&follows_redirects()), Driver::begun()] {
+        driver.notify(Event::Dismissed("too slow"));
+        driver.notify(Event::Stopping);
+        driver.passes(millis(2_000));
+        assert_eq!(driver.close, Some(Closing::Refused("too slow".into())));
+    }
+}
+
+#[test]
 fn amqp_2_4_6_after_an_error_frames_are_discarded_until_close() {
     let mut driver = Driver::sending();
     let frames = [
