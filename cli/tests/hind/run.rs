@@ -336,6 +336,22 @@ fn the_service_script_starts_and_stops_in_the_background() {
 }
 
 #[test]
+fn only_a_copy_of_the_service_script_outside_of_an_instance_follows_the_environment() {
+    let place = place(&[]);
+    std::fs::create_dir_all(place.path("other/data")).unwrap();
+    std::fs::create_dir_all(place.path("etc/init.d")).unwrap();
+    place.write("other/data/artemis.pid", &std::process::id().to_string());
+    place.write("etc/init.d/artemis", &place.read("i/bin/artemis-service"));
+    let status = |script| {
+        let mut command = place.command("sh".as_ref(), &[script, "status"]);
+        command.env("ARTEMIS_INSTANCE", place.path("other"));
+        crate::program::run(command).status
+    };
+    assert_eq!(status("i/bin/artemis-service"), 3);
+    assert_eq!(status("etc/init.d/artemis"), 0);
+}
+
+#[test]
 fn files_that_change_while_the_broker_runs_count_at_once() {
     let place = place(&[]);
     let written = configure(&place, REFRESHED)

@@ -4,17 +4,19 @@
 
 service=$(basename "$0")
 
-if [ -z "$ARTEMIS_INSTANCE" ]; then
-    # This script may have been reached by links.
-    script="$0"
-    while [ -h "$script" ]; do
-        target=$(readlink "$script")
-        case "$target" in
-            /*) script="$target" ;;
-            *) script="$(dirname "$script")/$target" ;;
-        esac
-    done
-    ARTEMIS_INSTANCE=$(cd "$(dirname "$script")/.." && pwd)
+# This script may have been reached by links.
+script="$0"
+while [ -h "$script" ]; do
+    target=$(readlink "$script")
+    case "$target" in
+        /*) script="$target" ;;
+        *) script="$(dirname "$script")/$target" ;;
+    esac
+done
+own=$(cd "$(dirname "$script")/.." && pwd)
+# Only a copy of this script outside of an instance follows the environment.
+if [ -z "$ARTEMIS_INSTANCE" ] || { [ -f "$own/bin/artemis" ] && [ -d "$own/log" ]; }; then
+    ARTEMIS_INSTANCE=$own
     export ARTEMIS_INSTANCE
 fi
 

@@ -16,8 +16,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-/// The CRC-32 of `bin/artemis-service` as Artemis writes it: from 2.19, and from 2.50.
-const STOCK_SERVICES: [u32; 2] = [0xaaa5_2771, 0x5c55_fd45];
+/// The CRC-32 of `bin/artemis-service` as it is written by Artemis from 2.19 and from 2.50, by Hind up to 0.4.0, and by Hind 0.5.0.
+const STOCK_SERVICES: [u32; 4] = [0xaaa5_2771, 0x5c55_fd45, 0x0278_b51c, 0x7ee2_704d];
 
 const UTILITY_PROFILE: &str = "# Written by `upgrade`: the other commands use the broker's profile, as they did before.\n\
     . \"$ARTEMIS_INSTANCE_ETC/artemis.profile\"\n";
