@@ -9,6 +9,7 @@ Each round starts a fresh broker, and each figure is the median of the rounds. T
 
 import argparse
 import json
+import math
 import shutil
 import statistics
 import subprocess
@@ -43,7 +44,9 @@ def measure(load: Load, broker: Running, flags: str, transport: str) -> Result:
         with launch("fleet") as fleet:
             assert fleet.stdout
             result: Result = {"retries": 0, **json.loads(fleet.stdout.readline())}
-            result["bystander_ms"] = json.loads(bystander.communicate(timeout=SECONDS)[0])["max_ms"]
+            report = bystander.communicate(timeout=SECONDS)[0]
+            # A bystander that has lost its connection reports nothing.
+            result["bystander_ms"] = json.loads(report)["max_ms"] if report else math.inf
     return result
 
 
@@ -71,6 +74,8 @@ def main() -> None:
                 figures = [format(statistics.median(it[field] for it in results), form) for _, field, form in COLUMNS]
                 if (served := min(it["delivered"] for it in results)) < options.devices:
                     figures[0] = f"only {served:,}"
+                if any(math.isinf(it["bystander_ms"]) for it in results):
+                    figures[3] = "disconnected"
                 row(each.label, transport, *figures)
 
 

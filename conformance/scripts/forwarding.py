@@ -15,7 +15,7 @@ from pathlib import Path
 
 from measure.report import header, row
 
-from support.broker import DEFAULT_PORTS, PASSWORD, USER, Broker, free_offset, wait_until
+from support.broker import DEFAULT_PORTS, PASSWORD, USER, Broker, address_setting, free_offset, wait_until
 
 SCENARIOS = {"persistent": ["--persistent"], "non-persistent": []}
 BRIDGE_CONNECTED = "AMQ221027"
@@ -24,12 +24,14 @@ BRIDGE_CONNECTED = "AMQ221027"
 @contextlib.contextmanager
 def cluster(program: str) -> Iterator[list[Broker]]:
     offsets = [free_offset(), free_offset()]
+    # The first messages can arrive before their node has heard of the other node's consumer, and would stay in its queue.
+    redistribution = address_setting("hop", redistribution_delay=0)
     with contextlib.ExitStack() as stack:
         brokers = []
         for offset, other in zip(offsets, reversed(offsets), strict=True):
             flags = ["--clustered", "--cluster-user", "cluster", "--cluster-password", "cluster-secret", "--no-web", "--no-autotune"]
             flags += ["--static-cluster", f"tcp://127.0.0.1:{DEFAULT_PORTS['core'] + other}", "--queues", "hop"]
-            brokers.append(stack.enter_context(Broker(program, flags, start_seconds=120, offset=offset)))
+            brokers.append(stack.enter_context(Broker(program, flags, start_seconds=120, offset=offset, configure=redistribution)))
         wait_until(lambda: all(BRIDGE_CONNECTED in broker.log_text() for broker in brokers), 60, "both cluster bridges")
         yield brokers
 
