@@ -338,8 +338,8 @@ fn the_service_script_starts_and_stops_in_the_background() {
 #[test]
 fn only_a_copy_of_the_service_script_outside_of_an_instance_follows_the_environment() {
     let place = place(&[]);
-    std::fs::create_dir_all(place.path("other/data")).unwrap();
-    std::fs::create_dir_all(place.path("etc/init.d")).unwrap();
+    std::fs::create_dir_all(place.path("other/data")).expect("a folder");
+    std::fs::create_dir_all(place.path("etc/init.d")).expect("a folder");
     place.write("other/data/artemis.pid", &std::process::id().to_string());
     place.write("etc/init.d/artemis", &place.read("i/bin/artemis-service"));
     let status = |script| {

@@ -10,7 +10,7 @@
 use std::fmt;
 
 use blowfish::Blowfish;
-use blowfish::cipher::{Array, BlockCipherDecrypt, BlockCipherEncrypt, KeyInit};
+use blowfish::cipher::{BlockCipherDecrypt, BlockCipherEncrypt, KeyInit};
 use subtle::ConstantTimeEq;
 
 /// The key of the two-way form when the operator configured none.
@@ -65,10 +65,8 @@ pub fn enclosed(text: &str) -> Option<&str> {
 pub fn unmask(text: &str, key: &str) -> Result<String, MaskError> {
     let cipher = cipher(key)?;
     let mut bytes = signed_hex_to_bytes(enclosed(text).unwrap_or(text))?;
-    for block in bytes.chunks_exact_mut(BLOCK) {
-        let mut word = Array::try_from(&*block).map_err(|_| MaskError::NotHexadecimal)?;
-        cipher.decrypt_block(&mut word);
-        block.copy_from_slice(&word);
+    for block in bytes.as_chunks_mut::<BLOCK>().0 {
+        cipher.decrypt_block(block.into());
     }
     let padding = bytes
         .last()
@@ -97,10 +95,8 @@ pub fn mask(text: &str, key: &str) -> Result<String, MaskError> {
     let mut bytes = text.as_bytes().to_vec();
     let padding = BLOCK - bytes.len() % BLOCK;
     bytes.resize(bytes.len() + padding, u8::try_from(padding).unwrap_or(0));
-    for block in bytes.chunks_exact_mut(BLOCK) {
-        let mut word = Array::try_from(&*block).map_err(|_| MaskError::NotHexadecimal)?;
-        cipher.encrypt_block(&mut word);
-        block.copy_from_slice(&word);
+    for block in bytes.as_chunks_mut::<BLOCK>().0 {
+        cipher.encrypt_block(block.into());
     }
     Ok(bytes_to_signed_hex(bytes))
 }
@@ -161,12 +157,8 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
         .map(|c| c.to_digit(16).and_then(|digit| u8::try_from(digit).ok()))
         .collect();
     let digits = digits.filter(|digits| digits.len().is_multiple_of(2) && !digits.is_empty())?;
-    Some(
-        digits
-            .chunks_exact(2)
-            .map(|pair| pair[0] << 4 | pair[1])
-            .collect(),
-    )
+    let (pairs, _) = digits.as_chunks();
+    Some(pairs.iter().map(|[high, low]| high << 4 | low).collect())
 }
 
 /// Two's complement of a big-endian number: what a negative sign in front of its digits means.

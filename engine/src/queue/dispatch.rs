@@ -186,7 +186,7 @@ impl Queue {
     fn next_to_ask(&self, asked: Option<Rank>) -> Option<Rank> {
         let unfiltered = match self.group_backlog() {
             Some(backlog) if !backlog.has_unscanned(&self.ready) => Some(&backlog.owners),
-            _ => Some(&self.available).filter(|_| !self.ready.is_empty()),
+            _ => (!self.ready.is_empty()).then_some(&self.available),
         };
         let rosters = unfiltered
             .into_iter()

@@ -153,7 +153,8 @@ impl Scanner {
         let Some(space) = self.tracker.run(Place::Any, || self.space.measure())? else {
             return Ok(());
         };
-        let usage = Some(Input::DiskUsage(self.measure_usage()?)).filter(|_| self.has_limits);
+        let usage = self.measure_usage()?;
+        let usage = self.has_limits.then_some(Input::DiskUsage(usage));
         let inputs = usage.into_iter().chain([Input::DiskSpace(space)]);
         self.turn.leave_to_worker(inputs);
         Ok(())

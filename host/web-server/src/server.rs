@@ -88,7 +88,7 @@ impl Server {
         loop {
             tokio::select! {
                 command = commands.recv() => match command {
-                    Some(Command::Announce(due)) => announcement = Some(due).filter(|_| !self.is_announced),
+                    Some(Command::Announce(due)) => announcement = (!self.is_announced).then_some(due),
                     Some(Command::Operate(request, result)) => drop(result.send(self.operate(request).await)),
                     Some(Command::End) | None => return,
                 },

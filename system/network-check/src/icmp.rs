@@ -87,9 +87,7 @@ fn request(types: Types, token: &Token) -> Vec<u8> {
     let mut packet = vec![0; HEADER_BYTES];
     packet[0] = types.request;
     packet.extend(token);
-    let words = packet
-        .chunks_exact(2)
-        .map(|pair| u16::from_be_bytes([pair[0], pair[1]]));
+    let words = packet.as_chunks().0.iter().copied().map(u16::from_be_bytes);
     let sum = words.fold(0_u16, |sum, word| {
         let (sum, carry) = sum.overflowing_add(word);
         sum + u16::from(carry)

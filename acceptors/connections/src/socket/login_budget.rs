@@ -52,7 +52,7 @@ impl LoginBudget {
     fn exchange(&self, old: usize, new: usize) -> bool {
         let fitting = |used: usize| Some(used - old + new).filter(|used| *used <= LIMIT);
         let order = Ordering::Relaxed;
-        old == new || self.used.fetch_update(order, order, fitting).is_ok()
+        old == new || self.used.try_update(order, order, fitting).is_ok()
     }
 }
 

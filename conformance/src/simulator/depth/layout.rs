@@ -52,7 +52,9 @@ impl Layout {
             machines: 1 + usize::from(features.has(Pair)),
             pace,
             limits: Limits::drawn(features, &mut random.fork()),
-            history: Some(history::Settings::drawn(pace, random)).filter(|_| features.has(History)),
+            history: features
+                .has(History)
+                .then_some(history::Settings::drawn(pace, random)),
             closes_port: std::array::from_fn(|_| random.chance(85) && features.has(ClosedPorts)),
             failback: random.chance(50),
             group: "",

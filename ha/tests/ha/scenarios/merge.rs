@@ -225,8 +225,7 @@ fn m10_merged_messages_can_be_parked_for_an_operator() {
     pair.pass(500);
     pair.cut();
     pair.pass(5_000);
-    for side in 0..2 {
-        let broker = &mut pair.brokers[side];
+    for (side, broker) in pair.brokers.iter_mut().enumerate() {
         broker.connect(3, "a");
         broker.send(3, message("memory", &format!("side{side}")), Some(Anycast));
         broker.lose(3);

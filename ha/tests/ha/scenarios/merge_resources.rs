@@ -205,8 +205,7 @@ fn after_repeated_send(disables: Option<usize>) -> Vec<String> {
     send(&mut pair, 0, "memory", &["before"]);
     pair.cut();
     pair.pass(5_000);
-    for side in 0..2 {
-        let broker = &mut pair.brokers[side];
+    for (side, broker) in pair.brokers.iter_mut().enumerate() {
         broker.connect(1, "admin");
         assert_eq!(broker.create(1, temporary("replies")), "done");
         broker.consume_with(1, 1, "replies", None, existing);

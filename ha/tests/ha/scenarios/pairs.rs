@@ -374,12 +374,8 @@ fn safe_standby_the_replica_serves_when_the_lease_of_the_active_one_is_over_and_
 fn available_both_serve_and_the_merge_keeps_the_sends_and_acknowledgements_of_both() {
     let mut pair = apart(IsolationPolicy::Available);
     pair.pass(4_000);
-    for side in 0..2 {
-        assert_eq!(
-            pair.brokers[side].host_commands.last(),
-            Some(&HostCommand::Open)
-        );
-        let broker = &mut pair.brokers[side];
+    for (side, broker) in pair.brokers.iter_mut().enumerate() {
+        assert_eq!(broker.host_commands.last(), Some(&HostCommand::Open));
         broker.connect(5, "a");
         let body = format!("from {side}");
         let ticket = broker.send(5, message("both", &body), Some(Anycast));

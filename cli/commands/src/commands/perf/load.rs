@@ -175,7 +175,7 @@ impl Load {
             return true;
         };
         let one_less = |left: u64| left.checked_sub(1);
-        left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less)
+        left.try_update(Ordering::Relaxed, Ordering::Relaxed, one_less)
             .is_ok()
     }
 }

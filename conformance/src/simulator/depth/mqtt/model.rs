@@ -142,8 +142,8 @@ impl MqttModel {
     /// subscription changes.
     pub fn observe(&mut self, model: &Model) {
         let from = std::mem::replace(&mut self.observed, model.messages.len());
-        for number in from..model.messages.len() {
-            self.observe_one(Uid(number), &model.messages[number]);
+        for (number, message) in (from..).zip(&model.messages[from..]) {
+            self.observe_one(Uid(number), message);
         }
     }
 
