@@ -63,8 +63,8 @@ install_python() {
 }
 
 install_node() {
-    local packages=(@eslint/js@9.39.5 @jolokia.js/simple@2.6.0 axe-core@4.14.1 eslint@9.39.5 typescript@5.9.3 mqtt@5.16.0 rhea@3.0.5 ws@8.18.3
-        oidc-provider@9.16.1 stompit@1.0.0)
+    local packages=(@eslint/js@10.0.1 @jolokia.js/simple@2.6.0 axe-core@4.14.2 eslint@10.17.0 typescript@7.1.2 mqtt@5.18.1 rhea@3.0.5 ws@8.23.4
+        oidc-provider@9.17.0 stompit@1.0.0)
     needs npm
     cached node "${packages[*]}" npm install --no-audit --no-fund --loglevel=error "${packages[@]}" --prefix
 }

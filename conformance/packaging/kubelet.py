@@ -19,7 +19,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import container
 from api_server import ApiServer
@@ -29,10 +29,9 @@ from ha.network import NAMESPACES, Network, address
 HOOK_HOST = "clients"
 RESTART_SECONDS = 1
 PERIOD_SECONDS = 0.25
-Result = TypeVar("Result")
 
 
-def in_namespace(name: str, work: Callable[[], Result]) -> Result:
+def in_namespace[Result](name: str, work: Callable[[], Result]) -> Result:
     """Calls `work` on a thread whose sockets belong to this network namespace."""
 
     def entered() -> Result:

@@ -2,10 +2,11 @@
 # From the repository's root: docker build --file packaging/image/Dockerfile --tag hind .
 # The settings of the last stage are those of config.json; a test compares them.
 
-FROM rust:1.95-bookworm AS build
-RUN apt-get update && apt-get install --yes --no-install-recommends cmake python3 && rustup component add llvm-tools
+FROM rust:1.100-bookworm AS build
+RUN apt-get update && apt-get install --yes --no-install-recommends cmake && rustup component add llvm-tools
 # For the load that trains the profile-guided build.
-COPY --from=golang:1.22-bookworm /usr/local/go /usr/local/go
+COPY --from=golang:1.27-bookworm /usr/local/go /usr/local/go
+COPY --from=python:3.15-bookworm /usr/local /usr/local
 ENV PATH=$PATH:/usr/local/go/bin
 WORKDIR /source
 COPY . .

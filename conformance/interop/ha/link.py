@@ -6,7 +6,7 @@ import socket
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 CONNECT_SECONDS = 3
 PAUSE_SECONDS = 0.02  # between rounds in which no address served
@@ -79,10 +79,7 @@ class Link(ABC):
             raise Broken("the connection ended")
 
 
-L = TypeVar("L", bound=Link)
-
-
-class Route(Generic[L]):
+class Route[L: Link]:
     """The addresses a client knows, tried in turn from the one that served last."""
 
     def __init__(self, link: Callable[..., L], hosts: Iterable[str], stop: threading.Event) -> None:

@@ -19,8 +19,8 @@ def report(version: str, outcomes: Mapping[str, list[Outcome]]) -> str:
              *(f"gap {protocol}, median / worst" for protocol in protocols)]),
         row(["---"] * (8 + len(protocols)))]
     lines += [row(scenario(title, runs, protocols)) for title, runs in outcomes.items()]
-    lines += ["", "Longest time between two answers to one producer, by what caused it, median and worst; "
-              "without those in which a send waited out its client's call timeout:", "",
+    lines += ["", ("Longest time between two answers to one producer, by what caused it, median and worst; "
+                   "without those in which a send waited out its client's call timeout:"), "",
               row(["scenario", "event", *protocols]), row(["---"] * (2 + len(protocols)))]
     for title, runs in outcomes.items():
         lines += [row([title, event, *(figures(gaps.get(protocol, [])) for protocol in protocols)]) for event, gaps in by_event(runs).items()]

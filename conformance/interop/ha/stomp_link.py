@@ -2,7 +2,7 @@
 """STOMP 1.2 by stomp.py: receipts for what is sent, an ACK for each message."""
 
 import logging
-from typing import Any
+from typing import Any, ClassVar
 
 import stomp
 
@@ -15,7 +15,7 @@ logging.disable(logging.ERROR)
 
 
 class StompLink(Link):
-    SENT = {"destination-type": "ANYCAST", "persistent": "true"}
+    SENT: ClassVar = {"destination-type": "ANYCAST", "persistent": "true"}
 
     def __init__(self, host: str, stream: str, heart_beats: bool = True, port: int = PORT, on_message: OnMessage | None = None) -> None:
         super().__init__(host, port, on_message)

@@ -21,7 +21,7 @@ def test_stomp(broker):
     with Client(broker.port("stomp")) as client:
         client.subscribe("answers", routing="ANYCAST", ack="auto")
         assert over_stomp(client, "broker", _AMQ_Attribute="Started") == (True, True)
-        create = dict(_AMQ_OperationName="createQueue", parameters=["made", "made", True, "ANYCAST"])
+        create = {"_AMQ_OperationName": "createQueue", "parameters": ["made", "made", True, "ANYCAST"]}
         assert over_stomp(client, "broker", **create) == (True, None)
         done, why = over_stomp(client, "broker", **create)
         assert not done and why.startswith("AMQ229019"), why
@@ -46,7 +46,7 @@ def test_mqtt(broker):
     with Mqtt(broker.port("mqtt"), "operator") as client:
         client.subscribe("answers/mine", 1)
         assert over_mqtt(client, "broker", _AMQ_Attribute="Started") == (True, True)
-        create = dict(_AMQ_OperationName="createQueue", parameters=["mine", "mine", True, "ANYCAST"])
+        create = {"_AMQ_OperationName": "createQueue", "parameters": ["mine", "mine", True, "ANYCAST"]}
         assert over_mqtt(client, "broker", **create) == (True, None)
         done, why = over_mqtt(client, "broker", **create)
         assert not done and why.startswith("AMQ229019"), why

@@ -6,7 +6,7 @@ import re
 import shutil
 import subprocess
 from pathlib import Path
-from typing import Literal
+from typing import Literal, Self
 
 from support.broker import PASSWORD, USER, Broker, acceptor_parameters, address_setting, changes, core_settings
 
@@ -52,7 +52,7 @@ class Instance(Broker):
         [jar] = (self.distribution / "lib").glob("artemis-server-*.jar")
         return jar.stem.removeprefix("artemis-server-")
 
-    def __enter__(self) -> "Instance":
+    def __enter__(self) -> Self:
         self.create()
         bootstrap = self.instance / "etc" / "bootstrap.xml"
         text = re.sub(r"<jaas-security [^>]*/>", SECURITY, bootstrap.read_text())

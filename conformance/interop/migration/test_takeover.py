@@ -63,7 +63,7 @@ class Instance(Broker):
 def stomp(port, user, act, **more):
     try:
         client = Client(port, login=user, passcode=USERS[user], **more)
-    except Exception:  # stomp.py has several for a CONNECT that fails
+    except Exception:  # noqa: BLE001 - stomp.py has several for a CONNECT that fails
         return "kept out"
     try:
         act(client)

@@ -5,12 +5,9 @@ import socket
 import ssl
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from support.broker import wait_until
 from support.oidc import WithLogins
-
-T = TypeVar("T")
 
 
 def answer(port: int, user: str | None, password: str | None, tls: ssl.SSLContext | None = None) -> str:
@@ -41,6 +38,6 @@ def identity(broker: WithLogins, port: int, user: str | None, password: str | No
     return line.partition(" User ")[2].partition("@127.0.0.1")[0]
 
 
-def timed(action: Callable[[], T]) -> tuple[T, float]:
+def timed[T](action: Callable[[], T]) -> tuple[T, float]:
     began = time.monotonic()
     return action(), time.monotonic() - began

@@ -58,7 +58,7 @@ class Guarded(Broker):
         (etc / "scram-roles.properties").write_text("amq = ann,joe\n", encoding="utf-8")
         for name in ("users", "roles"):
             with (etc / f"artemis-{name}.properties").open("a", encoding="utf-8") as file:
-                file.write("\nfew = few\n" if name == "users" else "\nfew = few\n")
+                file.write("\nfew = few\n")
         log = etc / "log4j2.properties"
         written_ = log.read_text(encoding="utf-8")
         for logger in ("base", "resource", "message"):
@@ -181,7 +181,7 @@ def test_limited(broker):
     with Client(port, **few) as one, Client(port, **few):
         try:
             Client(port, **few).close()
-        except Exception as refusal:  # stomp.py has several for a CONNECT that fails
+        except Exception as refusal:  # noqa: BLE001 - stomp.py has several for a CONNECT that fails
             assert broker.audited("AMQ601715", "few") and refusal is not None
         else:
             raise AssertionError("a third session was opened")

@@ -194,7 +194,7 @@ def test_all_protocols_through_a_key_rotation_and_an_outage(start_broker, own_pr
         provider.fail("reset")
         wait_until(lambda: admits(broker.port("stomp"), "any", provider.token()) and "HIND2121" in broker.log_text(), pause=0.2)
         assert admitting(broker, provider.token()) == EVERYWHERE
-        for client in ("artemis-jms-client-2.44.0", "activemq-client-6.3.1"):
+        for client in ("artemis-jms-client-2.44.0", "activemq-client-6.4.0"):
             assert Project(client).run(broker, "no-local", properties=[f"hind.password={provider.token()}"])
 
         provider.rotate(keep_old=True)

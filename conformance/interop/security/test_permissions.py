@@ -34,7 +34,8 @@ NUMBERS = itertools.count()
 def setting(match, lacking):
     """Everything for all, but one permission for the first alone."""
     few = f"{MAY},{MANAGER}" if lacking == "manage" else MAY
-    granted = "".join(f'<permission type="{kind}" roles="{few if kind == lacking else ",".join((MAY, MAY_NOT, MANAGER))}"/>' for kind in ALL)
+    every = f"{MAY},{MAY_NOT},{MANAGER}"
+    granted = "".join(f'<permission type="{kind}" roles="{few if kind == lacking else every}"/>' for kind in ALL)
     return f'<security-setting match="{match}">{granted}</security-setting>'
 
 

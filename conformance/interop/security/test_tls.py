@@ -36,10 +36,10 @@ ACCEPTORS = {
     "pem": ("keyStorePath=client.pemcfg;keyStoreType=PEMCFG", AUTHORITY, 5),
     "mutual": (f"keyStorePath=server.p12;{STORE};needClientAuth=true;trustStorePath=authority.pem;securityDomain=certificates", SERVER, 6),
     # Guests get in here, but only who has a certificate may let that speak for him.
-    "wanted": (f"keyStorePath=server.p12;{STORE};wantClientAuth=true;trustStorePath=authority.pem;protocols=AMQP;"
-               "saslMechanisms=EXTERNAL,PLAIN", SERVER, 7),
-    "external": (f"keyStorePath=server.p12;{STORE};needClientAuth=true;trustStorePath=authority.pem;securityDomain=certificates;"
-                 "saslMechanisms=EXTERNAL,PLAIN", SERVER, 8),
+    "wanted": ((f"keyStorePath=server.p12;{STORE};wantClientAuth=true;trustStorePath=authority.pem;protocols=AMQP;"
+                "saslMechanisms=EXTERNAL,PLAIN"), SERVER, 7),
+    "external": ((f"keyStorePath=server.p12;{STORE};needClientAuth=true;trustStorePath=authority.pem;securityDomain=certificates;"
+                  "saslMechanisms=EXTERNAL,PLAIN"), SERVER, 8),
 }
 DOMAIN = """
 certificates {

@@ -34,8 +34,8 @@ SCRAM = "securityDomain=proved;saslLoginConfigScope=proofs;saslMechanisms=SCRAM-
 ACCEPTORS = {
     "scram256": (3, f"{SCRAM}256"),
     "scram512": (4, f"{SCRAM}512"),
-    "external": (5, f"sslEnabled=true;keyStorePath=server.p12;{STORE};needClientAuth=true;trustStorePath=authority.pem;trustStoreType=PEM;"
-                    "securityDomain=certificates;saslMechanisms=EXTERNAL"),
+    "external": (5, (f"sslEnabled=true;keyStorePath=server.p12;{STORE};needClientAuth=true;trustStorePath=authority.pem;trustStoreType=PEM;"
+                     "securityDomain=certificates;saslMechanisms=EXTERNAL")),
 }
 LOGIN = f'user="{USER}" password="{PASSWORD}"'
 

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.exclusive
 CONFIGURE = changes(core_settings(journal_file_size="64K"), address_setting("paged", max_size_messages=5, page_size_bytes=8192))
 # For each queue: the messages of a round, and their size.
 QUEUES = {"journal": (100, 2_000), "paged": (120, 1_000), "large": (2, 300_000)}
-ROLES = re.compile("|".join([ACTIVE, PASSIVE, IN_SYNC, "AMQ222091", "AMQ222092"]))
+ROLES = re.compile(f"{ACTIVE}|{PASSIVE}|{IN_SYNC}|AMQ222091|AMQ222092")
 
 
 @pytest.fixture

@@ -53,7 +53,7 @@ class Witness(threading.Thread):
                 assert frame.body.decode() == body, (frame, body)
                 self.slowest = max(self.slowest, time.monotonic() - began)
                 self.trips += 1
-        except BaseException as failure:
+        except BaseException as failure:  # noqa: BLE001 - the test's thread reports it
             self.failure = failure
 
     def judge(self) -> tuple[int, float]:

@@ -23,7 +23,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import Any, NamedTuple, Self
 
 USER = PASSWORD = "a"
 DEFAULT_PORTS = {"core": 61616, "amqp": 5672, "mqtt": 1883, "stomp": 61613, "hornetq": 5445}
@@ -35,7 +35,6 @@ RESERVED: list[socket.socket] = []
 # The log of each broker, with its content once the file is removed. `failure_logs` keeps them if the test fails.
 LOGS: dict[Path, bytes] = {}
 
-T = TypeVar("T")
 # A change of broker.xml: takes its text and returns the new one.
 Change = Callable[[str], str]
 
@@ -371,7 +370,7 @@ def limit_time(seconds: float) -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
 
-def wait_until(condition: Callable[[], T | None], seconds: float = 10, what: str = "the condition", pause: float = 0.005) -> T:
+def wait_until[T](condition: Callable[[], T | None], seconds: float = 10, what: str = "the condition", pause: float = 0.005) -> T:
     """Waits for `condition()` to be true and returns its value."""
     end = time.monotonic() + seconds
     while True:

@@ -268,7 +268,7 @@ class Task:
     def run(there: Connection, function: Callable[..., object], arguments: Sequence[object]) -> None:
         try:
             there.send((function(*arguments), [one for one in arguments if isinstance(one, (dict, list))], None))
-        except BaseException as failure:
+        except BaseException as failure:  # noqa: BLE001 - the parent process reports it
             there.send((None, [], f"{type(failure).__name__}: {failure}"))
 
     def result(self) -> tuple[Any, list[Any]]:

@@ -24,10 +24,10 @@ CORE = {
 OPENWIRE = {
     "activemq-client-5.15.16": Library("openwire-5.15", "openwire"),
     "activemq-client-5.19.1": Library("openwire-5.19", "openwire"),
-    "activemq-client-6.3.1": Library("openwire-6", "openwire"),
+    "activemq-client-6.4.0": Library("openwire-6", "openwire"),
 }
 # Label → profile.
-QPID = {"qpid-jms-client-1.15.0": "qpid-javax", "qpid-jms-client-2.10.0": "qpid-jakarta"}
+QPID = {"qpid-jms-client-1.15.0": "qpid-javax", "qpid-jms-client-2.11.0": "qpid-jakarta"}
 SHARED_WITH_QPID = {"Acknowledging", "Browsed", "Client", "Delivering", "Expect", "Messages", "Subscriptions"}
 
 

@@ -93,10 +93,10 @@ class Client:
     def wait(self, condition: Callable[[], object], what: str) -> None:
         self.blocking.wait(lambda: bool(condition()), msg=what)
 
-    def sender(self, address: str | None, *options: Any, name: str | None = None) -> "Sender":
+    def sender(self, address: str | None, *options: Any, name: str | None = None) -> Sender:
         return Sender(self, self.session.sender(name or f"sender-{next(tags)}"), address, options)
 
-    def receiver(self, address: str | None, *options: Any, name: str | None = None, credit: int = 100) -> "Receiver":
+    def receiver(self, address: str | None, *options: Any, name: str | None = None, credit: int = 100) -> Receiver:
         receiver = Receiver(self, self.session.receiver(name or f"receiver-{next(tags)}"), address, options)
         receiver.link.flow(credit)
         return receiver
@@ -213,7 +213,7 @@ class Sender(Attached):
 
 
 class Receiver(Attached):
-    def message(self) -> "Received":
+    def message(self) -> Received:
         """The next message, not settled. An aborted delivery is none."""
         def whole() -> Any:
             while (current := self.link.current) and current.aborted:
@@ -225,7 +225,7 @@ class Receiver(Attached):
         self.link.advance()
         return Received(delivery, encoded_bytes)
 
-    def accept(self) -> "Received":
+    def accept(self) -> Received:
         """The next message, accepted."""
         received = self.message()
         received.settle()

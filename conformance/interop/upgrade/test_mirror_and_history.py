@@ -72,8 +72,8 @@ def assert_mirrored_and_kept(load, source, target):
         assert copies == ids, queue
         load.consumed += ids
         if queue == "paged":
-            for site in [source, target]:
-                history = [(int(headers["x-stream-offset"]), name) for headers, name in take(site, STREAM, count)]
+            for broker in [source, target]:
+                history = [(int(headers["x-stream-offset"]), name) for headers, name in take(broker, STREAM, count)]
                 assert history == list(enumerate(ids))
     assert load.lost(source) == {}
 

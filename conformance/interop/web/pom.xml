@@ -6,8 +6,7 @@
   <artifactId>interop-jmx</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <sources>src</sources>
     <output>target</output>
@@ -20,7 +19,7 @@
     <dependency>
       <groupId>org.jolokia</groupId>
       <artifactId>jolokia-client-jmx-adapter</artifactId>
-      <version>2.6.0</version>
+      <version>2.6.5</version>
     </dependency>
     <dependency>
       <groupId>org.apache.activemq</groupId>

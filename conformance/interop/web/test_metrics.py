@@ -95,8 +95,8 @@ def test_a_queue_reports_its_messages_and_the_age_of_the_oldest_that_is_due(brok
     client.settle(client.message())
     client.message()
     text = scrape(broker)
-    expected = dict(message_count=2, messages_added=3, messages_acknowledged=1, scheduled_message_count=1, delivering_message_count=1,
-                    consumer_count=1, routed_message_count=3)
+    expected = {"message_count": 2, "messages_added": 3, "messages_acknowledged": 1, "scheduled_message_count": 1, "delivering_message_count": 1,
+                "consumer_count": 1, "routed_message_count": 3}
     assert {name: value(text, name, address="orders") for name in expected} == expected
     assert value(text, "journal_sync_duration_seconds_count") > 0
     assert value(text, "turn_duration_seconds_count") > 0

@@ -94,7 +94,7 @@ def relay(contender: Contender) -> Iterator[Running]:
     """A relay in front of a Hind of its own. It makes each of that broker's socket calls twice, and nothing else."""
     with tempfile.TemporaryDirectory(prefix="hind-compare.") as folder, instance(contender, is_plain=True) as broker:
         program, log, offset = f"{folder}/relay", Path(folder) / "log", free_offset()
-        subprocess.run(["cc", "-O2", "-Wall", "-Wextra", "-Werror", "-o", program, Path(__file__).with_name("relay.c")], check=True)
+        subprocess.run(["cc", "-std=c23", "-O2", "-Wall", "-Wextra", "-Werror", "-o", program, Path(__file__).with_name("relay.c")], check=True)
         ports = [port(protocol, side) for protocol in ("core", "amqp", "mqtt", "stomp") for side in (offset, broker.offset)]
         with spawned([program, *map(str, ports)], log, os.environ) as process:
             wait_for_ports(process, ports[::2], log, time.monotonic())

@@ -33,13 +33,13 @@ class Edit:
 @dataclass
 class Node:
     name: str
-    parent: "Node | None"
+    parent: Node | None
     start: int
     content_start: int
     content_end: int = 0
     end: int = 0
     attributes: dict[str, tuple[int, int]] = field(default_factory=dict)
-    children: list["Node"] = field(default_factory=list)
+    children: list[Node] = field(default_factory=list)
 
     @property
     def subject(self) -> str:

@@ -3,13 +3,12 @@
 
 from collections.abc import Callable
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from differential.generated import reads, values
 from differential.generated.history import NOTIFICATIONS, History, Step
 from differential.generated.values import FILTERS, ROUTING_TYPES, Choices
 
-T = TypeVar("T")
 MAIN, OTHER, UNDECLARED = "~.w.a", "~.w.b", "~.w.c"
 KINDS = {"ANYCAST": "queue", "MULTICAST": "topic"}
 FIXED = {"do": "setting", "match": "~.*.a", "auto-create-queues": False, "auto-create-addresses": False}
@@ -51,10 +50,10 @@ class Drawing:
     def has(self, feature: str, probability: float) -> bool:
         return feature in self.features and self.chance(probability)
 
-    def one(self, choices: list[T]) -> T:
+    def one[T](self, choices: list[T]) -> T:
         return self.random.choice(choices)
 
-    def some(self, choices: list[T], least: int, most: int) -> list[T]:
+    def some[T](self, choices: list[T], least: int, most: int) -> list[T]:
         return self.random.sample(choices, self.random.randint(least, min(most, len(choices))))
 
     def members(self, choices: Choices, probability: float, names: list[str] | None = None) -> Step:

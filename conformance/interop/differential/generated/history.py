@@ -34,7 +34,7 @@ class History:
     def needs_whole_broker(self) -> bool:
         return NOTIFICATIONS in json.dumps(self.configuration)
 
-    def with_prefix(self, prefix: str) -> "History":
+    def with_prefix(self, prefix: str) -> History:
         return History(self.name, *json.loads(json.dumps([self.configuration, self.steps]).replace(PREFIX, prefix)))
 
     def __str__(self) -> str:

@@ -38,7 +38,7 @@ class Judge:
     def once(self, histories: Sequence[History], slowness: int) -> list[Verdict]:
         with ThreadPoolExecutor(1) as pool:
             of_hind = pool.submit(self.hind.play, histories, slowness)
-            return list(map(compare, histories, self.artemis.play(histories, slowness), of_hind.result()))
+            return list(map(compare, histories, self.artemis.play(histories, slowness), of_hind.result(), strict=True))
 
     def __call__(self, histories: Sequence[History]) -> list[Verdict]:
         """A quick run may observe a broker before it is at rest, so only a slow run reports a difference."""

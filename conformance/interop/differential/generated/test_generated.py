@@ -22,7 +22,7 @@ def test_hind_answers_as_artemis_did(hind, artemis):
     histories, answers = zip(*recorded.load(), strict=True)
     assert list(histories[:len(FAULTS)]) == FAULTS, "faults.py has changed; record Artemis's answers again"
     with stage(hind, artemis) as broker:
-        verdicts = list(map(compare, histories, answers, broker.play(histories)))
+        verdicts = list(map(compare, histories, answers, broker.play(histories), strict=True))
         # A busy broker may not have been at rest. Alone and slowly, it is.
         for at in [at for at, verdict in enumerate(verdicts) if verdict.unexplained][:20]:
             verdicts[at] = compare(histories[at], answers[at], broker.play([histories[at]], 2 * SLOW)[0])

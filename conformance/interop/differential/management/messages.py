@@ -37,7 +37,7 @@ DEAD_LETTERS: dict[str, list[Any]] = {
 }
 EXPIRIES: dict[str, list[Any]] = {"expire-one": ["expireMessage", ID], "expire-red": ["expireMessages", RED]}
 RETRIES: dict[str, list[Any]] = {"retry-one": ["retryMessage", ID], "retry-all": ["retryMessages"]}
-CHANGES = MOVES | DEAD_LETTERS | EXPIRIES | RETRIES | {
+CHANGES: dict[str, list[Any]] = MOVES | DEAD_LETTERS | EXPIRIES | RETRIES | {
     "remove-one": ["removeMessage", ID],
     "remove-red": ["removeMessages", RED],
     "remove-all": ["removeAllMessages"],

@@ -62,7 +62,7 @@ class Amqp:
         receiver.message().settle(Delivery.REJECTED)
         receiver.close()
 
-    def subscribe(self, cell: Cell) -> "Receiver":
+    def subscribe(self, cell: Cell) -> Receiver:
         return Receiver(self.run, cell)
 
     def close(self) -> None:

@@ -40,7 +40,7 @@ class Core:
         session.rollback()
         session.close()
 
-    def subscribe(self, cell: Cell) -> "Consumer":
+    def subscribe(self, cell: Cell) -> Consumer:
         return Consumer(jms_connection(self.run), cell)
 
     def close(self) -> None:

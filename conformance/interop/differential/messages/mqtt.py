@@ -24,7 +24,7 @@ class Mqtt:
         if reason >= 0x80:
             raise AssertionError(f"{cell.name}: PUBACK {reason:#x}")
 
-    def subscribe(self, cell: Cell) -> "Subscriber":
+    def subscribe(self, cell: Cell) -> Subscriber:
         return Subscriber(self.run, cell)
 
     def close(self) -> None:
@@ -42,7 +42,8 @@ class Subscriber:
         except queue.Empty:
             return {"failure": "no message"}
         properties = vars(message.properties)
-        answer = {name: properties[name] for name in ("ResponseTopic", "ContentType", "PayloadFormatIndicator") if name in properties}
+        plain = ["ResponseTopic", "ContentType", "PayloadFormatIndicator"]
+        answer = {name: properties[name] for name in plain if name in properties}
         if "CorrelationData" in properties:
             answer["CorrelationData"] = self.cell.describe(properties["CorrelationData"])
         if "MessageExpiryInterval" in properties:

@@ -31,7 +31,7 @@ class OpenWire:
         session.close()
         return str(message.getJMSMessageID()).removeprefix("ID:")
 
-    def subscribe(self, cell: Cell) -> "Consumer":
+    def subscribe(self, cell: Cell) -> Consumer:
         return Consumer(connect(self.run), cell)
 
     def close(self) -> None:

@@ -26,7 +26,7 @@ class Stomp:
         self.connection.send(frame("SEND", headers, cell.binary if cell.body == "bytes" else cell.text.encode()))
         self.connection.expect("RECEIPT")
 
-    def subscribe(self, cell: Cell) -> "Subscriber":
+    def subscribe(self, cell: Cell) -> Subscriber:
         return Subscriber(self.run, cell)
 
     def close(self) -> None:

@@ -6,8 +6,7 @@
   <artifactId>interop-jms</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <sources>src/main/java</sources>
     <output>target</output>
@@ -20,7 +19,7 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.16</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
   <profiles>
@@ -143,7 +142,7 @@
         <dependency>
           <groupId>org.apache.activemq</groupId>
           <artifactId>activemq-client</artifactId>
-          <version>6.3.1</version>
+          <version>6.4.0</version>
         </dependency>
       </dependencies>
     </profile>
@@ -163,7 +162,7 @@
         <dependency>
           <groupId>org.apache.qpid</groupId>
           <artifactId>qpid-jms-client</artifactId>
-          <version>2.10.0</version>
+          <version>2.11.0</version>
         </dependency>
       </dependencies>
     </profile>
@@ -200,7 +199,7 @@
         <dependency>
           <groupId>com.google.code.gson</groupId>
           <artifactId>gson</artifactId>
-          <version>2.11.0</version>
+          <version>2.15.0</version>
         </dependency>
       </dependencies>
     </profile>

@@ -16,7 +16,7 @@ from support.qpid_proton import Capability, Shape, dynamic
 from support.qpid_proton import Client as Amqp
 
 pytestmark = pytest.mark.needs("mvn", "java")
-newest_client_only = pytest.mark.parametrize("project", ["activemq-client-6.3.1"], indirect=True)
+newest_client_only = pytest.mark.parametrize("project", ["activemq-client-6.4.0"], indirect=True)
 
 
 def forbid(xml):

@@ -12,7 +12,7 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from proton import Message, Timeout, int32
 from proton.reactor import Selector
@@ -173,7 +173,7 @@ class Proton(Agent):
 class StompPy(Agent):
     """A body with `content-length` is bytes. The agent has one subscription at a time."""
 
-    ROUTING = {"queue": "ANYCAST", "topic": "MULTICAST"}
+    ROUTING: ClassVar = {"queue": "ANYCAST", "topic": "MULTICAST"}
 
     def __init__(self, broker: Broker) -> None:
         self.client = Stomp(broker.port("stomp"))

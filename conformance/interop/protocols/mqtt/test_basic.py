@@ -147,7 +147,7 @@ def test_overlapping_later(broker):
         copies = [client.message()]
         if len(copies[0].properties.SubscriptionIdentifier) == 1:
             copies.append(client.message())
-        identifiers = sorted(sum((copy.properties.SubscriptionIdentifier for copy in copies), []))
+        identifiers = sorted([*copy.properties.SubscriptionIdentifier for copy in copies])
         assert identifiers == [3, 4], identifiers
         assert max(copy.qos for copy in copies) == 2
         client.assert_silent()
@@ -315,7 +315,7 @@ def test_shared(broker):
             writer.publish("shared/a", str(number), number % 3)
         wait_until(lambda: one.messages.qsize() + two.messages.qsize() == 100 and other.messages.qsize() == 100, what="100 messages each")
         shares = [member.payloads(member.messages.qsize()) for member in (one, two)]
-        assert sorted(map(int, sum(shares, []))) == list(range(100)) and all(shares), [len(share) for share in shares]
+        assert sorted(int(body) for share in shares for body in share) == list(range(100)) and all(shares), [len(share) for share in shares]
         other.close()
         two.unsubscribe("$share/group/shared/+")
         for number in range(10):

@@ -4,6 +4,7 @@
 paho-mqtt where a polite client can ask for it, bytes where the scenario breaks off in the middle of an exchange.
 """
 
+import queue
 import time
 
 import pytest
@@ -285,7 +286,7 @@ def will_of(broker, name, end, will=None, seconds=3, **options):
         after = end(one)
         try:
             message = witness.message(seconds)
-        except Exception:
+        except queue.Empty:
             message = None
         elapsed = time.monotonic() - began
         if after:

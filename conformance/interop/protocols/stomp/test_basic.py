@@ -190,7 +190,7 @@ def test_routing(broker):
         inboxes = [first.inbox.messages, second.inbox.messages]
         wait_until(lambda: sum(inbox.qsize() for inbox in inboxes) >= 20, what="20 messages")
         shares = [first.bodies(inboxes[0].qsize()), second.bodies(inboxes[1].qsize())]
-        assert sorted(sum(shares, []), key=int) == wanted, shares
+        assert sorted([*share for share in shares], key=int) == wanted, shares
 
 
 def test_durable(broker):

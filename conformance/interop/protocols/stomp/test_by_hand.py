@@ -104,7 +104,7 @@ def test_the_lines_of_the_manual_work_as_typed(broker, end_of_line):
     with RawStomp(broker.port("stomp")) as client:
         type_lines(client, first, end_of_line)
         client.expect("CONNECTED", version="1.2")
-        frames = dict((frame[0], frame) for frame in (client.frame(), client.frame()) if frame)
+        frames = {frame[0]: frame for frame in (client.frame(), client.frame()) if frame}
         assert set(frames) == {"RECEIPT", "MESSAGE"}, f"after SEND came {frames}"
         assert frames["MESSAGE"][2].strip() == b"Hello", frames
         ack = frames["MESSAGE"][1]["ack"]

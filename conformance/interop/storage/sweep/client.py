@@ -5,7 +5,6 @@ import json
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import TypeVar
 
 from storage.sweep.deployment import HANG_SECONDS, POLL_SECONDS, Deployment
 from storage.sweep.ledger import Ledger, Message, Violation
@@ -15,8 +14,6 @@ from support.raw_stomp import Frame, RawStomp, encode, login
 STREAM = "stream"
 # After so long without a delivery, the broker is asked whether it has any more messages.
 SILENCE_SECONDS = 0.5
-
-T = TypeVar("T")
 
 
 class Connection:
@@ -131,7 +128,7 @@ class Client:
         count = self.with_connection(lambda connection: message_count(connection, queue), lambda: f"the size of {queue}", is_nested=True)
         return count <= (0 if acknowledges else len(received))
 
-    def with_connection(self, action: Callable[[Connection], T], what: Callable[[], str], is_nested: bool = False) -> T:
+    def with_connection[T](self, action: Callable[[Connection], T], what: Callable[[], str], is_nested: bool = False) -> T:
         """Repeats `action` on new connections until it returns."""
         if not is_nested:
             self.last_progress = time.monotonic()

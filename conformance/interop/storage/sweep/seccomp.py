@@ -66,7 +66,7 @@ def check(result: int) -> int:
     return result
 
 
-def launch(words: Sequence[object], environment: Mapping[str, str], log: Path, answer: Answer) -> "subprocess.Popen[bytes]":
+def launch(words: Sequence[object], environment: Mapping[str, str], log: Path, answer: Answer) -> subprocess.Popen[bytes]:
     """Starts a program that appends its output to `log`. A thread calls `answer` until the process has ended."""
     context = notifying_filter()
     parent, child = socket.socketpair()
@@ -93,7 +93,7 @@ def supervise(channel: socket.socket, answer: Answer) -> None:
             while events.poll()[0][1] & select.POLLIN:
                 answer_one(listener, answer)
             os.close(listener)
-    except Exception:
+    except Exception:  # noqa: BLE001
         # The broker would wait for ever, and the trial would blame it.
         traceback.print_exc()
         os._exit(os.EX_SOFTWARE)

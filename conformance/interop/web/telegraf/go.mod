@@ -1,12 +1,13 @@
 module telegraf_go
 
-go 1.25.5
+go 1.27.0
 
-require github.com/influxdata/telegraf v1.37.2
+require github.com/influxdata/telegraf v1.41.0
 
 require (
-	filippo.io/edwards25519 v1.1.0 // indirect
+	filippo.io/edwards25519 v1.2.0 // indirect
+	github.com/gobwas/glob v1.1.0 // indirect
 	github.com/pkg/errors v0.9.1 // indirect
-	go.step.sm/crypto v0.76.0 // indirect
-	golang.org/x/crypto v0.47.0 // indirect
+	go.step.sm/crypto v0.92.1 // indirect
+	golang.org/x/crypto v0.59.0 // indirect
 )

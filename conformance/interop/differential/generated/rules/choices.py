@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Choices that either broker may make as it likes."""
 
+from itertools import chain
+
 from differential.generated.mismatch import Mismatch, Rule
 from differential.generated.rules.conditions import has_last_values, opens, values
 
@@ -8,7 +10,7 @@ from differential.generated.rules.conditions import has_last_values, opens, valu
 def chose_another_consumer(it: Mismatch) -> bool:
     artemis, hind = ({name: sorted(got) for name, got in side.items()} for side in values(it, "got"))
     is_shared = any(count > 1 for count in values(it, "queue", "consumerCount")[0].values())
-    return is_shared and artemis != hind and sorted(sum(artemis.values(), [])) == sorted(sum(hind.values(), []))
+    return is_shared and artemis != hind and sorted(chain(*artemis.values())) == sorted(chain(*hind.values()))
 
 
 def chose_another_queue(it: Mismatch) -> bool:

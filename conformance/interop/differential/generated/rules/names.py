@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Known differences in the address or queue that a name means, and in what is created or deleted without a request."""
 
+from itertools import pairwise
+
 from differential.generated.mismatch import Mismatch, Rule
 from differential.generated.rules.conditions import (
     BINDINGS,
@@ -57,7 +59,7 @@ def meets_other_address(it: Mismatch) -> bool:
 def has_lost_its_last_queue(it: Mismatch) -> bool:
     """Whether the step's address has had a queue, and then none."""
     had = [any(field.endswith("|address") and on == address(it) for field, on in state.items()) for state in it.of_artemis[:it.number]]
-    return (True, False) in zip(had, had[1:], strict=False)
+    return (True, False) in pairwise(had)
 
 
 RULES = [

@@ -6,6 +6,7 @@ A function here recognises one of them by its traces in a history, and returns t
 
 from collections import defaultdict
 from collections.abc import Callable
+from itertools import pairwise
 
 from protocols.jms.sweep.judge import Fault, Ledger
 from protocols.jms.sweep.trial import History
@@ -43,7 +44,7 @@ def last_connection(history: History) -> list[tuple[str, str]]:
 def abandoned_branches(history: History) -> list[str]:
     """The attempts whose commit in one phase the OpenWire client has refused by itself."""
     lines = [words for words in map(str.split, history.events) if words[0] == "ended" or words[:2] == ["failed", "commit-one-phase"]]
-    return [after[1] for before, after in zip(lines, lines[1:], strict=False) if before[0] == "failed" and before[2] == XA_RBINTEGRITY]
+    return [after[1] for before, after in pairwise(lines) if before[0] == "failed" and before[2] == XA_RBINTEGRITY]
 
 
 def acknowledges_before_receive_returns(history: History, faults: list[Fault]) -> list[Fault]:
