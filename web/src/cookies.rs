@@ -46,7 +46,7 @@ impl Cookies<'_> {
         if value.is_none() {
             cookie.make_removal();
         }
-        if let Ok(line) = HeaderValue::from_str(&cookie.to_string()) {
+        if let Ok(line) = HeaderValue::from_bytes(cookie.to_string().as_bytes()) {
             response.headers_mut().append(SET_COOKIE, line);
         }
     }

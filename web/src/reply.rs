@@ -34,10 +34,24 @@ pub(crate) fn only_methods(allowed: &'static str) -> Response {
 }
 
 pub(crate) fn redirect(status: StatusCode, location: &str) -> Response {
-    let Ok(location) = HeaderValue::from_str(location) else {
+    // `from_str` would refuse a configured path that is not ASCII.
+    let Ok(location) = HeaderValue::from_bytes(location.as_bytes()) else {
         return not_found();
     };
     let mut response = empty(status);
     response.headers_mut().insert(LOCATION, location);
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_redirect_may_name_any_letter_but_no_line_break() {
+        let response = redirect(StatusCode::FOUND, "/übersicht");
+        assert_eq!(response.headers()[LOCATION], "/übersicht".as_bytes());
+        let response = redirect(StatusCode::FOUND, "/a\r\nb: c");
+        assert_eq!(response.status(), StatusCode::NOT_FOUND);
+    }
 }

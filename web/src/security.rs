@@ -103,7 +103,7 @@ mod tests {
     fn request(lines: &str) -> Request {
         let headers = lines.lines().filter_map(|line| line.split_once(": "));
         let request = headers.fold(http::Request::builder(), |request, (name, value)| {
-            request.header(name, value)
+            request.header(name, value.as_bytes())
         });
         request.body(Default::default()).expect("a request")
     }

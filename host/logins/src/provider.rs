@@ -124,7 +124,7 @@ impl ProviderClient {
             .header("Accept", "application/json, application/jwk-set+json")
             .header("User-Agent", concat!("hind/", env!("CARGO_PKG_VERSION")));
         if let Some(authorization) = authorization {
-            request = request.header("Authorization", authorization);
+            request = request.header("Authorization", authorization.as_bytes());
         }
         if body.is_some() {
             request = request

@@ -60,7 +60,7 @@ impl Receiver {
         for (place, (name, value)) in options.headers.iter().enumerate() {
             let header = HeaderName::try_from(name)
                 .ok()
-                .zip(HeaderValue::try_from(value).ok());
+                .zip(HeaderValue::from_bytes(value.as_bytes()).ok());
             let (name, mut value) = header.ok_or(format!(
                 "entry {} of the headers is no valid HTTP header",
                 place + 1
