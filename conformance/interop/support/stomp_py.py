@@ -5,11 +5,7 @@ import contextlib
 import itertools
 import json
 import queue
-import select
-import ssl
-import threading
-from collections.abc import Callable, Mapping
-from functools import partial
+from collections.abc import Mapping
 from typing import Any, Self
 
 import stomp
@@ -60,28 +56,6 @@ class Inbox(stomp.ConnectionListener):  # type: ignore[misc]
         self.disconnected = True
 
 
-def serialise_tls(transport: Any) -> None:
-    """stomp.py reads and writes in two threads. OpenSSL does not allow that for one connection, and can abort the process."""
-    lock, send, disconnect = threading.RLock(), transport.send, transport.disconnect_socket
-
-    def locked(call: Callable[..., None], *arguments: bytes) -> None:
-        with lock:
-            call(*arguments)
-
-    def receive() -> bytes:
-        while (socket := transport.socket) is not None:
-            with lock, contextlib.suppress(ssl.SSLWantReadError):
-                socket.setblocking(False)
-                try:
-                    return bytes(socket.recv(1 << 16))
-                finally:
-                    socket.setblocking(True)
-            select.select([socket], [], [], 1)
-        return b""
-
-    transport.send, transport.disconnect_socket, transport.receive = partial(locked, send), partial(locked, disconnect), receive
-
-
 class Client:
     """One connection of stomp.py that waits for a receipt after each command."""
 
@@ -98,9 +72,7 @@ class Client:
         else:
             self.connection = VERSIONS[version](address, auto_decode=False, **options)
         if tls is not None:
-            self.connection.set_ssl(address, **tls)
-            if not websocket:
-                serialise_tls(self.connection.transport)
+            self.connection.set_ssl(address, verify="ca_certs" in tls, **tls)
         self.version = version
         self.inbox = Inbox()
         self.numbers = itertools.count(1)
