@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import queue
+import ssl
 from collections.abc import Mapping
 from typing import Any, Self
 
@@ -56,6 +57,22 @@ class Inbox(stomp.ConnectionListener):  # type: ignore[misc]
         self.disconnected = True
 
 
+def notice_end_of_tls(transport: Any) -> None:
+    """stomp.py 9.0.0 takes the end of a TLS connection for a lack of data, and reads again for ever. In its blocking mode it notices the end."""
+    def receive() -> bytes:
+        try:
+            data = bytes(transport.socket.recv(1 << 16))
+        except ssl.SSLWantReadError, ssl.SSLWantWriteError:
+            raise
+        except OSError:
+            data = b""
+        if not data:
+            transport.blocking = True
+        return data
+
+    transport.receive = receive
+
+
 class Client:
     """One connection of stomp.py that waits for a receipt after each command."""
 
@@ -73,6 +90,8 @@ class Client:
             self.connection = VERSIONS[version](address, auto_decode=False, **options)
         if tls is not None:
             self.connection.set_ssl(address, verify="ca_certs" in tls, **tls)
+            if not websocket:
+                notice_end_of_tls(self.connection.transport)
         self.version = version
         self.inbox = Inbox()
         self.numbers = itertools.count(1)

@@ -251,6 +251,8 @@ def test_an_unsampled_or_malformed_context_is_passed_on_without_spans(traced, re
 @pytest.mark.needs("openssl")
 def test_spans_are_exported_with_tls_headers_and_gzip_also_at_a_stop(start_broker, tmp_path):
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=AUTHORITY)
+    # The sample authority states no key usage.
+    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
     words = ["pkcs12", "-in", TLS_SAMPLES / "server.p12", "-passin", "pass:store-secret", "-nodes", "-out", tmp_path / "server.pem"]
     subprocess.run(["openssl", *words], check=True, timeout=60)
     tls.load_cert_chain(tmp_path / "server.pem")
