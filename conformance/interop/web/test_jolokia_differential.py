@@ -93,6 +93,9 @@ def comparable(value):
     """Without the order of names, the ids and times, and with JSON text parsed."""
     if isinstance(value, str) and value.startswith(("{\"", "[{")):
         return {"as text": comparable(json.loads(value))}
+    if isinstance(value, str):
+        # For a null in place of a primitive, the JDK adds a text about its own reflection.
+        value = value.partition(' : java.lang.NullPointerException: Cannot invoke "java.lang.Number.')[0]
     if isinstance(value, dict):
         return {key: type(it) if key in VARYING else comparable(it) for key, it in value.items()}
     if isinstance(value, list):
