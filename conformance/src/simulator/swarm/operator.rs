@@ -226,13 +226,11 @@ impl Operator {
                 .call(call.node, queue(&call.queue), again, Vec::new())?
                 .ok();
             let exists = inspection::count(&world.hosts, call.node, &call.queue).is_some();
-            // With a history, `why` takes the name of a deleted queue for that of an address which is read as a stream.
-            if exists
-                || !world
-                    .scenario()
-                    .features
-                    .any(&[AutoCreate, Cluster, History])
-            {
+            // If a deleted queue has its address's name, `why` explains that address's stream or other subscriptions instead.
+            let scenario = world.scenario();
+            let address = &scenario.addresses[call.place.address];
+            let names_topic = address.is_topic() && address.name() == call.queue;
+            if exists || !(names_topic || scenario.features.any(&[AutoCreate, Cluster, History])) {
                 expect_cause(
                     world,
                     call.node,
