@@ -94,6 +94,10 @@ pub struct ArbiterClient {
     storage: Option<Arc<StorageCheck>>,
 }
 
+// The released type has these traits, which `StorageCheck` lacks.
+impl std::panic::UnwindSafe for ArbiterClient {}
+impl std::panic::RefUnwindSafe for ArbiterClient {}
+
 enum Backend {
     Voters(Box<voters::Client>),
     Lock(Box<Manager>),

@@ -64,6 +64,9 @@ pub struct StoreLock {
     calls: CallQueue,
 }
 
+// The released type has this trait, which `CallQueue` lacks.
+impl std::panic::UnwindSafe for StoreLock {}
+
 /// Why a check of the lock has failed, for the log.
 #[derive(Debug)]
 pub(super) enum CheckFailure {

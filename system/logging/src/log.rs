@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use console::Stream;
 use hind_config::logging::log4j2::Rollover;
-use jiff::ZonedDateTime;
+use jiff::Zoned;
 use parking_lot::Mutex;
 use pattern::{LogEvent, Pattern};
 use rolling_file::RollingFile;
@@ -278,7 +278,7 @@ impl<S: Subscriber> Layer<S> for Log {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut message = Message(String::new());
         event.record(&mut message);
-        let (now, meta) = (ZonedDateTime::now(), event.metadata());
+        let (now, meta) = (Zoned::now(), event.metadata());
         let is_own = meta.target().starts_with("org.apache.activemq");
         if !is_own && !self.of_libraries.lock().is_new(Instant::now(), &message.0) {
             return;
@@ -335,7 +335,7 @@ mod tests {
     }
 
     impl Output for Captured {
-        fn line(&mut self, _: &ZonedDateTime, line: &str) -> io::Result<()> {
+        fn line(&mut self, _: &Zoned, line: &str) -> io::Result<()> {
             self.0.lock().push(line.to_owned());
             Ok(())
         }

@@ -4,7 +4,7 @@
 use std::thread;
 use std::time::Duration;
 
-use jiff::ZonedDateTime;
+use jiff::Zoned;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -79,9 +79,7 @@ fn list(arguments: &ListArguments) -> Outcome {
             print_line!("{listing}");
         } else {
             let here = instance::from_environment().map(|it| it.display().to_string());
-            let now = ZonedDateTime::now()
-                .strftime("%a %b %d %H:%M:%S %Z %Y")
-                .to_string();
+            let now = Zoned::now().strftime("%a %b %d %H:%M:%S %Z %Y").to_string();
             let here = here.unwrap_or_else(|| "null".to_owned());
             print_line!("{now}>> Lock list results for {here}");
             let locks: Vec<Lock> = serde_json::from_str(&listing).map_err(|error| {

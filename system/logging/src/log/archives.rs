@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use hind_config::logging::log4j2::{Numbering, Part, Rollover};
-use jiff::ZonedDateTime;
+use jiff::Zoned;
 
 /// The archives that carry one date.
 ///
 /// An archive is `<name>` until it has been compressed, then `<name>.gz`. Either occupies its index.
 pub(super) struct Archives<'a> {
     pub rollover: &'a Rollover,
-    pub date: &'a ZonedDateTime,
+    pub date: &'a Zoned,
 }
 
 impl Archives<'_> {

@@ -7,7 +7,7 @@ use std::panic::{self, PanicHookInfo};
 use std::sync::Arc;
 use std::thread;
 
-use jiff::ZonedDateTime;
+use jiff::Zoned;
 use parking_lot::Mutex;
 
 use super::sink::{ON_WRITER_START, Output, Sink};
@@ -52,7 +52,7 @@ impl Stream {
     pub fn print(self, text: String) -> io::Result<()> {
         match ON_WRITER_START.get().and_then(|_| self.sink().ok()) {
             Some(sink) => sink
-                .push(&ZonedDateTime::now(), "", text)
+                .push(&Zoned::now(), "", text)
                 .iter()
                 .for_each(Line::log),
             None => self.write(&text)?,
@@ -86,7 +86,7 @@ impl Stream {
 }
 
 impl Output for Stream {
-    fn line(&mut self, _now: &ZonedDateTime, line: &str) -> io::Result<()> {
+    fn line(&mut self, _now: &Zoned, line: &str) -> io::Result<()> {
         self.write(line)
     }
 }

@@ -3,7 +3,7 @@
 
 use hind_config::logging::log4j2::date_format::{DateFormat, DatePart};
 use hind_config::logging::log4j2::layout::{Conversion, Encoding, Layout, Width};
-use jiff::ZonedDateTime;
+use jiff::Zoned;
 use jiff::tz::TimeZone;
 use tracing::Level;
 
@@ -19,7 +19,7 @@ pub struct Pattern(Layout);
 #[derive(Clone, Copy, Debug)]
 pub struct LogEvent<'a> {
     /// The time of the event.
-    pub now: &'a ZonedDateTime,
+    pub now: &'a Zoned,
     /// Its severity.
     pub level: Level,
     /// The name of its logger.
@@ -150,7 +150,7 @@ fn fitted(text: String, width: Width) -> String {
     }
 }
 
-fn date(now: &ZonedDateTime, format: &DateFormat) -> String {
+fn date(now: &Zoned, format: &DateFormat) -> String {
     let now = match &*format.zone {
         "" => now.clone(),
         name => now.with_time_zone(time_zone(name)),
@@ -269,7 +269,7 @@ mod tests {
 
     fn written(pattern: &str, message: &str) -> String {
         let now = "2026-11-22T03:04:05.006+01:00[Europe/Vienna]";
-        let now: ZonedDateTime = now.parse().expect("a moment");
+        let now: Zoned = now.parse().expect("a moment");
         Pattern::read(pattern).write(&LogEvent {
             now: &now,
             level: Level::INFO,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 
 use hind_config::logging::log4j2::{Rollover, Trigger};
-use jiff::{SignedDuration, Timestamp, ZonedDateTime};
+use jiff::{SignedDuration, Timestamp, Zoned};
 
 use super::archives::{self, Archives};
 use super::schedule::next_rollover;
@@ -33,7 +33,7 @@ pub(super) struct RollingFile {
     /// Device and inode of `file`.
     identity: (u64, u64),
     /// The time of the first line, which dates the archive. For a file of an earlier run, the time of its last line.
-    began: ZonedDateTime,
+    began: Zoned,
     due: Option<Timestamp>,
     retry_at: Option<Timestamp>,
     compression: Option<JoinHandle<Result<(), Line>>>,
@@ -44,7 +44,7 @@ impl RollingFile {
     /// `at_startup`: the process has just started, as opposed to a reload of the configuration.
     pub fn open(path: &Path, rollover: Rollover, at_startup: bool) -> io::Result<Self> {
         let (file, metadata) = append_to(path)?;
-        let began = ZonedDateTime::try_from(metadata.modified()?).map_err(io::Error::other)?;
+        let began = Zoned::try_from(metadata.modified()?).map_err(io::Error::other)?;
         let is_reached =
             |it: &Trigger| matches!(it, Trigger::Startup(size) if metadata.len() >= *size);
         let due = match at_startup && rollover.triggers.iter().any(is_reached) {
@@ -65,7 +65,7 @@ impl RollingFile {
     }
 
     /// Reopens or archives the file if the next line calls for it.
-    fn prepare(&mut self, now: &ZonedDateTime) -> io::Result<()> {
+    fn prepare(&mut self, now: &Zoned) -> io::Result<()> {
         let mut metadata = match fs::metadata(&self.path) {
             Ok(metadata) if identity(&metadata) == self.identity => metadata,
             _ => self.reopen(now)?,
@@ -84,14 +84,14 @@ impl RollingFile {
         Ok(())
     }
 
-    fn reopen(&mut self, now: &ZonedDateTime) -> io::Result<Metadata> {
+    fn reopen(&mut self, now: &Zoned) -> io::Result<Metadata> {
         let (file, metadata) = append_to(&self.path)?;
         (self.file, self.identity) = (file, identity(&metadata));
         self.begin(now);
         Ok(metadata)
     }
 
-    fn begin(&mut self, now: &ZonedDateTime) {
+    fn begin(&mut self, now: &Zoned) {
         self.began = now.clone();
         self.due = next_rollover(&self.rollover.triggers, now);
     }
@@ -134,7 +134,7 @@ impl RollingFile {
 }
 
 impl Output for RollingFile {
-    fn line(&mut self, now: &ZonedDateTime, line: &str) -> io::Result<()> {
+    fn line(&mut self, now: &Zoned, line: &str) -> io::Result<()> {
         if self
             .compression
             .as_ref()
@@ -219,7 +219,7 @@ mod tests {
     /// Writes each character of `lines` as a line, at noon of this day of January.
     fn write(file: &mut RollingFile, day: i8, lines: &str) {
         let now = jiff::civil::date(2020, 1, day).at(12, 0, 0, 0);
-        let now = now.to_zoned_datetime(TimeZone::UTC).expect("a time");
+        let now = now.to_zoned(TimeZone::UTC).expect("a time");
         for line in lines.chars() {
             file.line(&now, &line.to_string()).expect("written");
         }

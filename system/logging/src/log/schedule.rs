@@ -3,10 +3,10 @@
 
 use hind_config::logging::log4j2::{Trigger, Unit};
 use jiff::civil::{DateTime, Time};
-use jiff::{Span, Timestamp, ZonedDateTime};
+use jiff::{Span, Timestamp, Zoned};
 
 /// The first rollover after a file's first line; `None` if no trigger depends on time.
-pub(super) fn next_rollover(triggers: &[Trigger], began: &ZonedDateTime) -> Option<Timestamp> {
+pub(super) fn next_rollover(triggers: &[Trigger], began: &Zoned) -> Option<Timestamp> {
     let local = began.datetime();
     let times = triggers.iter().filter_map(|trigger| match trigger {
         Trigger::Interval {
@@ -152,7 +152,7 @@ mod tests {
         let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").expect("a zone");
         let time = |text: &str| text.parse::<Timestamp>().expect("a time");
         for (began, trigger, expected) in rows {
-            let began = time(began).to_zoned_datetime(zone.clone());
+            let began = time(began).to_zoned(zone.clone());
             assert_eq!(
                 next_rollover(&[trigger], &began),
                 Some(time(expected)),

@@ -8,7 +8,7 @@ use std::thread::{self, ThreadId};
 use std::time::{Duration, Instant};
 
 use hind_config::logging::log4j2::Rollover;
-use jiff::ZonedDateTime;
+use jiff::Zoned;
 use parking_lot::{Condvar, Mutex};
 
 use crate::catalogue::log_files;
@@ -34,7 +34,7 @@ pub(super) static ON_WRITER_START: OnceLock<fn()> = OnceLock::new();
 /// An open file or stream. Each method may block for ever.
 pub(super) trait Output: Send {
     /// Writes whole lines that were logged at `now`.
-    fn line(&mut self, now: &ZonedDateTime, line: &str) -> io::Result<()>;
+    fn line(&mut self, now: &Zoned, line: &str) -> io::Result<()>;
 
     /// The warning about a failure of this output, if it has not been logged yet.
     fn take_problem(&mut self) -> Option<Line> {
@@ -89,7 +89,7 @@ struct State {
 }
 
 struct Chunk {
-    now: ZonedDateTime,
+    now: Zoned,
     text: String,
     lines: u64,
 }
@@ -158,7 +158,7 @@ impl Sink {
     ///
     /// It waits a moment for the write. On a healthy output, a line is therefore there before a client sees what it describes,
     /// and survives a crash.
-    pub fn push(&self, now: &ZonedDateTime, id: &str, line: String) -> Option<Line> {
+    pub fn push(&self, now: &Zoned, id: &str, line: String) -> Option<Line> {
         let queue = &self.queue;
         let mut state = queue.state.lock();
         let began = Instant::now();
@@ -198,7 +198,7 @@ impl Drop for Sink {
 
 impl State {
     /// Returns whether there was room.
-    fn add(&mut self, now: &ZonedDateTime, id: &str, text: String) -> bool {
+    fn add(&mut self, now: &Zoned, id: &str, text: String) -> bool {
         self.is_full |= self.bytes >= QUEUE_BYTES_MAX;
         if self.is_full && !self.take_reserve(id) {
             self.dropped += 1;
@@ -345,7 +345,7 @@ mod tests {
     }
 
     impl Output for Gated {
-        fn line(&mut self, _: &ZonedDateTime, line: &str) -> io::Result<()> {
+        fn line(&mut self, _: &Zoned, line: &str) -> io::Result<()> {
             self.results.recv().unwrap_or(Ok(()))?;
             self.written.lock().push_str(line);
             Ok(())
@@ -379,7 +379,7 @@ mod tests {
 
         fn push(&self, line: &str) -> Option<Line> {
             self.sink
-                .push(&ZonedDateTime::default(), &line[..1], line.to_owned())
+                .push(&Zoned::default(), &line[..1], line.to_owned())
         }
 
         /// What is written once the queue is empty.

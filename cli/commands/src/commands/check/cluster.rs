@@ -270,8 +270,7 @@ fn addresses(pair: &Pair) -> (OrNull<'_>, OrNull<'_>) {
 
 /// A time in the words of the `artemis` command, in the time zone here.
 fn local(millis: i64) -> String {
-    let time =
-        Timestamp::from_millisecond(millis).map(|time| time.to_zoned_datetime(TimeZone::system()));
+    let time = Timestamp::from_millisecond(millis).map(|time| time.to_zoned(TimeZone::system()));
     time.map_or_else(
         |_| String::new(),
         |time| time.strftime("%Y-%m-%d %H:%M:%S").to_string(),
