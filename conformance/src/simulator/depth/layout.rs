@@ -52,6 +52,7 @@ impl Layout {
             machines: 1 + usize::from(features.has(Pair)),
             pace,
             limits: Limits::drawn(features, &mut random.fork()),
+            // Drawn also without a history, so that the feature does not change the later draws.
             history: features
                 .has(History)
                 .then_some(history::Settings::drawn(pace, random)),
