@@ -220,7 +220,8 @@ def test_replaced(broker):
     with ThreadPoolExecutor() as threads:
         senders = {"STOMP": threads.submit(stomp_sends), "AMQP": threads.submit(amqp_sends)}
         try:
-            for store in ("client.p12", "server.p12", "client.p12"):
+            # The broker is shared, so it must show its own certificate again before the next test verifies that.
+            for store in ("client.p12", "server.p12") * 2:
                 was, count = shown(), dict(sent)
                 fresh = etc / "fresh.p12"
                 shutil.copy(TLS_SAMPLES / store, fresh)
@@ -233,8 +234,7 @@ def test_replaced(broker):
                     assert time.monotonic() < until and not dropped, "a connection that was up was dropped"
         finally:
             over.set()
-    assert [sender.result() for sender in senders.values()] == [None, None] and shown() != before
-    shutil.copy(TLS_SAMPLES / "server.p12", etc / "server.p12")
+    assert [sender.result() for sender in senders.values()] == [None, None] and shown() == before
 
 
 def hello():
