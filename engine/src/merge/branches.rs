@@ -148,6 +148,8 @@ impl MergeTarget {
             return;
         }
         let id = PreparedId(store.new_id(turn));
+        // An acknowledged message may need a new queue.
+        turn.storage.join_units(true);
         let mut adoption = Adoption::default();
         for (piece, body) in pieces {
             match piece {

@@ -279,6 +279,8 @@ impl MergeTarget {
         router.store.keep_identity(&record.message, &mut message);
         replace_body(&mut message.body, body);
         let (mut routes, mut change) = (Vec::new(), Change::new(None, true));
+        // A later route may need a new queue.
+        turn.storage.join_units(true);
         let is_wanted = !is_overruled(router.store, &message);
         for route in record.routes.iter().filter(|_| is_wanted) {
             if copy.is_some_and(|it| self.has_got(router.store.state(), route.queue, &message, it))

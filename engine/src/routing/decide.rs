@@ -91,7 +91,7 @@ impl Router<'_> {
         let own = Arc::make_mut(&mut message);
         own.id = id;
         // Before a bridge's header is removed, because the producer's id does not count beside that.
-        let duplicate = duplicate_record(self.store.settings(), own)
+        let mut duplicate = duplicate_record(self.store.settings(), own)
             .filter(|_| arrival.duplicates != Duplicates::Ignore);
         let named = prepare(own, id, settings, arrival, turn.wall());
         let given = Given {
@@ -120,6 +120,12 @@ impl Router<'_> {
             message = first.message;
             for creation in creations {
                 self.create(creation, given.via, turn);
+            }
+            // The journal now has higher ids than the message's, which a commit does not allow.
+            let id = MessageId(self.store.new_id(turn));
+            Arc::make_mut(&mut message).id = id;
+            if let Some(seen) = &mut duplicate {
+                seen.record.sequence = id.0;
             }
         }
     }

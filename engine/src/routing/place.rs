@@ -44,6 +44,7 @@ impl Router<'_> {
         change: &mut Change<'_>,
         turn: &mut Turn<'_>,
     ) {
+        turn.storage.join_units(true);
         self.advance(&plan.advances, turn);
         self.place_hop(
             &mut plan.first,

@@ -101,7 +101,7 @@ impl Store {
         }
     }
 
-    fn reserve_ids(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn reserve_ids(&mut self, turn: &mut Turn<'_>) {
         let record = Record::IdCounter(self.state.id_counter().max(self.next_id + ID_BLOCK));
         turn.storage.append(&record, false, self.id_margin > 0);
         self.state.apply(&record, turn.storage.live());

@@ -102,6 +102,8 @@ pub(crate) struct Store {
     id_margin: u64,
     /// Set by [`Store::separate_ids`]: the highest stored id before it, and the first after it.
     id_gap: Option<(u64, u64)>,
+    /// The highest id before the open unit. Only debug assertions keep and read it.
+    highest_id_of_whole_units: u64,
 }
 
 /// The sums of the addresses' counts of dropped messages, including those of deleted addresses.
@@ -140,6 +142,7 @@ impl Store {
             next_id: 1,
             id_margin: 0,
             id_gap: None,
+            highest_id_of_whole_units: 0,
         }
     }
 

@@ -53,6 +53,8 @@ pub struct Storage {
     whole_from: Position,
     /// The last record did not end its unit.
     unit_open: bool,
+    /// See [`join_units`](Self::join_units).
+    joins_units: bool,
     current: Option<Current>,
     last_segment: Segment,
     /// The segments up to this one are of earlier runs.
@@ -121,6 +123,7 @@ impl Storage {
             marked: Position(0),
             whole_from: Position(0),
             unit_open: false,
+            joins_units: false,
             current: None,
             last_segment: Segment(0),
             last_recovered: Segment(0),
@@ -223,10 +226,23 @@ impl Storage {
             self.follower.is_none(),
             "a replica writes what the active broker has written"
         );
+        let more = more || self.joins_units;
         if kind::level(record.kind()) > self.level {
             return self.log_above_level(record, more, sync);
         }
         self.log(record, more, sync)
+    }
+
+    /// While this is set, no record ends its unit. Set it only where a commit follows, which clears it and ends the unit.
+    #[inline]
+    pub(crate) fn join_units(&mut self, joins: bool) {
+        self.joins_units = joins;
+    }
+
+    /// Whether the last record has left its unit open.
+    #[inline]
+    pub(crate) fn is_unit_open(&self) -> bool {
+        self.unit_open
     }
 
     fn log(&mut self, record: &Record, more: bool, sync: bool) -> Position {
@@ -284,6 +300,8 @@ impl Storage {
     /// At the end of a turn: takes its records as a batch, if there are any.
     pub fn take_batch(&mut self) -> Option<Batch> {
         assert!(!self.unit_open, "a turn ends between units");
+        debug_assert!(!self.joins_units, "a commit ends joined units");
+        self.joins_units = false;
         self.collector.checksums.clear();
         let retired = self.live.retire(self.appended);
         if let Some(needed) = retired.filter(|needed| *needed > self.whole_from)

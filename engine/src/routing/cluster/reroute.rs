@@ -25,7 +25,7 @@ pub(crate) struct Rerouting {
 }
 
 impl Rerouting {
-    /// Adds a copy for each destination to a change, or a dead letter if no destination is known.
+    /// Adds a copy for each destination, or a dead letter if no destination is known, to a change that must be committed.
     pub fn place_copies(
         &mut self,
         router: &mut Router<'_>,
@@ -34,6 +34,8 @@ impl Rerouting {
         change: &mut Change<'_>,
         turn: &mut Turn<'_>,
     ) {
+        // A later destination may need a new queue.
+        turn.storage.join_units(true);
         if destinations.is_empty() {
             self.dead_letter(router, message, None, change, turn);
         }

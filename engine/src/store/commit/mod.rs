@@ -2,6 +2,10 @@
 //! The one way in which messages enter and leave queues: [`Store::commit`].
 //!
 //! The functions that make the records of messages, enqueue messages, count their fates and tell mirrors are private to this module.
+//!
+//! *Invariant*: a message's id is above every id of an earlier unit. A [merge](crate::merge) relies on that: it takes each id up to
+//! the highest of the common log for one that both brokers have. So what is created for a message that has its id
+//! [joins the message's unit](crate::journal::Storage::join_units).
 
 pub(crate) mod fan_out;
 mod mirror_change;
@@ -162,7 +166,20 @@ impl Store {
     /// Appends and applies the change's unit, and enqueues its messages.
     #[inline]
     fn apply(&mut self, change: &mut Change<'_>, turn: &mut Turn<'_>) {
+        if cfg!(debug_assertions) {
+            self.note_whole_units(turn);
+            let mut stored = change.placements.iter().filter(|it| it.is_stored());
+            assert!(
+                stored.all(|it| it.message.id.0 > self.highest_id_of_whole_units),
+                "a message's id is above every id of an earlier unit"
+            );
+        }
+        turn.storage.join_units(false);
         self.append(&change.cause, &change.unit, change.is_synced, turn);
+        if turn.storage.is_unit_open() {
+            // The change has no record that ends the unit.
+            self.reserve_ids(turn);
+        }
         for placement in change.placements.iter_mut() {
             placement.enqueue(self, change.cause.client, turn);
         }
@@ -223,7 +240,16 @@ impl Store {
         self.append(&cause.into(), unit, is_synced, turn);
     }
 
+    fn note_whole_units(&mut self, turn: &Turn<'_>) {
+        if !turn.storage.is_unit_open() {
+            self.highest_id_of_whole_units = self.state.highest_id();
+        }
+    }
+
     fn append(&mut self, cause: &Cause<'_>, unit: &[Record], is_synced: bool, turn: &mut Turn<'_>) {
+        if cfg!(debug_assertions) {
+            self.note_whole_units(turn);
+        }
         for (index, record) in unit.iter().enumerate() {
             let more = index + 1 < unit.len();
             turn.storage.append(record, more, is_synced);

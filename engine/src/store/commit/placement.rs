@@ -213,6 +213,13 @@ impl Placement {
         });
     }
 
+    /// Whether a record has the message. Valid after [`Placement::reserve`].
+    pub(super) fn is_stored(&self) -> bool {
+        self.history.is_some()
+            || !self.queues.logged.is_empty()
+            || self.paged.iter().any(|it| !it.logged.is_empty())
+    }
+
     /// Appends the records that make the message durable.
     pub(super) fn add_records(&self, unit: &mut Unit) {
         if let Some(seen) = self.duplicate.as_ref().filter(|it| it.is_journalled) {

@@ -57,7 +57,7 @@ impl State {
     }
 
     pub(super) fn apply_owner(&mut self, record: &OwnerRecord) {
-        self.highest_id = self.highest_id.max(record.of);
+        // It does not raise the highest id, because the log may end before the session or branch that has the id.
         self.owners.unstored.remove(&record.of);
         self.owners
             .stored

@@ -9,6 +9,7 @@ mod histories;
 mod levels;
 mod membership;
 mod merge;
+mod merge_cut;
 mod merge_resources;
 mod min_in_sync;
 mod pair_files;
