@@ -29,7 +29,7 @@ pub(crate) fn is_duplicate_packet(
     let session = session.ok_or(Refusal::Unknown("client session"))?;
     let is_known = session.packets.is_inbound(packet);
     if is_known {
-        store.wait_for_everything(from, turn);
+        store.wait_for_original(from, turn);
     }
     Ok(is_known)
 }

@@ -53,7 +53,7 @@ pub(crate) fn has_headers(message: &Message) -> bool {
 }
 
 /// Checks, routes and stores a message that [`has_headers`] and is not part of a transaction. The reply to a duplicate waits
-/// until the original is durable.
+/// until the original is as safe as a confirmed message.
 pub(crate) fn receive(
     router: &mut Router<'_>,
     mut sender: Sender<'_>,
@@ -74,7 +74,7 @@ pub(crate) fn receive(
         turn,
     )?
     else {
-        router.store.wait_for_everything(from, turn);
+        router.store.wait_for_original(from, turn);
         return Ok(());
     };
     if sender.origin == Origin::Bridge {
@@ -144,7 +144,7 @@ fn receive_from_site(
         stamp,
         turn,
     ) else {
-        router.store.wait_for_everything(caller.connection, turn);
+        router.store.wait_for_original(caller.connection, turn);
         return Ok(());
     };
     // Far from the end of the range, to which redelivery adds.

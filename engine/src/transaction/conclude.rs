@@ -47,7 +47,9 @@ impl Transactions {
         router.store.wait_for_everything(caller.connection, turn);
         self.check_idle(router.clients, caller.connection, caller.session, xid)?;
         if !self.branches.contains(xid) {
-            let id = prepared_id(router.store.state(), xid)?;
+            // A transaction manager that repeats a commit takes an unknown branch for a committed one.
+            let id = prepared_id(router.store.state(), xid)
+                .inspect_err(|_| router.store.wait_for_original(caller.connection, turn))?;
             if one_phase {
                 return Err(XaError::Protocol);
             }

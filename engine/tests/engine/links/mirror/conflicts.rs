@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Both halves of a dual mirror accept a message with the same duplicate id.
 
-use hind_model::message::properties::{DUPLICATE_ID, Value};
+use hind_model::command::{Command, XaCommand};
+use hind_model::message::Qos;
+use hind_model::message::properties::{BRIDGE_DUPLICATE_ID, DUPLICATE_ID, Value};
 
 use super::*;
+use crate::harness::client::{attach, published};
+use crate::harness::xa;
 use crate::work_budget::{OPEN, commit};
 
 /// The clock of the second half is ahead, so its message wins.
@@ -174,21 +178,70 @@ fn a_moved_message_with_a_known_id_is_kept() {
     assert_eq!(sites.each_ref().map(|it| it.count("q")), [2; 2]);
 }
 
-#[test]
-fn with_sync_a_duplicate_is_confirmed_when_the_target_has_its_original() {
-    let mut source = site(
-        1,
-        &Default::default(),
-        Some(Mirror {
-            sync: true,
-            ..mirror()
-        }),
-    );
-    for client in [3, 4] {
-        source.connect(client, "a");
-        source.send(client, with_id("q", "first"), Some(Anycast));
-        assert!(source.told(client).is_empty());
-    }
+fn with_sync() -> Broker {
+    let mirror = Mirror {
+        sync: true,
+        ..mirror()
+    };
+    site(1, &Default::default(), Some(mirror))
+}
+
+/// Client 4 gets its one reply only when the target has confirmed all events.
+fn awaits_target(mut source: Broker) {
+    assert_eq!(source.told(4), [""; 0]);
     source.mirror_events();
     assert_eq!(source.told(4).len(), 1);
+}
+
+#[test]
+fn with_sync_a_repeated_send_of_a_client_or_bridge_is_confirmed_when_the_target_has_its_original() {
+    let of_bridge = Value::Bytes(&[1; 24]);
+    let bridged = with_property(message("q", "first"), BRIDGE_DUPLICATE_ID, of_bridge);
+    for message in [with_id("q", "first"), bridged] {
+        let mut source = with_sync();
+        for client in [3, 4] {
+            source.connect(client, "a");
+            source.send(client, message.clone(), Some(Anycast));
+        }
+        assert_eq!(source.queue_len("q"), Some(1));
+        awaits_target(source);
+    }
+}
+
+#[test]
+fn with_sync_a_repeated_qos_2_publication_is_confirmed_when_the_target_has_its_original() {
+    let mut source = with_sync();
+    source.create_queue_on("t", "t", "MULTICAST");
+    source.attach(3, attach("sender"));
+    source.mirror_events();
+    source.publish_once(3, 7, published("t", "m", Qos::ExactlyOnce));
+    source.lose(3);
+    source.attach(4, attach("sender"));
+    source.told(4);
+    source.publish_once(4, 7, published("t", "m", Qos::ExactlyOnce));
+    assert_eq!(source.queue_len("t"), Some(1));
+    awaits_target(source);
+}
+
+#[test]
+fn with_sync_a_repeated_xa_commit_is_answered_when_the_target_has_its_messages() {
+    let ask = |source: &mut Broker, client, command| {
+        let ticket = source.ticket();
+        source.ask(client, Command::Xa(SESSION, command, ticket));
+    };
+    let (mut source, xid) = (with_sync(), || xa::xid("x"));
+    source.connect(3, "a");
+    source.connect(4, "a");
+    ask(&mut source, 3, XaCommand::Start(xid(), xa::WORK));
+    source.send_in(3, message("q", "m"), Some(Anycast), xa::IN);
+    let (failed, one_phase) = (false, false);
+    ask(&mut source, 3, XaCommand::End { xid: xid(), failed });
+    ask(&mut source, 3, XaCommand::Prepare(xid()));
+    source.mirror_events();
+    for client in [3, 4] {
+        let xid = xid();
+        ask(&mut source, client, XaCommand::Commit { xid, one_phase });
+    }
+    assert_eq!(source.queue_len("q"), Some(1));
+    awaits_target(source);
 }
