@@ -156,6 +156,7 @@ impl StatusExchange {
             };
             if status.stage == HandshakeStage::Informed {
                 store.resume_queues(Vec::from_iter(link.suspended.take()));
+                let first_id = store.mirrors().first_id;
                 for source in store
                     .mirrors_mut()
                     .sources
@@ -165,8 +166,9 @@ impl StatusExchange {
                     source.comparisons.is_wanted |=
                         !std::mem::replace(&mut source.has_addenda, true);
                     // No checkpoint shows that a target has lost the events that it confirmed after the last one.
+                    // It may have confirmed any event of an earlier run.
                     if let Some(known) = link.known_id.take()
-                        && known < source.confirmed.0
+                        && known < source.confirmed.max(first_id).0
                         && !peer.is_dual
                     {
                         let earlier = self.replay.as_ref().map_or(known, |it| it.known);
