@@ -201,10 +201,10 @@ impl World {
         obstacle: impl Fn(&Self) -> Option<Violation>,
     ) -> Result<(), Violation> {
         let scenario = &self.hosts.layout.scenario;
-        // A site that returns empty has a new node id, so it does not answer for the links of its former one.
-        let is_main_gone = scenario.serving != Site::Main
-            || self.oracle.incidents.has_failed(0, &[Failure::SiteLoss]);
-        let may_withhold = scenario.has(Feature::TwoWayFederation) && is_main_gone;
+        // The remote site federates the site that serves, and gets no answer from the other one or from a former node id.
+        let has_switched = scenario.serving != Site::Main
+            || self.oracle.incidents.has_failed(0, &Failure::OF_SITES);
+        let may_withhold = scenario.has(Feature::TwoWayFederation) && has_switched;
         let limit = WAIT_MAX + if may_withhold { WITHHELD_MAX } else { 0 };
         self.wait_at_most(limit, goal, quiet_ms, obstacle)?
             .map_or(Ok(()), Err)

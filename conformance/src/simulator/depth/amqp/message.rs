@@ -87,6 +87,11 @@ fn bare(uid: Uid, sending: &Sending) -> BytesMut {
     bare
 }
 
+/// Whether the body has several sections. The broker then stores them as sent, and also joined for other protocols.
+pub(in crate::simulator) fn has_several_sections(uid: Uid) -> bool {
+    uid.0 % 5 == 2
+}
+
 /// Writes the body in one of five section layouts, chosen by `uid`.
 fn write_body(uid: Uid, body: &[u8], out: &mut Encoder<'_>) {
     let mut section = |descriptor, value: Value<'_>| {
@@ -99,7 +104,7 @@ fn write_body(uid: Uid, body: &[u8], out: &mut Encoder<'_>) {
             Value::String(std::str::from_utf8(body).expect("printable")),
         ),
         1 => section(VALUE, Value::Binary(body)),
-        2 => {
+        _ if has_several_sections(uid) => {
             let (first, second) = body.split_at(body.len() / 2);
             section(DATA, Value::Binary(first));
             section(DATA, Value::Binary(second));

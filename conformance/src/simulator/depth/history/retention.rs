@@ -9,7 +9,8 @@ use super::ledger::Ledger;
 use super::{ADDRESSES, Limit};
 use crate::simulator::check::Violation;
 use crate::simulator::counters::Counters;
-use crate::simulator::depth::model::Model;
+use crate::simulator::depth::amqp::message::has_several_sections;
+use crate::simulator::depth::model::{Model, Uid};
 
 /// A page takes messages up to this part of a limit.
 const PAGES_PER_LIMIT: u64 = 8;
@@ -171,7 +172,11 @@ impl Retention {
 
 /// The bytes by which a page may exceed its size: those of the largest message or transaction.
 fn largest_unit(model: &Model) -> u64 {
-    let size = |uid: usize| model.messages[uid].sending.size as u64 + HEADERS;
+    let size = |uid: usize| {
+        let message = &model.messages[uid];
+        let forms = 1 + u64::from(message.of_amqp && has_several_sections(Uid(uid)));
+        forms * message.sending.size as u64 + HEADERS
+    };
     let transactions = model.transactions.iter();
     let transactions = transactions.map(|it| it.sends.iter().map(|uid| size(uid.0)).sum());
     let all = (0..model.messages.len()).map(size).chain(transactions);

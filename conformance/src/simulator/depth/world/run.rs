@@ -2,7 +2,7 @@
 //! The phases of a run: clients work while faults are injected, the faults stop, every queue is drained, and the final
 //! checks run.
 
-use hind_ha::identity::Mark;
+use hind_ha::identity::{Mark, NodeState};
 
 use super::{CLIENTS, NODE, Phase, World, histories};
 use crate::simulator::depth::check::{self, Violation};
@@ -10,7 +10,7 @@ use crate::simulator::depth::plan::{FAULTS, OPERATIONS, PlannedFault};
 use crate::simulator::depth::stomp::{Stage, heart_beat};
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
-use crate::simulator::feature::Feature::{DiskErrors, Kill, MinInSync};
+use crate::simulator::feature::Feature::{DiskErrors, Kill, MinInSync, Spare, Voters, Witness};
 use crate::simulator::feature::Features;
 use crate::simulator::hosts::{Machine, Process};
 use crate::simulator::run::{self, Failure, Options, Report};
@@ -52,7 +52,12 @@ impl World {
             self.crash(Crash::Kill)?;
         }
         self.quiesce()?;
-        self.await_convergence()?;
+        let converged = self.await_convergence();
+        if converged.is_err() && self.has_two_node_ids() {
+            self.hosts.counters.hit("excuse.unsettled.two_node_ids");
+            return Ok(());
+        }
+        converged?;
         self.drain()?;
         self.check_at_rest()?;
         self.await_convergence()?;
@@ -273,6 +278,25 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    /// Whether the emptied primary of a set without an arbiter has a new node id, and a backup has kept its data under the old
+    /// one because a third broker has joined either of them (D6). An operator must join the two nodes.
+    fn has_two_node_ids(&self) -> bool {
+        let states = Vec::from_iter(self.hosts.machines.iter().map(|it| it.disk.node_state()));
+        let [Some(primary), backups @ ..] = &states[..] else {
+            return false;
+        };
+        let has_paired = |it: &NodeState| it.history.iter().any(|it| it.in_sync.len() > 1);
+        let address = self.hosts.machines[0].broker.to_string();
+        let is_beyond_d6 = |it: &NodeState| {
+            has_paired(primary) || it.peer.as_ref().is_some_and(|it| !it.starts_with(&address))
+        };
+        let mut others = backups.iter().flatten();
+        self.has(Spare)
+            && !(self.has(Witness) || self.has(Voters))
+            && self.hosts.counters.get("lost.wiped") > 0
+            && others.any(|it| !it.is_new() && it.node_id != primary.node_id && is_beyond_d6(it))
     }
 
     /// Describes what keeps the brokers from having converged, if anything does.
