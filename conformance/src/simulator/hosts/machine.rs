@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use hind_engine::journal::Position;
 use hind_engine::work::BUDGET;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
@@ -64,6 +65,8 @@ pub(in crate::simulator) struct Machine {
     pub(super) answers_from: u64,
     /// The node id of the last process that has ended.
     pub(super) node_id: Option<String>,
+    /// The last position of the process that ended last.
+    pub last_position: Position,
     /// Identifies its process; unique within the run.
     pub incarnation: u64,
     wake: Option<u64>,
@@ -93,6 +96,7 @@ impl Machine {
             open_since: None,
             answers_from: 0,
             node_id: None,
+            last_position: Position(0),
             incarnation: 0,
             wake: None,
             busy_turns: 0,
@@ -284,6 +288,7 @@ impl<D: Deployment> Hosts<D> {
         let machine = &mut self.machines[at];
         let process = machine.process.take().expect("only a running process ends");
         machine.node_id = process.node().identity().map(|it| it.node_id.to_string());
+        machine.last_position = process.node().storage().appended();
         (machine.suspended, machine.wake) = (None, None);
         machine.actions_left = None;
         machine.disk.crash(crash);

@@ -202,8 +202,9 @@ pub fn switch_on(hosts: &mut Hosts, machines: &[usize]) {
 /// Puts the broker with the most records first, which an operator would force to serve.
 pub fn sort_by_records(hosts: &Hosts, machines: &mut [usize]) {
     machines.sort_by_key(|it| {
-        let process = hosts.machines[*it].process.as_ref();
-        Reverse(process.map(|it| it.node().storage().appended()))
+        let machine = &hosts.machines[*it];
+        let process = machine.process.as_ref();
+        Reverse(process.map_or(machine.last_position, |it| it.node().storage().appended()))
     });
 }
 

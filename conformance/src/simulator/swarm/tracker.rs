@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hind_engine::queue::Counters;
-use hind_model::id::QueueId;
+use hind_model::id::{MessageId, QueueId};
 
 use super::Hosts;
 use super::inspection::uid_of_message;
@@ -20,8 +20,16 @@ struct Tracked {
     location: Location,
     counters: Counters,
     count: u64,
-    /// The number of each message's stay, by uid. `None` stands for those that cannot be listed.
-    stays: BTreeMap<Option<usize>, usize>,
+    /// The number of each message's stay.
+    stays: BTreeMap<Listed, usize>,
+}
+
+/// The uid and the id of a message. A store-and-forward queue can get one uid for several queues, at different times. `None` stands
+/// for the messages that cannot be listed.
+type Listed = Option<(usize, MessageId)>;
+
+fn uid(listed: Listed) -> Option<usize> {
+    listed.map(|it| it.0)
 }
 
 impl Tracker {
@@ -39,20 +47,21 @@ impl Tracker {
             stays: BTreeMap::new(),
         });
         let (now, location) = (hosts.now, queue.location);
-        let present = uids(view);
+        let present = listed(view);
         let added = view.counters.added.saturating_sub(queue.counters.added);
         let new = Vec::from_iter(present.iter().filter(|it| !queue.stays.contains_key(it)));
         // A message can come and leave within one call.
         let has_passed =
             location.place.is_some() && added > new.iter().copied().flatten().count() as u64;
         let is_exact = !has_passed && !present.contains(&None) && !queue.stays.contains_key(&None);
-        for &uid in &new {
-            queue.stays.insert(*uid, all.begin(*uid, location, now));
+        for &it in &new {
+            queue.stays.insert(*it, all.begin(uid(*it), location, now));
         }
+        let new = Vec::from_iter(new.into_iter().copied().map(uid));
         let mut left = Vec::new();
-        for (uid, stay) in queue.stays.extract_if(.., |uid, _| !present.contains(uid)) {
-            all.end(uid, stay, now, false);
-            left.extend(uid);
+        for (it, stay) in queue.stays.extract_if(.., |it, _| !present.contains(it)) {
+            all.end(uid(it), stay, now, false);
+            left.extend(uid(it));
         }
         if !(new.is_empty() && left.is_empty() && location.place.is_none()) {
             let (name, counters) = (&view.name, view.counters);
@@ -89,20 +98,20 @@ impl Tracker {
         let is_closed = |key: &(usize, QueueId), _: &mut Tracked| {
             key.0 == machine && deleted.is_none_or(|it| it == key.1)
         };
-        for (uid, stay) in self.0.extract_if(.., is_closed).flat_map(|it| it.1.stays) {
-            all.end(uid, stay, now, deleted.is_none());
+        for (it, stay) in self.0.extract_if(.., is_closed).flat_map(|it| it.1.stays) {
+            all.end(uid(it), stay, now, deleted.is_none());
         }
     }
 }
 
-/// The uids on a queue, with `None` if it has messages in pages or large ones without a uid.
-fn uids(view: &QueueView) -> BTreeSet<Option<usize>> {
+/// The messages on a queue, with `None` if it has messages in pages or large ones without a uid.
+fn listed(view: &QueueView) -> BTreeSet<Listed> {
     let listed = view
         .messages
         .iter()
         .filter_map(|it| match uid_of_message(it) {
             None if it.body.large().is_none() => None,
-            uid => Some(uid),
+            uid => Some(uid.map(|uid| (uid, it.id))),
         });
     let paged = (view.count > view.messages.len() as u64).then_some(None);
     listed.chain(paged).collect()

@@ -105,6 +105,11 @@ impl Case<'_> {
             && incidents.during(0, until).any(is_disturbed)
     }
 
+    /// Whether an operator has retried the dead letters of an address whose divert leads to it, by a time.
+    pub fn is_retried_through_divert(self, until: u64) -> bool {
+        self.incidents(until).any(|it| matches!(it.event, Event::Operation(Retry, place) if self.is_behind_divert_of(place.address)))
+    }
+
     /// Whether the first delivery that a client saw was a redelivery.
     fn was_delivered_unseen(self) -> bool {
         let first = self.copy.deliveries.first();
@@ -118,7 +123,8 @@ impl Case<'_> {
             self.address.features,
             self.place.kind != Kind::Stream,
         );
-        let is_retried = self.incidents(until).any(|it| matches!(it.event, Event::Operation(Retry, place) if self.is_behind_divert_of(place.address))) || is_queue && self.has_undergone(Retry, until);
+        let is_retried =
+            self.is_retried_through_divert(until) || is_queue && self.has_undergone(Retry, until);
         let is_refused = features.any(&[Fail, Drop])
             || self.has_undergone(Disable, until)
             || self.has_undergone(RemoteFilter, until)

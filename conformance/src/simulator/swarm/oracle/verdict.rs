@@ -191,6 +191,13 @@ impl<'a> Verdict<'a> {
         let is_restored = [Failure::Restore, Failure::ScaleDown]
             .iter()
             .all(|it| cases[0].has_suffered(&[*it], end));
+        // The table's row for a split brain also holds for a side queue, whenever the message has left its own queue.
+        let is_split = || {
+            let mut sides = cases.iter().filter(|it| it.place.kind.is_side());
+            sides.any(|it| {
+                it.consumed_at() <= end && it.has_suffered(&[Failure::SplitBrain], it.consumed_at())
+            })
+        };
         if surplus > 0
             && !self.accept(
                 queues
@@ -198,7 +205,8 @@ impl<'a> Verdict<'a> {
                         it.excuse_repetition(it.consumed_at(), end)
                             .or_else(|| it.excuse_second_expiry(end))
                     })
-                    .or(is_restored.then_some("excuse.repeated.restore")),
+                    .or(is_restored.then_some("excuse.repeated.restore"))
+                    .or_else(|| is_split().then_some("excuse.repeated.split_brain")),
             )
         {
             let case = cases.iter().find(|it| it.is_linked()).unwrap_or(&cases[0]);
@@ -302,12 +310,13 @@ impl<'a> Verdict<'a> {
                     owners.remove(&key);
                 }
             }
-            // A commit that is finished after a restart cannot wait for the handler. A message that the group's queue does not
+            // A retry, and a commit that is finished after a restart, cannot wait for the handler. A message that the group's queue does not
             // take goes to another.
             let is_assigned = self.scenario.has(GroupingHandler)
                 && group.is_some()
                 && !case.sent.is_late
                 && !case.is_linked()
+                && !case.is_retried_through_divert(at)
                 && !case
                     .address
                     .features
