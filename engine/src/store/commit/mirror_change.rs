@@ -19,7 +19,9 @@ pub(super) fn commit(store: &mut Store, change: &mut Change<'_>, turn: &mut Turn
         !store.mirrors.transactions.is_short && store.mirrors.consumed.is_empty(),
         "the previous commit has ended its mirror transaction, and has stored its consumed messages"
     );
-    turn.storage.join_units(true);
+    if !change.placements.is_empty() {
+        turn.storage.join_units(true);
+    }
     store.rank(&mut change.placements, &change.cause, turn);
     let before = store.last_id();
     let awaited_move = match store.mirrors.is_on() {
