@@ -169,7 +169,11 @@ impl Node {
                 self.serve_if_arrived(now, effects);
             }
             Order::GoOn(branch) => self.start_epoch(branch),
-            Order::Merge(tail) => self.paired().offer_merge(now.monotonic, tail, effects),
+            Order::Merge(tail) => {
+                let identity = self.identity.as_ref().expect(IDENTIFIED);
+                let replication = self.replication.as_mut().expect(PAIRED);
+                replication.offer_merge(now.monotonic, tail, identity, effects);
+            }
             Order::Cut { after, tail } => {
                 let identity = self.identity.as_ref().expect(IDENTIFIED);
                 let (storage, state) = (&self.storage, self.engine.state());

@@ -216,7 +216,7 @@ impl Replication {
         let FileRead { file, offset, .. } = read;
         // A passive broker has no use for the file of a page that is not sealed.
         let is_needed = state.needs(file) || self.pair.serves() && has_file(state, file);
-        if read.result.is_err() && is_needed {
+        if read.result.is_err() && is_needed && !self.leaves_out_files(now) {
             return self.reads.retry_later(now, remote, file, offset);
         }
         let bytes = read.result.cloned().unwrap_or_default();

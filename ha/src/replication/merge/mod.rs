@@ -31,6 +31,7 @@ use hind_model::time::{Instant, Now};
 use super::Replication;
 use crate::effect::Effects;
 use crate::event::Integrity;
+use crate::identity::NodeState;
 use crate::integrity::Startup;
 use crate::pair::Role;
 use crate::peer::{LinkId, Message};
@@ -41,10 +42,16 @@ pub(super) use sender::OutgoingMerge;
 /// The yielding broker's side.
 impl Replication {
     /// Offers the active broker a tail that it lacks.
-    pub fn offer_merge(&mut self, now: Instant, tail: Tail, effects: &mut Effects) {
+    pub fn offer_merge(
+        &mut self,
+        now: Instant,
+        tail: Tail,
+        own: &NodeState,
+        effects: &mut Effects,
+    ) {
         // The link may have been closed before this order was carried out. M9: the merge starts again on the next one.
         if let Some(link) = self.pair.partner() {
-            self.outgoing_merge = Some(OutgoingMerge::offer(now, link, tail, effects));
+            self.outgoing_merge = Some(OutgoingMerge::offer(now, link, tail, own, effects));
         }
     }
 
@@ -53,6 +60,12 @@ impl Replication {
     pub fn unanswered_merge(&self, now: Instant) -> Option<LinkId> {
         let merge = self.outgoing_merge.as_ref()?;
         (self.is_merging() && merge.is_unanswered(now)).then(|| merge.link())
+    }
+
+    /// D18: whether an open merge goes on without an unavailable file.
+    pub(super) fn leaves_out_files(&self, now: Instant) -> bool {
+        let merge = self.outgoing_merge.as_ref();
+        merge.is_some_and(|it| it.leaves_out_files(now)) && self.is_merging()
     }
 
     /// Whether the outgoing merge is still open. It may have been given up, or its link lost, while a reply or a page was

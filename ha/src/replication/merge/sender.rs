@@ -13,6 +13,7 @@ use hind_model::time::Instant;
 
 use crate::effect::Effects;
 use crate::event::Integrity;
+use crate::identity::NodeState;
 use crate::integrity::Startup;
 use crate::peer::{LinkId, Message};
 use crate::reads::{Reads, Remote};
@@ -21,6 +22,8 @@ use crate::reads::{Reads, Remote};
 const WINDOW: u64 = 256;
 /// The active broker answers an offer at once. Release 0.1.0 drops one that arrives while it writes `node.state`.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// D18: how long the merge of an unfinished copy waits for unavailable files.
+const COPY_FILES_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The records that only this broker has, while it sends them to the active broker.
 #[derive(Debug)]
@@ -29,6 +32,8 @@ pub(crate) struct OutgoingMerge {
     link: LinkId,
     tail: Tail,
     offered_at: Instant,
+    /// This broker has only copied the tail, and was never in sync during it.
+    is_copy: bool,
     /// The source of items, once `Known` has arrived.
     walk: Option<MergeSource>,
     sent: u64,
@@ -41,12 +46,19 @@ pub(crate) struct OutgoingMerge {
 
 impl OutgoingMerge {
     /// Offers the active broker a tail that it lacks.
-    pub fn offer(now: Instant, link: LinkId, tail: Tail, effects: &mut Effects) -> Self {
+    pub fn offer(
+        now: Instant,
+        link: LinkId,
+        tail: Tail,
+        own: &NodeState,
+        effects: &mut Effects,
+    ) -> Self {
         effects.send_to_peer(Some(link), Message::Tail(tail));
         Self {
             link,
             tail,
             offered_at: now,
+            is_copy: !own.was_in_sync_after(tail.after),
             walk: None,
             sent: 0,
             confirmed: 0,
@@ -62,6 +74,11 @@ impl OutgoingMerge {
     /// Whether the offer has waited too long for its answer.
     pub fn is_unanswered(&self, now: Instant) -> bool {
         self.walk.is_none() && now.since(self.offered_at) > ANSWER_TIMEOUT
+    }
+
+    /// D18: whether the merge goes on without an unavailable file.
+    pub fn leaves_out_files(&self, now: Instant) -> bool {
+        self.is_copy && now.since(self.offered_at) > COPY_FILES_TIMEOUT
     }
 
     /// The active broker has reported the progress of an earlier merge, which is skipped.
