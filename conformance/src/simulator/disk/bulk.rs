@@ -287,6 +287,10 @@ impl Bulk {
     fn list(&mut self, directory: Directory) -> Completion {
         let mut names: BTreeSet<Name> = self.files.keys().copied().collect();
         names.retain(|name| name.directory() == directory && self.is_listed(*name));
+        // A joining replica cannot delete a file that the listing hides, and replaces it when the active broker writes it again.
+        for (name, entry) in &mut self.files {
+            entry.finished &= name.directory() != directory || names.contains(name);
+        }
         if directory == Directory::Paging {
             let pages = names.iter().filter_map(|name| match name {
                 Name::Page(page) => Some(*page),

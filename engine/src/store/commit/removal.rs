@@ -190,7 +190,11 @@ impl Remover<'_> {
         fate: Fate,
         turn: &mut Turn<'_>,
     ) {
-        self.count_unread(queued.queue, fate, 1, turn.now.monotonic);
+        // An MQTT packet can outlast its message.
+        let page = self.store.page(place.page);
+        let share = page.and_then(|it| it.share(queued.queue));
+        let count = share.is_some_and(|it| it.pending.contains(place.index));
+        self.count_unread(queued.queue, fate, count.into(), turn.now.monotonic);
         if let Some(identity) = identity {
             let is_durable = self
                 .store
