@@ -173,7 +173,11 @@ impl Bridges {
         let known = router.cluster.find_member(index, &node);
         let known = known.and_then(|id| router.cluster.members.get(&id));
         let policy = router.store.settings().address_settings.departure(index);
-        let is_awaited = known.is_some_and(|it| it.bindings > 0 || policy.awaits_return);
+        let is_awaited = known.is_some_and(|it| {
+            // Before its first list, a member without stored queues may still have MQTT sessions.
+            let is_unknown = it.generation == 0 && it.is_awaited() && !it.is_overdue;
+            it.bindings > 0 || policy.awaits_return || is_unknown
+        });
         let is_needed = waiting.is_some_and(|it| it > 0 || is_awaited);
         match (bridge.control, &target.leaves) {
             (Control::Removed, _) => {}
