@@ -22,7 +22,7 @@ use hind_model::message::LargeBody;
 
 use crate::journal::index_set::IndexSet;
 use crate::journal::layout::{Reader, Sink};
-use crate::journal::record::{LastAddress, MergedRecord, Record, kind, level_2};
+use crate::journal::record::{LastAddress, MergedRecord, Record, Row, kind, level_2};
 use crate::journal::{Branch, Level, Position};
 use crate::settings::store_and_forward::KEPT;
 
@@ -103,6 +103,9 @@ impl Item {
     pub fn level(&self) -> Level {
         match self {
             Self::Record(Record::History(_)) => Level::THIRD,
+            Self::Record(Record::ClusterEntry(it)) if matches!(*it.row, Row::StandIn(_)) => {
+                Level::SIXTH
+            }
             Self::Record(Record::Owner(_) | Record::RemoteBinding(_) | Record::ClusterEntry(_))
             | Self::OfBranch(Record::Owner(_))
             | Self::Forwarded(_) => Level::FIFTH,

@@ -51,14 +51,11 @@ impl SourceBindings {
     }
 }
 
-/// The items for the source's remote bindings, and for the marks of its shared subscriptions.
+/// The items for the source's remote bindings, and for the marks of its shared subscriptions and stand-ins.
 pub(super) fn binding_items(state: &State) -> impl Iterator<Item = Item> + '_ {
     let records = state.remote_bindings().iter().cloned();
-    let marks = state
-        .cluster_entries()
-        .of(Table::SubscriptionMarks)
-        .after(0)
-        .cloned();
+    let tables = [Table::SubscriptionMarks, Table::StandIns].into_iter();
+    let marks = tables.flat_map(|it| state.cluster_entries().of(it).after(0).cloned());
     records
         .map(Record::RemoteBinding)
         .chain(marks.map(Record::ClusterEntry))

@@ -67,6 +67,8 @@ pub struct MergeTarget {
     pub(super) sessions: OrderedMap<ClientSessionId, ClientSessionId>,
     /// The source's queues that end with the last member of their shared subscription.
     shared: OrderedSet<QueueId>,
+    /// The source's queues that hold the messages of a subscription until it returns to some node.
+    stand_ins: OrderedSet<QueueId>,
     /// The common queues that a session has left here, and that now exist only at the source.
     pub(super) returned: OrderedSet<QueueId>,
     /// The last session, with its owner, if it has ended here. It comes back with a returned queue.
@@ -168,11 +170,11 @@ impl MergeTarget {
                     router.cluster.adopt_binding(router.store, &record, turn);
                 }
             }
-            Item::Record(Record::ClusterEntry(entry))
-                if let RowKey::Shared(id) = entry.row.key() =>
-            {
-                _ = self.shared.insert(id)
-            }
+            Item::Record(Record::ClusterEntry(entry)) => match entry.row.key() {
+                RowKey::Shared(id) => _ = self.shared.insert(id),
+                RowKey::StandIn(id) => _ = self.stand_ins.insert(id),
+                _ => {}
+            },
             Item::Record(Record::Drained(record)) => remember_id(router.store, record, turn),
             Item::Record(Record::Queue(record)) => self.merge_queue(router, record, turn),
             Item::Record(Record::Message(record)) => {
@@ -242,7 +244,13 @@ impl MergeTarget {
         self.queues.insert(id, record);
         // Its subscribers rely on it, even if it has no messages yet.
         if is_made && !self.parks {
-            self.queue_to_merge(router.store, id, turn);
+            let last = router.store.last_id();
+            let here = self.queue_to_merge(router.store, id, turn);
+            // As an ordinary queue, it would collect messages for a session that is on another node.
+            if let Some(new) = here.filter(|it| it.0 > last.0 && self.stand_ins.contains(&id)) {
+                router.cluster.begin_stand_in(router.store, new, turn);
+                router.store.note(Fact::QueueChanged(new));
+            }
         }
     }
 
@@ -419,6 +427,7 @@ pub(crate) fn begin_merging(state: &State, tail: Tail, parks: bool) -> (MergeTar
         bound: OrderedSet::new(),
         sessions: OrderedMap::new(),
         shared: OrderedSet::new(),
+        stand_ins: OrderedSet::new(),
         returned: OrderedSet::new(),
         ended: None,
         own_highest_id: state.highest_id(),
