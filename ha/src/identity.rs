@@ -237,12 +237,13 @@ impl NodeState {
         self.node_id == NodeId::NONE
     }
 
-    /// Whether the in-sync set of an epoch with records after this position names this broker's data. `true` without a history.
+    /// Whether the in-sync set of an epoch with records after this position names this broker's data. `true` if the broker cannot
+    /// tell, because it has lost its `node.state`.
     pub(crate) fn was_in_sync_after(&self, after: Position) -> bool {
         let first = self.history.iter().rposition(|it| it.first <= after.next());
         let epochs = &self.history[first.unwrap_or(0)..];
         let mut members = epochs.iter().flat_map(|it| &it.in_sync);
-        epochs.is_empty() || members.any(|it| self.broker_id.has_data_of(*it))
+        self.is_new() || epochs.is_empty() || members.any(|it| self.broker_id.has_data_of(*it))
     }
 
     /// The epoch to claim next: above every one entered, promised or `seen` (in the journal, or with a peer).
