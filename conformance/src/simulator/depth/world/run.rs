@@ -211,9 +211,9 @@ impl World {
         // A broker that has recovered MQTT's shared subscription waits 10 s for its members.
         let limit = self.hosts.now + 11_000_000_000;
         let drains = |it: &hind_ha::Node| {
-            let shared = check::bounded_memory::MQTT_SHARED
-                .map(|name| it.engine().state().queues.named(name));
-            shared.iter().flatten().any(|it| !it.is_empty())
+            let state = it.engine().state();
+            let shared = check::bounded_memory::MQTT_SHARED.map(|name| state.queues.named(name));
+            (shared.iter().flatten()).any(|it| state.message_count(it.id()) > 0)
         };
         while self.hosts.now < limit && self.hosts.node(NODE).is_some_and(drains) {
             self.step()?;
