@@ -125,8 +125,11 @@ impl Router<'_> {
         }
         if !advances.namesakes.is_empty() || !advances.groups.is_empty() {
             self.cluster.advance_namesakes(&advances.namesakes);
+            // A proposal is a message with a commit of its own.
+            turn.storage.hold_unit(true);
             self.cluster
                 .assign_groups(self.store, &advances.groups, turn);
+            turn.storage.hold_unit(false);
         }
     }
 

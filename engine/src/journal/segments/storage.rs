@@ -55,6 +55,8 @@ pub struct Storage {
     unit_open: bool,
     /// See [`join_units`](Self::join_units).
     joins_units: bool,
+    /// See [`hold_unit`](Self::hold_unit).
+    holds_unit: bool,
     current: Option<Current>,
     last_segment: Segment,
     /// The segments up to this one are of earlier runs.
@@ -124,6 +126,7 @@ impl Storage {
             whole_from: Position(0),
             unit_open: false,
             joins_units: false,
+            holds_unit: false,
             current: None,
             last_segment: Segment(0),
             last_recovered: Segment(0),
@@ -236,7 +239,12 @@ impl Storage {
     /// While this is set, no record ends its unit. Set it only where a commit follows, which clears it and ends the unit.
     #[inline]
     pub(crate) fn join_units(&mut self, joins: bool) {
-        self.joins_units = joins;
+        self.joins_units = joins || self.holds_unit;
+    }
+
+    /// While this is set, a commit does not end joined units, because it is part of the preparation of another commit.
+    pub(crate) fn hold_unit(&mut self, holds: bool) {
+        self.holds_unit = holds;
     }
 
     /// Whether the last record has left its unit open.
