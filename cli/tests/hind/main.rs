@@ -11,6 +11,7 @@ mod golden;
 mod large_messages;
 mod mqtt;
 mod own_broker;
+mod ports;
 mod production;
 mod profile;
 mod program;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Commands that connect, against a broker of our own.
 
+use crate::ports::free_ports;
 use crate::program::{Done, Place, run};
 use crate::run::{Running, place};
 use crate::time_limit::TimeLimit;
@@ -17,7 +18,10 @@ struct Served {
 
 impl Served {
     fn start() -> Self {
-        let place = place(&["--allow-anonymous"]);
+        let (place, [port]) = (place(&["--allow-anonymous"]), free_ports());
+        let xml = place.read("i/etc/broker.xml");
+        let xml = xml.replace("127.0.0.1:0", &format!("127.0.0.1:{port}"));
+        place.write("i/etc/broker.xml", &xml);
         let broker = Running::start(&place, &[]);
         Self { place, broker }
     }
@@ -266,10 +270,6 @@ fn producer_and_consumer_survive_a_broken_connection_at_every_request() {
 #[test]
 fn a_producer_goes_on_with_a_broker_that_was_killed_and_came_back() {
     let mut served = Served::start();
-    let port = served.broker.port;
-    let broker_xml = served.place.read("i/etc/broker.xml");
-    let fixed = broker_xml.replace("127.0.0.1:0", &format!("127.0.0.1:{port}"));
-    served.place.write("i/etc/broker.xml", &fixed);
     let url = format!("{}?reconnectAttempts=-1&retryInterval=50", served.url());
     let words = [
         "producer",
@@ -310,11 +310,6 @@ fn a_producer_goes_on_with_a_broker_that_was_killed_and_came_back() {
 fn an_instance_knows_its_own_broker() {
     let mut served = Served::start();
     let port = served.broker.port;
-    let fixed = served
-        .place
-        .read("i/etc/broker.xml")
-        .replace("127.0.0.1:0", &format!("127.0.0.1:{port}"));
-    served.place.write("i/etc/broker.xml", &fixed);
     let words = ["producer", "--message-count", "1"];
     let done = run(served
         .place

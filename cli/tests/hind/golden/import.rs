@@ -2,13 +2,13 @@
 //! What `run` does around the import of a recorded Artemis directory: kills, refusals, pairs and shared stores.
 
 use std::fs;
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
 use super::stomp::Stomp;
 use super::{ACTIVE, IN_SYNC, expectations, files_named, golden, instance, list, read, text};
+use crate::ports::free_ports;
 use crate::program::Place;
 use crate::run::Running;
 
@@ -85,14 +85,9 @@ fn assert_refused(place: &Place, reason: &str) {
     assert!(done.status == 1 && done.err.contains(reason), "{done:?}");
 }
 
-fn free_ports() -> [u16; 2] {
-    let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    listeners.map(|listener| listener.local_addr().expect("bound").port())
-}
-
 /// A primary and a backup with their ports, both on the recorded data. The primary does not take over from the backup.
 fn pair() -> [(Place, u16); 2] {
-    let ports = free_ports();
+    let ports: [u16; 2] = free_ports();
     let roles = [
         "<primary/>",
         "<backup><allow-failback>false</allow-failback></backup>",
@@ -286,7 +281,7 @@ fn a_pair_that_cannot_choose_refuses_until_the_operator_names_one_broker() {
 
 #[test]
 fn a_shared_store_is_imported_once_and_keeps_artemis_lock_file_over_a_failover() {
-    let ports = free_ports();
+    let ports: [u16; 2] = free_ports();
     let policy = |role| format!("<ha-policy><shared-store><{role}/></shared-store></ha-policy>");
     let primary = instance(&recorded(), &policy("primary"), ports[0]);
     let backup = instance(&recorded(), &policy("backup"), ports[1]);

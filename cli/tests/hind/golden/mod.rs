@@ -12,13 +12,14 @@ mod release;
 mod stomp;
 
 use std::fs;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
+use crate::ports::free_ports;
 use crate::program::Place;
 use crate::run::Running;
 use stomp::Stomp;
@@ -94,11 +95,6 @@ fn instance(data: &Path, pair: &str, port: u16) -> Place {
         fs::write(copy, content).expect("copied");
     }
     place
-}
-
-fn free_ports<const COUNT: usize>() -> [u16; COUNT] {
-    let listeners = [(); COUNT].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    listeners.map(|listener| listener.local_addr().expect("bound").port())
 }
 
 /// The primary's and the backup's instance, each with its port.
