@@ -253,6 +253,17 @@ fn a_merge_sends_a_drained_queue_only_from_level_6_and_with_its_golden_bytes() {
 }
 
 #[test]
+fn a_merge_sends_a_stand_in_only_from_level_6_and_with_its_golden_bytes() {
+    // The item follows the frame's length and type.
+    let content = Bytes::from(golden(6)["rescue-stand-in"][5..].to_vec());
+    let item = Item::decode(&content).expect("an item");
+    assert!(matches!(&item, Item::Record(Record::ClusterEntry(it)) if it.id == SettingId(9)));
+    assert_eq!(item.level(), Level(6));
+    let bytes = item.encode_at(Level(6));
+    check_frames(6, vec![("rescue-stand-in", Message::Rescue(bytes))]);
+}
+
+#[test]
 fn a_frame_in_parts_and_its_report_have_their_golden_bytes() {
     let golden = golden(6);
     let (mut sender, mut receiver) = (Sender::default(), Receiver::default());
