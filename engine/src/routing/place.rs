@@ -277,6 +277,8 @@ impl Router<'_> {
 /// `is_recorded`: the history of the address gets the message.
 fn mirrored(store: &Store, hop: &Hop, is_recorded: bool) -> MirroredSend {
     let Arrival { target, origin, .. } = hop.arrival;
+    // Another node's message can be a part of a send. With its id, a target would discard a repetition of the whole.
+    let has_id = origin.leaves_duplicate_id() && origin != Origin::Node;
     MirroredSend {
         address: target.address,
         is_exact: hop.is_exact,
@@ -287,7 +289,7 @@ fn mirrored(store: &Store, hop: &Hop, is_recorded: bool) -> MirroredSend {
             || is_recorded && is_read_as_stream(store, split_fqqn(&hop.message.address).0),
         traits: Traits::default()
             .with(Traits::UNRECORDED, origin.recorded() == Recorded::Never)
-            .with(Traits::DUPLICATE_ID, origin.leaves_duplicate_id()),
+            .with(Traits::DUPLICATE_ID, has_id),
     }
 }
 

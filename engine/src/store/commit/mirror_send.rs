@@ -13,6 +13,7 @@ use smallvec::SmallVec;
 
 use super::mirror_command::release_events;
 use super::placement::Placement;
+use crate::settings::store_and_forward::is_store_and_forward;
 use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::chosen::Named;
@@ -76,6 +77,8 @@ struct OriginalId<'a> {
     seen: &'a SeenId,
     /// See [`MirroredSend::is_original`].
     is_accepted: bool,
+    /// The target is not to cache it.
+    is_withheld: bool,
 }
 
 /// The queues that a message is sent to.
@@ -215,11 +218,15 @@ pub(super) fn add_events(
 ) {
     let mut events = SmallVec::new();
     let mut original = None;
+    // A target that knew the duplicate id would discard the producer's repetition, although it can lack what another node was to mirror.
+    let withholds_ids = placements.iter().any(|it| it.duplicate.is_some())
+        && placements.iter().any(|it| is_for_other_node(store, it));
     for placement in placements.iter() {
         if let Some(send) = placement.mirrored.filter(|it| !it.is_diverted) {
             original = placement.duplicate.as_ref().map(|seen| OriginalId {
                 seen,
                 is_accepted: send.is_original,
+                is_withheld: withholds_ids,
             });
         }
         if let Some(send) = placement.mirrored
@@ -238,6 +245,11 @@ pub(super) fn add_events(
         }
     }
     placements.append(&mut events);
+}
+
+fn is_for_other_node(store: &Store, placement: &Placement) -> bool {
+    let mut queues = placement.queues.iter().filter_map(|id| store.queue(id));
+    queues.any(|it| is_store_and_forward(store.settings(), it.name()))
 }
 
 /// Appends the events of a message for its queues on this node and for its history.
@@ -260,7 +272,10 @@ fn mirror_message(
             && reach
                 .iter()
                 .any(|it| routing(it) == Some(RoutingType::Anycast));
-    let traits = send.traits_after(cause.traits);
+    let mut traits = send.traits_after(cause.traits);
+    if original.is_some_and(|it| it.is_withheld) {
+        traits = traits.without(Traits::DUPLICATE_ID);
+    }
     for index in 0..store.mirrors().sources.len() {
         let source = &store.mirrors().sources[index];
         let is_copied_there = cause
@@ -318,7 +333,7 @@ fn mirror_message(
             recording(store, source, placement, send),
         );
         known.iter().for_each(|it| it.write(&mut addendum));
-        if let Some(original) = original {
+        if let Some(original) = original.filter(|it| !it.is_withheld) {
             SentTo::from(original.seen).write(source, message, &mut addendum);
         }
         let event = describe_send(

@@ -19,7 +19,7 @@ impl Traits {
     pub const ACKNOWLEDGED: Self = Self(1);
     /// The message enters no history.
     pub const UNRECORDED: Self = Self(2);
-    /// The source has cached the message's duplicate id.
+    /// The target is to cache the message's duplicate id.
     pub const DUPLICATE_ID: Self = Self(4);
     /// The target may have the message already, also in a page.
     pub const REPEATED: Self = Self(8);
@@ -44,6 +44,12 @@ impl Traits {
     #[must_use]
     pub const fn with(self, other: Self, condition: bool) -> Self {
         Self(self.0 | if condition { other.0 } else { 0 })
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn without(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
     }
 }
 

@@ -4,6 +4,7 @@
 mod auto_delete;
 pub(crate) mod causes;
 mod clocks;
+mod clusters;
 mod conflicts;
 mod consumed;
 mod disasters;
