@@ -51,12 +51,7 @@ impl Trace {
         if !self.print && self.last.is_none() {
             return;
         }
-        let line = format!(
-            "{:>6}.{:06} {:<8} {what}",
-            now / 1_000_000_000,
-            now / 1_000 % 1_000_000,
-            actor.to_string()
-        );
+        let line = format_line(now, actor, what);
         if self.print {
             show(&line);
         }
@@ -65,6 +60,18 @@ impl Trace {
                 last.pop_front();
             }
             last.push_back(line);
+        }
+    }
+
+    /// Whether the lines go to standard output.
+    pub fn is_printed(&self) -> bool {
+        self.print
+    }
+
+    /// Prints a line that is too costly for other runs, and so is no part of the hash.
+    pub fn print_detail(&self, now: u64, actor: fmt::Arguments<'_>, what: fmt::Arguments<'_>) {
+        if self.print {
+            show(&format_line(now, actor, what));
         }
     }
 
@@ -82,6 +89,11 @@ impl Trace {
     pub fn last(&self) -> impl Iterator<Item = &str> {
         self.last.iter().flatten().map(String::as_str)
     }
+}
+
+fn format_line(now: u64, actor: fmt::Arguments<'_>, what: fmt::Arguments<'_>) -> String {
+    let (seconds, micros) = (now / 1_000_000_000, now / 1_000 % 1_000_000);
+    format!("{seconds:>6}.{micros:06} {:<8} {what}", actor.to_string())
 }
 
 #[allow(clippy::print_stdout)] // a printing trace is the binary's output

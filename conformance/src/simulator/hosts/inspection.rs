@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Runs the checks that need no model, in every run.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::topology::Topology;
@@ -17,6 +18,8 @@ pub(super) struct Inspection {
     /// The incarnation that has published last, and its topology.
     topology: Option<(u64, Arc<Topology>)>,
     is_fold_due: bool,
+    /// The queues and MQTT sessions that a printed trace has shown.
+    shown: BTreeSet<String>,
 }
 
 impl<D: Deployment> Hosts<D> {
@@ -27,6 +30,37 @@ impl<D: Deployment> Hosts<D> {
         {
             self.fail(at, violation);
         }
+        if self.trace.is_printed() {
+            self.print_bindings(at);
+        }
+    }
+
+    /// Prints the queues and MQTT sessions that a broker has gained and lost.
+    fn print_bindings(&mut self, at: usize) {
+        let machine = &mut self.machines[at];
+        let Some(process) = &machine.process else {
+            return;
+        };
+        let state = process.node().engine().state();
+        let queues = state.queues.iter();
+        let queues = queues.map(|it| format!("queue {} ({})", it.name(), it.id().0));
+        let sessions = state.client_sessions.iter().map(|it| {
+            let subscriptions = state.client_sessions.subscriptions_of(it.id);
+            let queues = Vec::from_iter(subscriptions.iter().map(|it| &it.queue));
+            format!("session {} with {queues:?}", it.client_id)
+        });
+        let present = BTreeSet::from_iter(queues.chain(sessions));
+        let shown = &machine.inspection.shown;
+        let lost = shown.difference(&present).map(|it| ("loses", it));
+        for (verb, what) in lost.chain(present.difference(shown).map(|it| ("has", it))) {
+            let broker = machine.broker;
+            (self.trace).print_detail(
+                self.now,
+                format_args!("{broker}"),
+                format_args!("{verb} {what}"),
+            );
+        }
+        machine.inspection.shown = present;
     }
 
     fn check_topology(&mut self, at: usize) -> Result<(), Violation> {
