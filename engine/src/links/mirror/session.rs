@@ -157,7 +157,9 @@ impl Applied<'_> {
             store.client_sessions().of_client(&state.client_id),
             store.peer_site(event.via),
         );
-        if own.is_some_and(|it| is_of_other_user(store, it, message)) {
+        if own.is_some_and(|it| is_of_other_user(store, it, message))
+            || own.is_none() && self.is_offer_of_moved_session(&state, event)
+        {
             return Ok(true);
         }
         // A one-way source never gets back what it has lost.
@@ -191,7 +193,13 @@ impl Applied<'_> {
                 return Ok(true);
             }
             let has_moved = event.has(Traits::MOVED);
-            if has_moved && state.lifetime.is_none() && self.postpone_end(own, &state, turn) {
+            // A comparison repeats the end without its cause.
+            let is_postponed = (store.client_sessions().get(own))
+                .is_some_and(|it| event.has(Traits::REPAIRED) && is_end_postponed(store, it));
+            if (has_moved || is_postponed)
+                && state.lifetime.is_none()
+                && self.postpone_end(own, &state, turn)
+            {
                 return Ok(true);
             }
             if !self.reduce_session(own, &state, event, has_moved, deletion, turn) {
@@ -211,6 +219,17 @@ impl Applied<'_> {
         }
         self.put_session(state, event, owners_in(message)[0], turn)
             .map(|()| true)
+    }
+
+    /// Whether the other half of a dual mirror offers a session that has moved from here to another node. It has only
+    /// [postponed](Self::postpone_end) the end of its copy.
+    fn is_offer_of_moved_session(&self, state: &SessionState, event: &MirrorEvent<'_>) -> bool {
+        let (store, retired) = (&*self.router.store, &self.router.cluster.mqtt.retired);
+        let mut queues =
+            (state.subscriptions.iter()).filter_map(|it| store.queues().named(&it.queue));
+        event.has(Traits::REPEATED)
+            && state.connected_at == 0
+            && queues.any(|it| retired.get(&it.id()) == Some(&state.client_id))
     }
 
     /// Keeps a session that has moved at the source, if it has a queue of its own. The mirror of its new node may not have carried it yet,
