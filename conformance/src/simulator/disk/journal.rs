@@ -47,7 +47,7 @@ pub const KINDS: [&str; 33] = [
     "record.prepared_ended",
 ];
 /// The number of storage's own mark.
-const SYNCED: u8 = 12;
+pub const SYNCED: u8 = 12;
 /// The number of an acknowledgement.
 pub const ACKNOWLEDGE: u8 = 3;
 /// The number of an acknowledgement of a message in a page.

@@ -5,7 +5,8 @@ use hind_engine::journal::Manifest;
 use hind_engine::journal::request::Segment;
 use hind_ha::identity::NodeState;
 
-use super::{Disk, journal};
+use super::Disk;
+use super::journal::{self, Record};
 use crate::simulator::random::Random;
 
 /// A kind of damage to a data directory.
@@ -80,7 +81,10 @@ impl Disk {
             (Loss::SegmentFlipped, _) => {
                 // A flip in the last batch before a crash cannot be told from an unfinished write.
                 let records = journal::records(segment, file.durable());
-                let last = records.iter().rfind(|it| it.position <= manifest.synced.0);
+                // That batch can begin with a note, which repeats the position before it.
+                let is_synced = |it: &&Record| it.position <= manifest.synced.0;
+                let last =
+                    (records.iter().filter(is_synced)).rfind(|it| it.kind != journal::SYNCED);
                 let Some(last) = last else { return false };
                 file.flip(random.index(last.bytes.end), random.below(8) as u8);
             }

@@ -215,10 +215,11 @@ impl Case<'_> {
 
     /// Whether the lost site may have committed, moved or dead-lettered the message without a confirmation, and brings the result back.
     fn may_have_moved_unconfirmed(self, back: &Incident) -> bool {
-        let Some(outage) = self
-            .incidents(back.from)
-            .find(|it| it.is(&[Failure::SiteOutage]))
-        else {
+        let keeps_data = |it: &&Incident| {
+            it.is(&[Failure::SiteOutage])
+                || it.is(&[Failure::SiteLoss]) && !self.scenario.has(LoseSource)
+        };
+        let Some(outage) = self.incidents(back.from).find(keeps_data) else {
             return false;
         };
         let copies = self
