@@ -5,13 +5,16 @@ use std::sync::Arc;
 
 use hind_model::message::Message;
 use hind_model::site::mirror::{MirrorEvent, Part, Rank, Traits};
+use hind_model::time::Now;
 
+use crate::age::earliest_wall;
 use crate::journal::Level;
 use crate::journal::record::{Row, RowKey};
 use crate::store::Store;
 use crate::store::causes::Cause;
 use crate::store::commit::placement::Placement;
 use crate::turn::Turn;
+use crate::wall_time::WallTime;
 
 /// The readings of the clock in a millisecond.
 const TICKS: u64 = 1 << 16;
@@ -27,6 +30,22 @@ pub(super) struct RankClock {
     /// How far it is ahead of the wall clock, in milliseconds. Without that, a rank from the future would stop the clock, and
     /// the site with more sends would win.
     lead: u64,
+    /// When it last advanced in this run.
+    advanced_at: Option<Now>,
+}
+
+impl RankClock {
+    /// A step forward of the wall clock uses up the lead. Otherwise a clock that was briefly behind would leave the ranks in the future,
+    /// where a restored site cannot know them.
+    fn at(self, now: Now) -> Self {
+        let wall = WallTime::of(now).stamp();
+        let step = (self.advanced_at).map_or(0, |it| wall - earliest_wall(it, now));
+        let step = if step > ROUNDING { step } else { 0 };
+        Self {
+            lead: self.lead.saturating_sub(step),
+            ..self
+        }
+    }
 }
 
 impl Store {
@@ -97,7 +116,10 @@ impl Store {
         if queues.peek().is_none() || !self.assigns_ranks(turn) {
             return None;
         }
-        let (clock, wall) = (self.rank_clock().unwrap_or_default(), turn.wall());
+        let (clock, wall) = (
+            self.rank_clock().unwrap_or_default().at(turn.now),
+            turn.wall(),
+        );
         let is_scheduled = placement.scheduled > wall.stamp();
         // It replaces the present values even if a clock was wrong, or an operator has delivered a scheduled one early.
         let present =
@@ -123,6 +145,7 @@ impl Store {
                 Row::RankClock { millis, lead } => Some(RankClock {
                     last: millis.saturating_mul(TICKS) | (TICKS - 1),
                     lead,
+                    advanced_at: None,
                 }),
                 _ => None,
             }
@@ -132,11 +155,15 @@ impl Store {
     /// Its record precedes the message, so the store has format level 5 before its first rank.
     fn advance_rank_clock(&mut self, time: u64, turn: &mut Turn<'_>) {
         let before = self.rank_clock();
-        let RankClock { last, lead } = before.unwrap_or_default();
+        let RankClock { last, lead, .. } = before.unwrap_or_default().at(turn.now);
         let last = last.max(time);
         let millis = last / TICKS;
         let lead = lead.max(millis.saturating_sub(turn.wall().stamp() + ROUNDING));
-        self.mirrors.rank_clock = Some(RankClock { last, lead });
+        self.mirrors.rank_clock = Some(RankClock {
+            last,
+            lead,
+            advanced_at: Some(turn.now),
+        });
         if before.is_none_or(|it| it.last / TICKS < millis) {
             let record = self.row_record(Row::RankClock { millis, lead }, 0, turn);
             self.write(None, &[record], false, turn);

@@ -134,6 +134,21 @@ fn a_refill_does_not_replace_a_value_that_the_empty_site_has_accepted() {
 }
 
 #[test]
+fn a_clock_that_was_behind_for_a_while_gives_later_values_no_advantage() {
+    let (mut main, _) = dual(&last_values());
+    let behind = main.now.wall;
+    for wall in [behind + HOUR, behind, behind + HOUR] {
+        main.now.wall = wall;
+        put(&mut main, "older");
+    }
+    let mut empty = site(3, &last_values(), Some(mirror()));
+    empty.pass(HOUR + 60_000);
+    put(&mut empty, "newer");
+    main.link_to(&mut empty);
+    assert_eq!(empty.consume_all("orders"), ["newer"]);
+}
+
+#[test]
 fn a_standby_does_not_deliver_a_replaced_value_that_the_source_still_has() {
     let (mut main, mut spare) = dual(&last_values());
     main.open_reader(3, "orders");
