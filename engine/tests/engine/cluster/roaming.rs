@@ -149,6 +149,20 @@ fn a_session_moves_to_a_restarted_node_whose_clock_is_behind() {
 }
 
 #[test]
+fn a_session_moves_to_a_node_whose_clock_is_behind_and_whose_link_has_lost_the_claim() {
+    let mut nodes = Nodes::start(2);
+    connect(&mut nodes, 0);
+    nodes[0].lose(DEVICE);
+    nodes[0].now.wall += 3_600_000;
+    nodes[0].attach(DEVICE, attach("device"));
+    nodes[0].pass(100);
+    nodes[0].lose(DEVICE);
+    nodes[0].events.clear();
+    connect(&mut nodes, 1);
+    assert_eq!(nodes[1].told(DEVICE), ["attached 0 present [] []"]);
+}
+
+#[test]
 fn a_clean_start_at_a_restarted_node_whose_clock_is_behind_ends_the_session() {
     let mut nodes = with_missed_claim();
     nodes[1].attach(DEVICE, clean_start());
