@@ -51,7 +51,18 @@ fn may_have_successor(other: &Hello, is_arbitrated: bool, view: &View<'_>) -> bo
     let last = view.state.history.last();
     let has_given_way = last.is_some_and(|it| view.end < it.first)
         && (view.state.peer.as_ref()).is_some_and(|it| *it != other.address);
-    is_spare || has_cleared || has_given_way || is_replaced_by(other, view)
+    // The other has cut off its own epoch. That was not for this broker, whose history ends with the same epoch.
+    let other_has_given_way = last.zip(other.history.last()).is_some_and(|(own, theirs)| {
+        own.branch == theirs.branch
+            && theirs.in_sync == [other.broker]
+            && other.end.0 + 1 < theirs.first.0
+    }) && has_third_broker(other, view.state);
+    is_spare || has_cleared || has_given_way || other_has_given_way || is_replaced_by(other, view)
+}
+
+fn has_third_broker(other: &Hello, state: &NodeState) -> bool {
+    let mut members = state.history.iter().flat_map(|it| &it.in_sync);
+    members.any(|it| ![state.broker_id, other.broker].contains(it))
 }
 
 /// D9: whether an unfinished first copy that begins at `oldest` must not be continued. A copy of a compacted journal is
