@@ -13,6 +13,7 @@ use super::Cluster;
 use super::destination::Destination;
 use super::member::{GRACE, Member};
 use super::precedence::{STAND_IN, may_pass, retired};
+use super::stand_in::is_of_one_session;
 use crate::journal::Level;
 use crate::journal::record::{DrainedRecord, Record};
 use crate::queue::Queue;
@@ -180,10 +181,14 @@ impl Cluster {
 
     /// Makes a draining queue an ordinary one again, because its subscription has a new local member.
     pub(crate) fn cancel_drain(&mut self, store: &mut Store, id: QueueId, turn: &mut Turn<'_>) {
-        self.adopt_stand_in(store, id, turn);
-        if !self.draining.remove(id) {
+        if self.draining.precedence(id).is_none() {
             return;
         }
+        // A scale-down lets the queue of a session that has moved drain too. If that session comes here, its queue must outlast its client.
+        if self.is_stand_in(id) || is_of_one_session(store, id) {
+            return self.adopt_queue(store, id, turn);
+        }
+        self.draining.remove(id);
         let name = store.queue(id).map(|it| it.name());
         if name.is_some_and(|it| store.client_sessions().sharing(it) == 0)
             && let Some(queue) = store.queue_mut(id)
@@ -217,6 +222,7 @@ impl Cluster {
             let is_continued = self.is_continued_elsewhere(state, id, drain.precedence);
             if (state.queues().get(id))
                 .is_some_and(|it| state.client_sessions().sharing(it.name()) > 0)
+                || is_of_one_session(store, id)
             {
                 self.cancel_drain(store, id, turn);
             } else if drain.precedence == STAND_IN && !is_continued {

@@ -12,16 +12,28 @@ use hind_model::id::QueueId;
 
 use super::Cluster;
 use super::precedence::STAND_IN;
+use super::shared::set_shared_mark;
 use crate::journal::Level;
 use crate::journal::record::{Row, RowKey, Table};
 use crate::queue::Queue;
+use crate::queue::update::QueueUpdate;
+use crate::queue_operation::update::update_queue;
 use crate::store::Store;
+use crate::store::causes::Cause;
 use crate::store::facts::Fact;
 use crate::turn::Turn;
 
 /// The time from the return of a subscription to the first check of its stand-in. A subscription that ends meanwhile leaves the
 /// stand-in behind.
 const FIRST_CHECK: Duration = Duration::from_millis(1);
+
+/// Whether a persistent MQTT session on this node reads the queue, and does not share it.
+pub(super) fn is_of_one_session(store: &Store, id: QueueId) -> bool {
+    let sessions = store.client_sessions();
+    store.queue(id).is_some_and(|it| {
+        sessions.sharing(it.name()) == 0 && sessions.subscribers_of(it.name()).next().is_some()
+    })
+}
 
 impl Cluster {
     /// Makes a new queue a stand-in. FORMAT.md, "Drained queues".
@@ -70,19 +82,7 @@ impl Cluster {
         found.map(|it| it.id)
     }
 
-    /// If the queue is a stand-in, makes it an ordinary one, because its subscriber is on this node.
-    pub(crate) fn adopt_stand_in(
-        &mut self,
-        store: &mut Store,
-        queue: QueueId,
-        turn: &mut Turn<'_>,
-    ) {
-        if self.is_stand_in(queue) {
-            self.adopt_queue(store, queue, turn);
-        }
-    }
-
-    /// If the queue drains or is a stand-in, makes it an ordinary one, because an MQTT session with its subscription arrives.
+    /// If the queue drains or is a stand-in, makes it an ordinary one, because its subscriber is on this node.
     pub(crate) fn adopt_queue(&mut self, store: &mut Store, queue: QueueId, turn: &mut Turn<'_>) {
         if self.draining.precedence(queue).is_none() {
             return;
@@ -92,6 +92,14 @@ impl Cluster {
             .queue_mut(queue)
             .into_iter()
             .for_each(Queue::stop_redistribution);
+        // It was created without knowing that, with the options of a shared subscription.
+        if is_of_one_session(store, queue) {
+            set_shared_mark(store, queue, None, turn);
+            let mut update = QueueUpdate::default();
+            update.options.max_consumers = Some(Some(1));
+            // It is refused only if the queue has several consumers, which may stay.
+            _ = update_queue(store, Cause::default(), queue, update, turn);
+        }
         store.note(Fact::QueueChanged(queue));
     }
 
@@ -145,7 +153,7 @@ impl Cluster {
         // A mirror or a merge can bring a session without its client.
         let (name, sessions) = (queue.name(), store.client_sessions());
         if sessions.sharing(name) > 0 || sessions.subscribers_of(name).next().is_some() {
-            self.adopt_stand_in(store, id, turn);
+            self.adopt_queue(store, id, turn);
         } else if !self.draining.has_check(id)
             && self.is_continued_elsewhere(store.state(), id, STAND_IN)
         {

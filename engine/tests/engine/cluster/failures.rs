@@ -3,9 +3,11 @@
 
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::command::Outcome;
+use hind_model::message::Qos;
 
 use super::nodes::*;
 use crate::harness::broker::*;
+use crate::harness::client::attach;
 use crate::harness::management::{Ask, request};
 
 /// Two nodes. The second has the durable subscription `daily` and a non-durable one.
@@ -107,4 +109,38 @@ fn the_stand_in_for_a_subscription_of_a_forgotten_node_has_its_filter() {
     nodes[0].send(CLIENT, rejected, Some(Multicast));
     nodes.send(0, "news", Multicast, "c");
     assert_eq!(nodes[0].held_on("urgent"), "a c");
+}
+
+#[test]
+fn a_stand_in_is_no_shared_subscription_once_an_mqtt_session_has_taken_it() {
+    let mut nodes = Nodes::start(2);
+    nodes[1].add_queue(CLIENT, durable_queue("t", "c.t", Multicast));
+    nodes.exchange();
+    nodes.isolate(1);
+    nodes.send(0, "t", Multicast, "a");
+    let gone = format!(r#"["{}"]"#, nodes[1].cluster_node_id());
+    let forget = request("broker", &Ask::Operation("forgetNode", &gone));
+    nodes[0].send(CLIENT, forget, None);
+    nodes.pass(1_000);
+    let is_shared =
+        |node: &Broker| Some(node.node.engine().state().queues.named("c.t")?.is_shared());
+    assert_eq!(is_shared(&nodes[0]), Some(true));
+    nodes[0].attach(3, attach("c"));
+    nodes[0].subscribe(3, 1, "c", "t", Qos::ExactlyOnce);
+    assert_eq!(is_shared(&nodes[0]), Some(false));
+}
+
+#[test]
+fn a_draining_queue_outlasts_the_connection_of_the_persistent_session_that_takes_it() {
+    let mut nodes = Nodes::start(2);
+    let queue = r#"["{\"name\":\"c.t\",\"address\":\"t\",\"routing-type\":\"MULTICAST\",\"hind-draining\":true}",true]"#;
+    let create = request("broker", &Ask::Operation("createQueue", queue));
+    nodes[0].send(CLIENT, create, None);
+    nodes.send(0, "t", Multicast, "a");
+    nodes[0].attach(3, attach("c"));
+    nodes.pass(300);
+    nodes[0].subscribe(3, 1, "c", "t", Qos::AtLeastOnce);
+    nodes[0].lose(3);
+    nodes.pass(60_000);
+    assert_eq!(nodes[0].held_on("c.t"), "a");
 }
