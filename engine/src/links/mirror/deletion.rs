@@ -29,6 +29,8 @@ pub(super) struct Deletion {
     scan: Option<Scan>,
     /// The queues in which a scan has found an unseen message. A second scan removes their other messages.
     kept: OrderedSet<QueueId>,
+    /// The queue's session has moved to another node of the source's site.
+    pub has_moved: bool,
 }
 
 impl Deletion {
@@ -108,6 +110,9 @@ impl Applied<'_> {
             id,
             turn,
         );
+        if running.has_moved {
+            self.router.store.spare_messages_of(event.queues[0], turn);
+        }
         true
     }
 

@@ -112,8 +112,8 @@ pub(super) fn repeat_deletion(
     repeat_deletion_in(store, None, peer, of, name, turn)
 }
 
-/// As [`repeat_deletion`]. If a subscription has moved to another node of the `cluster`, the deletion takes none of the peer's own
-/// messages. The other broker of the peer's split brain may have made the move, without those messages.
+/// As [`repeat_deletion`]. If another node of the `cluster` has the subscription now, the deletion
+/// [spares](Store::spare_messages_of) the peer's own messages.
 pub(super) fn repeat_deletion_in(
     store: &mut Store,
     cluster: Option<&Cluster>,

@@ -275,6 +275,7 @@ impl Applied<'_> {
         else {
             return true;
         };
+        deletion.has_moved = true;
         self.reduce_session(own, &state, event, true, deletion, turn)
     }
 
@@ -369,9 +370,11 @@ impl Applied<'_> {
                 // The source keeps the queues of a session that has moved until this site has the new ones.
                 let leaves_queue = has_moved && !ended.shared;
                 if leaves_queue {
-                    self.router
-                        .store
-                        .note_retired(&state.client_id, &ended.queue);
+                    let store = &mut *self.router.store;
+                    store.note_retired(&state.client_id, &ended.queue);
+                    if store.queues().named(&ended.queue).is_none() {
+                        store.spare_messages_of(&ended.queue, turn);
+                    }
                 }
                 self.end_subscription(&ended, leaves_queue, turn);
             }

@@ -86,6 +86,17 @@ impl Store {
         unit.push(self.row_record(Row::Tombstone(tombstone), turn.wall().stamp(), turn));
     }
 
+    /// Makes the repetitions of a queue's deletion take none of a peer's own messages, because its subscription has only moved. The other
+    /// broker of the peer's split brain may have made the move, without those messages.
+    pub(crate) fn spare_messages_of(&mut self, queue: &str, turn: &mut Turn<'_>) {
+        let key = RowKey::Tombstone(Deleted::Queue, queue);
+        if let Some(Row::Tombstone(mut tombstone)) = self.cluster_entries().row(key).cloned() {
+            tombstone.seen.0.iter_mut().for_each(|it| it.received = 0);
+            let record = self.row_record(Row::Tombstone(tombstone), turn.wall().stamp(), turn);
+            self.write(None, &[record], true, turn);
+        }
+    }
+
     /// Forgets a deletion, so that it is not repeated at another site.
     pub(crate) fn remove_tombstone(&mut self, of: Deleted, name: &str, turn: &mut Turn<'_>) {
         let removal = self.cluster_entries().removal(RowKey::Tombstone(of, name));
