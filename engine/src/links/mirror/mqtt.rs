@@ -230,10 +230,8 @@ fn session_event(
     let is_wanted = source.settings.queue_creation
         && (state.lifetime.is_some() || source.settings.queue_removal && has_ended);
     let addendum = seen_addendum(source, &store.seen());
-    // A quick move has deleted its retired queues already.
-    let mut retired = change.retired.iter().map(|it| store.queues().named(it));
-    let has_moved = source.has_addenda
-        && retired.any(|it| it.is_none_or(|it| source.settings.selects(it.address_name())));
+    let has_moved =
+        source.has_addenda && (change.retired.iter()).any(|it| source.settings.selects(it));
     let event = MirrorEvent {
         id,
         addendum: Addendum(&addendum),

@@ -43,7 +43,7 @@ pub(crate) struct MqttChange {
     pub is_offer: bool,
     /// The session's first known owner since the mirrors were last told.
     pub former_owner: Option<Arc<str>>,
-    /// The queues that have outlasted their subscription, because the session has moved to another node.
+    /// The addresses of the queues that the session has left behind when it moved to another node. A quick move has deleted them already.
     pub retired: Vec<Arc<str>>,
 }
 
@@ -116,14 +116,13 @@ impl Store {
 
     /// Notes that a session is about to leave one of its queues behind.
     pub(crate) fn note_retired(&mut self, client_id: &Arc<str>, queue: &Arc<str>) {
-        if self.mirrors.is_on() {
+        if self.mirrors.is_on()
+            && let Some(queue) = self.queues().named(queue)
+        {
+            let address = Arc::clone(queue.address_name());
             let item = MqttItem::Session(Arc::clone(client_id));
-            self.mirrors
-                .mqtt
-                .entry(item)
-                .or_default()
-                .retired
-                .push(Arc::clone(queue));
+            let change = self.mirrors.mqtt.entry(item).or_default();
+            change.retired.push(address);
         }
     }
 
