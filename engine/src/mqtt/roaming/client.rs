@@ -362,9 +362,14 @@ impl Client {
 
     fn follow_claim(&mut self, exchange: &mut Exchange<'_, '_>) -> Option<Action> {
         let mut claim = self.claim.take()?;
-        let session = exchange
-            .session()
-            .filter(|it| it.kept && it.claimed_at <= claim.time)?;
+        let session = exchange.session().filter(|it| it.kept)?;
+        if session.claimed_at > claim.time {
+            // The node may have missed the later claim, and have its client still. It then asks again, with a later time.
+            if let Some(node) = claim.node.filter(|_| session.connection.is_none()) {
+                exchange.send_if_connected(&node, session.claimed_at, Control::Unclaimed);
+            }
+            return None;
+        }
         let (id, holder) = (session.id, session.connection);
         let time = exchange.cluster_time().max(session.claimed_at + 1);
         if let Some(node) = &claim.node {
