@@ -38,6 +38,8 @@ pub struct Branch {
     pub number: TransactionNumber,
     /// Its state.
     pub progress: Progress,
+    /// The COMMIT of an earlier connection may still wait in the broker.
+    pub has_pending_commit: bool,
 }
 
 /// The outstanding XA request, with the qualifier of its branch.
@@ -85,6 +87,7 @@ impl Client {
             name,
             number,
             progress: Progress::AtWork,
+            has_pending_commit: false,
         });
         self.session_mut(SessionKind::Xa).transaction = Some(number);
         cx.counters.hit("core_out.xa_start");
@@ -102,6 +105,7 @@ impl Client {
             name,
             number,
             progress,
+            ..
         } = branch;
         let xid = self.xid(name);
         match progress {
@@ -180,7 +184,10 @@ impl Client {
         let Some(xa_request) = self.xa_request else {
             return broken(format!("an answer of XA ({code}) that nobody asked for"));
         };
-        if code != xa::OK {
+        // A transaction manager takes an unknown branch for committed when it repeats a commit.
+        let is_committed = code == xa::NOT_A_BRANCH
+            && matches!(xa_request, XaRequest::Commit(name) if self.branch_mut(name).is_some_and(|it| it.has_pending_commit));
+        if code != xa::OK && !is_committed {
             // Recovery finds the branch's state once the broker is back.
             return match cx.ending {
                 true => Ok(Vec::new()),
@@ -266,7 +273,15 @@ impl Client {
                 (Progress::Prepared, false) => {
                     return broken(format!("{branch:?} was prepared and is gone"));
                 }
-                (Progress::Commits, true) => cx.model.prepared(branch.number)?,
+                (Progress::Commits, true) => {
+                    let is_pending = cx.model.may_still_commit(branch.number);
+                    if let Some(branch) = self.branch_mut(branch.name) {
+                        branch.has_pending_commit = is_pending;
+                    }
+                    if !is_pending {
+                        cx.model.prepared(branch.number)?;
+                    }
+                }
                 (Progress::Commits, false) => {
                     cx.model.committed(branch.number);
                     self.over(branch.name);

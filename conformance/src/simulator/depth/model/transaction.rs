@@ -193,6 +193,11 @@ impl Model {
         Ok(())
     }
 
+    /// Whether an unanswered COMMIT can still wait in the broker, because that has not crashed since.
+    pub fn may_still_commit(&self, number: TransactionNumber) -> bool {
+        self.transactions[number.0].committed_after == self.crashes
+    }
+
     /// The broker says that a branch whose PREPARE was not answered is not prepared.
     pub fn not_prepared(&mut self, number: TransactionNumber) {
         if self.end_branch(number) {

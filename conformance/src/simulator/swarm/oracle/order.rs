@@ -2,7 +2,7 @@
 //! Which messages keep their order, and when one may be overtaken.
 
 use super::case::{Case, Excuse, first_of};
-use super::{Event, Failure, Incident, Kind, Outcome};
+use super::{Event, Failure, Incident, Kind, Outcome, Visit};
 use crate::simulator::feature::Feature::*;
 use crate::simulator::swarm::scenario::Site;
 
@@ -61,8 +61,8 @@ impl Case<'_> {
         .then_some("excuse.overtaken.redistribution")
     }
 
-    /// A crash can undo its removal by a ring, a newer value, a purge, a move, expiry or retention, unless the acknowledgement of a
-    /// later message was confirmed.
+    /// A crash can undo its removal by a ring, a newer value, a purge, a move, expiry, retention or as a dead letter, unless the
+    /// acknowledgement of a later message was confirmed.
     pub fn excuse_return(self, later: Self, until: u64) -> Option<Excuse> {
         let discards = self.oracle.whereabouts.removals.iter();
         let discards = discards.filter(|it| self.may_be_in(it));
@@ -82,10 +82,16 @@ impl Case<'_> {
         is_undone.then_some("excuse.overtaken.undone_removal")
     }
 
-    /// The time and node of a later message's first delivery, if this one can have expired, or left its history, by then.
+    /// The time and node of a later message's first delivery, if this one can have expired, died or left its history by then.
     fn implicit_removal(self, later: Self) -> Option<(u64, usize)> {
         let delivery = later.copy.deliveries.first()?;
+        // Its only attempt can have gone to a consumer that left before it arrived.
+        let has_left =
+            |it: &Visit| it.place == self.place && (self.sent.at..=delivery.at).contains(&it.until);
         let is_gone = self.may_have_expired(delivery.at)
+            || self.address.has(DeadLetters)
+                && self.scenario.attempts_max() == 1
+                && self.oracle.visits.iter().any(has_left)
             || self.place.kind == Kind::Stream
                 && (self.address.has(Retention) || self.has_met(Event::FullDisk, delivery.at));
         is_gone.then(|| (delivery.at, later.visit(delivery).node))
