@@ -15,7 +15,7 @@ use hind_model::security::rights::OwnershipPolicy;
 use super::Cluster;
 use super::member::MemberId;
 use super::mqtt::{ADDRESS, SessionClaim};
-use super::notification::{self, DISTANCE};
+use super::notification::{self, DISTANCE, LATEST_CLAIM};
 use crate::clients::Clients;
 use crate::clients::claimant::{decode_identity, encode_identity};
 use crate::clients::session::Client;
@@ -102,6 +102,7 @@ impl Cluster {
         let attached = std::mem::take(&mut self.mqtt.attached);
         let new = attached.iter().filter_map(|id| clients.get(*id));
         let new = claim_messages(store, new);
+        let latest = self.mqtt.latest_claim.max(self.mqtt.latest_own_claim);
         for (id, peer) in &mut self.mqtt.peers {
             let mut older = Vec::new();
             if let Some(after) = peer.clients_after.filter(|_| !store.is_exhausted()) {
@@ -112,6 +113,9 @@ impl Cluster {
                 );
                 peer.clients_after = portion.last().map(|(id, _)| *id);
                 older = claim_messages(store, portion.iter().map(|(_, it)| *it));
+                if after == ConnectionId(0) && latest > 0 {
+                    older.push(latest_claim_message(store, latest));
+                }
                 let examined = portion.len();
                 store.spend_each(examined);
             }
@@ -133,6 +137,9 @@ impl Cluster {
         properties: &Properties,
         turn: &mut Turn<'_>,
     ) {
+        if let Some(Value::Long(time @ 1..)) = properties.get(LATEST_CLAIM) {
+            self.mqtt.note_claim(time.cast_unsigned());
+        }
         let mut kinds = match properties.get(SESSIONS) {
             Some(Value::Bytes(kinds)) => kinds.iter(),
             _ => [].iter(),
@@ -251,12 +258,24 @@ fn claim_messages<'a>(store: &Store, clients: impl Iterator<Item = &'a Client>) 
         if !users.is_empty() {
             properties.push(USERS, Value::Bytes(&users));
         }
-        let mut message = Message::new(ADDRESS.into(), Kind::Bytes, Bytes::from(body));
-        message.durable = false;
-        message.properties = properties.finish();
-        message
+        list_of_claims(body.into(), properties)
     };
     bodies.into_iter().map(message).collect()
+}
+
+/// For a member with a new link. It may have missed the claims of clients that have left since, and its own claims must be later.
+fn latest_claim_message(store: &Store, time: u64) -> Message {
+    let mut properties = PropertiesBuilder::default();
+    properties.push(CLAIMS_OF, Value::Text(store.node_id()));
+    properties.push(LATEST_CLAIM, Value::Long(time.cast_signed()));
+    list_of_claims(Bytes::new(), properties)
+}
+
+fn list_of_claims(body: Bytes, properties: PropertiesBuilder) -> Message {
+    let mut message = Message::new(ADDRESS.into(), Kind::Bytes, body);
+    message.durable = false;
+    message.properties = properties.finish();
+    message
 }
 
 fn next_claim<'a>(body: &mut &'a [u8]) -> Option<(u64, &'a str)> {

@@ -27,7 +27,7 @@ const PRECEDENCE: &str = "_HIND_Precedence";
 pub(crate) const MOVES_SESSIONS: &str = "_HIND_MovesSessions";
 /// Beside [`MOVES_SESSIONS`]: the node answers whether a user may have the session of a client id.
 pub(crate) const CHECKS_OWNERS: &str = "_HIND_ChecksOwners";
-/// On the messages that begin and end a list: the time of the latest claim of an MQTT client id that the node knows, if there is one.
+/// On the messages that begin and end a list, and on a link's first claims: the time of the latest claim of an MQTT client id that the node knows, if there is one.
 pub(crate) const LATEST_CLAIM: &str = "_HIND_LatestClaim";
 /// On the message that ends a list: the node's [`Completeness`](crate::store::mirrors::subscriptions::Completeness), unless it is complete.
 pub(crate) const COMPLETENESS: &str = "_HIND_Completeness";

@@ -260,11 +260,6 @@ impl Client {
             it.is_recent(now.monotonic) && (it.stored.node != *from || it.is_unconfirmed())
         };
         let is_present = is_here || self.sources.iter().any(has_left);
-        // The node may have missed the claim of that connection. If its clock is behind, none of its lookups would ever count.
-        let claimed_at = exchange.session().map(|it| it.claimed_at);
-        if let Some(later) = claimed_at.filter(|it| is_here && *it > time) {
-            exchange.send_at_once(from, later, Control::Found { is_present }, None);
-        }
         exchange.send_at_once(from, time, Control::Found { is_present }, None);
     }
 

@@ -4,7 +4,9 @@
 use hind_ha::ClusteredSettings as Settings;
 use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::command::Subscription;
+use hind_model::event::Event;
 use hind_model::message::{Qos, Value};
+use hind_model::outgoing::Order;
 
 use super::mqtt::{DEVICE, clean_start, separated};
 use super::nodes::*;
@@ -168,6 +170,24 @@ fn a_clean_start_at_a_restarted_node_whose_clock_is_behind_ends_the_session() {
     nodes[1].attach(DEVICE, clean_start());
     nodes.pass(1_000);
     assert_eq!(nodes[0].queue_len("device.t"), None);
+}
+
+#[test]
+fn a_new_link_begins_with_the_time_of_the_latest_claim() {
+    let mut broker = Broker::come_up(clustered(0, Settings::default()));
+    broker.now.wall = 1_900_000_000_000;
+    broker.attach(DEVICE, clean_start());
+    broker.lose(DEVICE);
+    broker.meet_node(1, "other".into());
+    broker.accept_dial(1, 50).expect("a link");
+    broker.pass(1);
+    let times = broker.events.iter().filter_map(|(_, event)| match event {
+        Event::Outgoing(order) if let Order::Send(message) = &**order => {
+            message.properties.get("_HIND_LatestClaim")
+        }
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(times), [Value::Long(1_900_000_000_000)]);
 }
 
 #[test]
