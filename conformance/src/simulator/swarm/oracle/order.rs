@@ -85,13 +85,14 @@ impl Case<'_> {
     /// The time and node of a later message's first delivery, if this one can have expired, died or left its history by then.
     fn implicit_removal(self, later: Self) -> Option<(u64, usize)> {
         let delivery = later.copy.deliveries.first()?;
-        // Its only attempt can have gone to a consumer that left before it arrived.
-        let has_left =
-            |it: &Visit| it.place == self.place && (self.sent.at..=delivery.at).contains(&it.until);
+        // Its attempts can have gone to consumers that left before it arrived.
+        let has_left = |it: &&Visit| {
+            it.place == self.place && (self.sent.at..=delivery.at).contains(&it.until)
+        };
         let is_gone = self.may_have_expired(delivery.at)
             || self.address.has(DeadLetters)
-                && self.scenario.attempts_max() == 1
-                && self.oracle.visits.iter().any(has_left)
+                && self.oracle.visits.iter().filter(has_left).count()
+                    >= self.scenario.attempts_max()
             || self.place.kind == Kind::Stream
                 && (self.address.has(Retention) || self.has_met(Event::FullDisk, delivery.at));
         is_gone.then(|| (delivery.at, later.visit(delivery).node))
