@@ -54,7 +54,7 @@ impl Purges {
                 kept: &places,
                 fate,
             };
-            store.commit_removal(None, pages, false, turn);
+            store.commit_removal(None, pages, true, turn);
         }
         self.selections.insert(id, selection);
         if !store.is_exhausted() {
@@ -82,7 +82,8 @@ impl Purges {
             }
             left = left.saturating_sub(portion.len());
             let removal = Removal::Messages(id, &portion, selection.fate);
-            store.commit_removal(None, removal, false, turn);
+            // With a sync, because an operator's answer waits for it.
+            store.commit_removal(None, removal, true, turn);
             self.selections.insert(id, selection);
         }
     }
