@@ -99,7 +99,8 @@ pub fn on_end(model: &Model, uid: Uid, place: PlaceId, end: End) -> Result<(), V
             "{uid} of {name} is {end:?} although it was found {before:?}"
         ));
     }
-    let failures = failures(model, uid, name);
+    // The model counts a refused commit only when the message comes again.
+    let failures = failures(model, uid, name) + u32::from(model.may_be_undone(copy));
     let tried = failures >= ATTEMPTS_MAX || copy.condemned != Condemned::No;
     if end == End::DeadLettered && never_lost_sight(model, name) && !tried {
         return broken(format!(
