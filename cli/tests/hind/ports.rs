@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Ports for brokers that must know their port before they start, or keep it across a restart.
 
-use std::net::TcpListener;
+use std::net::TcpStream;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -20,6 +20,7 @@ pub fn free_ports<const COUNT: usize>() -> [u16; COUNT] {
         let number = first.wrapping_add(TAKEN.fetch_add(1, Ordering::Relaxed));
         u16::try_from(PORTS.start + number % count).expect("a port")
     };
-    let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
+    // A listener for a trial could live on in a child process that another test is starting.
+    let is_free = |port: &u16| TcpStream::connect(("127.0.0.1", *port)).is_err();
     [(); COUNT].map(|()| (0..count).map(next).find(is_free).expect("a free port"))
 }
