@@ -92,7 +92,7 @@ impl Cluster {
             .queue_mut(queue)
             .into_iter()
             .for_each(Queue::stop_redistribution);
-        // It was created without knowing that, with the options of a shared subscription.
+        // The queue can have the options of a shared subscription, because the node created it before the session came.
         if is_of_one_session(store, queue) {
             set_shared_mark(store, queue, None, turn);
             let mut update = QueueUpdate::default();

@@ -19,6 +19,12 @@ fn subscribed() -> Nodes {
     nodes
 }
 
+fn forget_second_node(nodes: &mut Nodes) {
+    let gone = format!(r#"["{}"]"#, nodes[1].cluster_node_id());
+    let forget = request("broker", &Ask::Operation("forgetNode", &gone));
+    nodes[0].send(CLIENT, forget, None);
+}
+
 #[test]
 fn while_a_node_is_cut_off_its_subscriptions_messages_wait_and_anycast_ones_stay_here() {
     let mut nodes = subscribed();
@@ -100,9 +106,7 @@ fn the_stand_in_for_a_subscription_of_a_forgotten_node_has_its_filter() {
     nodes.exchange();
     nodes.isolate(1);
     nodes.send(0, "news", Multicast, "a");
-    let gone = format!(r#"["{}"]"#, nodes[1].cluster_node_id());
-    let forget = request("broker", &Ask::Operation("forgetNode", &gone));
-    nodes[0].send(CLIENT, forget, None);
+    forget_second_node(&mut nodes);
     nodes.pass(1_000);
     let mut rejected = message("news", "b");
     rejected.priority = 9;
@@ -118,9 +122,7 @@ fn a_stand_in_is_no_shared_subscription_once_an_mqtt_session_has_taken_it() {
     nodes.exchange();
     nodes.isolate(1);
     nodes.send(0, "t", Multicast, "a");
-    let gone = format!(r#"["{}"]"#, nodes[1].cluster_node_id());
-    let forget = request("broker", &Ask::Operation("forgetNode", &gone));
-    nodes[0].send(CLIENT, forget, None);
+    forget_second_node(&mut nodes);
     nodes.pass(1_000);
     let is_shared =
         |node: &Broker| Some(node.node.engine().state().queues.named("c.t")?.is_shared());
