@@ -40,6 +40,7 @@ use rustix::io::fcntl_dupfd_cloexec;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
+use tokio_util::task::TaskTracker;
 
 use crate::clock_steps::log_clock_steps;
 use crate::supervisor::analyzer::{self, Monitored};
@@ -163,7 +164,7 @@ impl Broker {
         }
         let monitor = Arc::clone(&supervisor.monitor);
         let exporter = settings.and_then(|it| Exporter::start(it, &context));
-        spawn_timers(&context, &disks);
+        spawn_timers(&context, &disks, &supervisor.connections);
         let running = async move { supervisor.run(&deferred, signals, stopping).await };
         let ending = analyzer::fail_after_stall(running, stalls, stop.clone(), Arc::clone(&turn));
         tokio::spawn(async move { end_sender.send_replace(Some(ending.await)) });
@@ -211,11 +212,11 @@ fn search_cluster_for_peer(options: &BrokerOptions, context: &Arc<SharedContext>
 }
 
 /// Starts the tasks that run by the clock.
-fn spawn_timers(context: &Arc<SharedContext>, disks: &Arc<Disks>) {
+fn spawn_timers(context: &Arc<SharedContext>, disks: &Arc<Disks>, connections: &TaskTracker) {
     let turn = Arc::clone(&context.turn);
     tokio::spawn(stalls::watch(Arc::clone(disks), Arc::clone(context)));
     tokio::spawn(log_clock_steps());
-    tokio::spawn(trim_when_worthwhile(Arc::clone(&turn)));
+    tokio::spawn(trim_when_worthwhile(Arc::clone(&turn), connections.clone()));
     tokio::spawn(async move { turn.keep_time().await });
 }
 

@@ -85,7 +85,7 @@ pub struct Supervisor {
     /// The node is active, and an acceptor's address is not available yet.
     binding: Option<Binding>,
     coordinators: Coordinators,
-    connections: TaskTracker,
+    pub(crate) connections: TaskTracker,
     outgoing: Outgoing,
     searches: Searches,
     pub(crate) routers: Arc<ConnectionRouters>,

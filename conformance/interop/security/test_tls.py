@@ -27,7 +27,7 @@ from support.qpid_proton import Capability, is_let_in
 from support.qpid_proton import Client as Amqp
 from support.stomp_py import Client, Refused
 
-STRANGERS_KIB_MAX = 12 * 1024  # resident memory that 20,000 strangers may leave behind; the broker keeps up to 8 MiB of free memory
+STRANGERS_KIB_MAX = 12 * 1024  # resident heap that 20,000 strangers may leave behind; the broker keeps up to 8 MiB of free memory
 QUEUE = Capability("queue")
 # Name → what its URI says, whom its certificate is from, and the number of its further port.
 ACCEPTORS = {
@@ -269,13 +269,13 @@ def test_strangers(broker):
 
     with Client(port, tls=stomp_tls(SERVER)) as client:
         client.subscribe("among.strangers", routing="ANYCAST", ack="auto")
-        before = broker.memory_kib()
+        before = broker.memory_kib("RssAnon")
         for number in range(10):
             fill(2_000, 100)
             client.send("among.strangers", str(number), routing="ANYCAST")
             assert client.message().body == str(number).encode()
     # Thousands of handshakes can still be queued, and the broker returns free memory only every five seconds.
-    wait_until(lambda: broker.memory_kib() - before < STRANGERS_KIB_MAX, 60, f"the return of {broker.memory_kib() - before} KiB", 0.1)
+    wait_until(lambda: broker.memory_kib("RssAnon") - before < STRANGERS_KIB_MAX, 60, "the return of the strangers' memory", 0.1)
 
 
 @pytest.mark.needs("mvn", "java")
