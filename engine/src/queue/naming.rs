@@ -100,6 +100,9 @@ pub(crate) fn with_former_name(message: &Message, former: &FormerName) -> Arc<Me
 /// Undoes [`with_former_name`] for a client; `None` for any other message.
 #[inline]
 pub(super) fn without_former_name(message: &Message) -> Option<Arc<Message>> {
+    if !message.properties.has_directives() {
+        return None;
+    }
     let (first, _) = message.properties.iter().next()?;
     // A copy has no mark, without which a mirror's link would skip its event.
     (first == TransferName::FORMER && MirrorEvent::of(message).is_none())

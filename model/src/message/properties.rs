@@ -263,20 +263,28 @@ const MARK_END: u8 = 0xfe;
 /// The properties of a message, in the order they were set.
 ///
 /// *Invariants*: the block was written by [`PropertiesBuilder`] or accepted by [`Properties::decode`], so reading it
-/// cannot fail. `has_directives` follows from the block.
+/// cannot fail. Both flags follow from the block.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Properties {
     block: Bytes,
     /// It is set where the block is made, so that a turn need not search the properties of an ordinary message.
     has_directives: bool,
+    /// Whether the block ends as a mark does. A turn then need not read the block of an ordinary message at all.
+    may_have_mark: bool,
 }
 
 impl Properties {
-    fn of_block(block: Bytes) -> Self {
-        let mut properties = Self {
+    #[inline]
+    fn new(block: Bytes, has_directives: bool) -> Self {
+        Self {
+            may_have_mark: block.last() == Some(&MARK_END),
             block,
-            has_directives: false,
-        };
+            has_directives,
+        }
+    }
+
+    fn of_block(block: Bytes) -> Self {
+        let mut properties = Self::new(block, false);
         properties.has_directives = properties.has_name(is_directive);
         properties
     }
@@ -306,24 +314,15 @@ impl Properties {
         while !cursor.is_empty() {
             has_directives |= is_directive(read_property(&mut cursor)?.0.as_bytes());
         }
-        Some(Self {
-            block,
-            has_directives,
-        })
+        Some(Self::new(block, has_directives))
     }
 
     /// Like [`Properties::decode`], for a block from the broker's own files, which may have a mark.
     #[doc(hidden)]
     pub fn decode_marked(block: Bytes) -> Option<Self> {
-        let marked = Self {
-            block,
-            has_directives: false,
-        };
+        let marked = Self::new(block, false);
         let checked = Self::decode(marked.without_mark().block)?;
-        Some(Self {
-            block: marked.block,
-            ..checked
-        })
+        Some(Self::new(marked.block, checked.has_directives))
     }
 
     /// The bytes that the broker has added behind the properties for [mirrors](crate::site::mirror). They are stored with the
@@ -331,6 +330,9 @@ impl Properties {
     #[doc(hidden)]
     #[inline]
     pub fn mark(&self) -> Option<&[u8]> {
+        if !self.may_have_mark {
+            return None;
+        }
         let block = self.block.strip_suffix(&[MARK_END])?;
         let start = self.entries().map(|(_, it)| it.len()).sum::<usize>();
         block.get(start..)?.strip_prefix(&MARK_START)
@@ -340,10 +342,7 @@ impl Properties {
     #[doc(hidden)]
     #[must_use]
     pub fn without_mark(&self) -> Self {
-        Self {
-            block: self.block.slice(..self.unmarked_len()),
-            ..*self
-        }
+        Self::new(self.block.slice(..self.unmarked_len()), self.has_directives)
     }
 
     /// These properties with the mark that `write` appends, which is `length` bytes long.
@@ -354,10 +353,7 @@ impl Properties {
         block.put_slice(&MARK_START);
         write(&mut block);
         block.put_u8(MARK_END);
-        Self {
-            block: block.freeze(),
-            ..*self
-        }
+        Self::new(block.freeze(), self.has_directives)
     }
 
     fn unmarked_len(&self) -> usize {
@@ -517,10 +513,7 @@ impl PropertiesBuilder {
             // Freezing would keep the spare capacity, and allocate a header for it.
             false => Bytes::copy_from_slice(&self.block),
         };
-        Properties {
-            block,
-            has_directives: self.has_directives,
-        }
+        Properties::new(block, self.has_directives)
     }
 }
 
