@@ -112,13 +112,21 @@ impl Queue {
     fn deliver_ready(
         &mut self,
         now: Now,
-        limits: RoundLimits,
+        mut limits: RoundLimits,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
         dispatched: &mut Dispatched,
     ) {
-        let mut budget = SCAN_BUDGET;
-        for _ in 0..DELIVERIES_MAX.min(limits.deliveries) {
+        limits.deliveries = DELIVERIES_MAX.min(limits.deliveries);
+        // A message that an MQTT client has had may need its packet id back.
+        if self.ready.len() > 1
+            && sessions.away.is_empty()
+            && let Some(key) = self.consumer_of_range()
+        {
+            dispatched.examined = self.deliver_range(key, &limits, now, events, dispatched);
+        }
+        let mut budget = SCAN_BUDGET - dispatched.examined;
+        for _ in dispatched.examined..limits.deliveries {
             if self.ready.is_empty() && self.cursor.ahead.is_empty() {
                 return;
             }

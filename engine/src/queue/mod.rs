@@ -10,6 +10,7 @@ pub mod consumer;
 mod consumers;
 pub(crate) mod cursor;
 mod deliver;
+mod delivery_range;
 pub(crate) mod depage_limit;
 mod departed_values;
 mod direct_delivery;

@@ -4,12 +4,13 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use hind_model::command::{Credit, Deliveries};
-use hind_model::id::{ConsumerId, QueueId, SessionId};
+use hind_model::command::{Credit, Deliveries, Settling};
+use hind_model::id::{ConsumerId, PacketId, QueueId, SessionId};
 use hind_model::message::properties::{GROUP_ID, GROUP_SEQUENCE, PropertiesBuilder, Value};
 use hind_model::message::{Kind, Message};
 use hind_model::random::Random;
 use hind_model::selector::Selector;
+use hind_model::site::TransferName;
 use hind_model::time::Now;
 
 use super::*;
@@ -203,4 +204,67 @@ fn the_same_consumer_gets_the_same_message_as_with_a_search_of_all() {
         deliveries > 5_000 && indexed > 30 && set_aside > 20,
         "{deliveries}, {indexed}, {set_aside}"
     );
+}
+
+/// A queue with one consumer and forty messages, of which a few end a range.
+fn queue_for_a_range(random: &mut Random) -> Queue {
+    let mut queue = Queue::unnamed(QueueId(1));
+    let mut credit = Credit::messages((random.number() % 50) as _);
+    if random.number().is_multiple_of(4) {
+        credit.bytes = 1_000;
+    }
+    let mut consumer = Consumer::new(SessionId(1), None, false, 0, credit);
+    consumer.active = true;
+    consumer.settling = [Settling::ByDelivery, Settling::BySending][random.number() as usize % 2];
+    queue.add_consumer((ConnectionId(1), ConsumerId(1)), consumer);
+    for id in (1..=40).map(MessageId) {
+        let mut message = Message::new("q".into(), Kind::Text, bytes::Bytes::new());
+        message.id = id;
+        match random.number() % 40 {
+            0 => message.expiration = 1,
+            1 => {
+                let mut properties = PropertiesBuilder::default();
+                properties.push(TransferName::FORMER, Value::Text("name"));
+                message.properties = properties.finish();
+            }
+            2..6 => message.priority = 9,
+            _ => {}
+        }
+        queue.put(Arc::new(message), (id.0 % 3) as u32, 0);
+        queue.release(id, WallTime::EPOCH);
+    }
+    queue
+}
+
+#[test]
+fn a_range_has_the_events_and_the_state_of_single_deliveries() {
+    let now = Now {
+        wall: 1_000,
+        ..Now::default()
+    };
+    let mut in_ranges = 0;
+    for seed in 0..300 {
+        let random = &mut Random::new(!seed);
+        let limits = RoundLimits {
+            unsettled: 1 + random.number() as usize % 60,
+            deliveries: 1 + random.number() as usize % 60,
+            read_ahead: None,
+        };
+        let [with_range, singly] = [true, false].map(|allows_range| {
+            let mut queue = queue_for_a_range(&mut Random::new(seed));
+            let (mut sessions, mut events) = (ClientSessions::default(), Vec::new());
+            if allows_range {
+                in_ranges += usize::from(queue.consumer_of_range().is_some());
+            } else {
+                // A reserved message of another queue rules out a range, and changes nothing else.
+                let owner = (ClientSessionId(1), PacketId(1));
+                sessions.away.insert((QueueId(2), MessageId(1)), owner);
+            }
+            let dispatched = queue.dispatch(now, limits, None, &mut sessions, &mut events);
+            queue.check();
+            format!("{events:#?} {dispatched:#?} {queue:#?}")
+        });
+        assert_eq!(with_range, singly, "seed {seed}");
+    }
+    assert!(in_ranges > 250, "{in_ranges}");
 }
