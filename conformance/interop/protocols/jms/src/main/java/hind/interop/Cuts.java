@@ -14,6 +14,8 @@ import javax.jms.TextMessage;
 /** A connection that is cut again and again: its sessions go on over the next one. */
 final class Cuts {
     private static final long SECONDS = Long.getLong("hind.cuts.seconds", 60);
+    /** A busy machine goes on beyond `SECONDS`, so that the cuts meet enough messages. */
+    private static final int MESSAGES_MIN = 100;
     /** A client whose connection is cut while it asks for its session notices only by `callTimeout`, 30 s if not given. */
     private static final Map<String, Object> OPTIONS =
         Map.of("confirmationWindowSize", 1024 * 1024, "reconnectAttempts", -1, "retryInterval", 20, "callTimeout", 2000);
@@ -39,12 +41,11 @@ final class Cuts {
         MessageProducer producer = session.createProducer(client.queue(session));
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(SECONDS);
         int sent = 0;
-        while (System.nanoTime() < end && !received.isDone()) {
+        while ((System.nanoTime() < end || sent < MESSAGES_MIN) && !received.isDone()) {
             send(session, producer, Integer.toString(sent++));
         }
         send(session, producer, "end");
         Expect.equal(sent, received.get(Client.PATIENCE, TimeUnit.MILLISECONDS), "messages");
-        Expect.that(sent > 100, "only " + sent + " messages in " + SECONDS + " s");
         System.out.println("        " + sent + " messages");
     }
 
