@@ -76,6 +76,7 @@ impl Consumers {
         if let AckType::Unknown(_) = ack.ack_type {
             return Err(Refusal::Unknown("type of acknowledgement").into());
         }
+        let has_old_copy = self.names_old_copy(ack);
         let consumer = self
             .key(&ack.consumer_id)
             .and_then(|key| self.open.get_mut(&key));
@@ -86,12 +87,13 @@ impl Consumers {
         let last = last.and_then(|id| consumer.dispatched.position(id, &self.sequences));
         let named = match last.map(|at| consumer.dispatched.named_by(ack, at, &self.sequences)) {
             Some(named) if !(is_strict && named.is_inferred) => named,
+            Some(named) if has_old_copy && consumer.dispatched.admits_reordered(&named) => named,
             // Acknowledged before.
             None if is_own && !(is_strict && consumer.dispatched.has_requeued) => {
                 consumer.dispatched.named_before_settled(ack)
             }
             _ => {
-                return Err(match self.names_old_copy(ack) {
+                return Err(match has_old_copy {
                     true => AckFailure::StaleCopy,
                     false => NOT_DISPATCHED.into(),
                 });

@@ -50,6 +50,14 @@ impl Dispatched {
         true
     }
 
+    /// Whether a transaction may acknowledge old copies that are out of order, of which only the two ends are known.
+    ///
+    /// An XA client keeps such copies and their order through each reconnect. So they are admitted once a reconnect has been tried.
+    pub fn admits_reordered(&self, named: &Named) -> bool {
+        let ends = [named.range.start, named.range.end - 1];
+        named.range.len() > 1 && ends.iter().any(|at| has_outlasted_close(&self.list[*at]))
+    }
+
     /// Whether an acknowledgement begins with old copies, and then has every dispatch up to the one at `last`.
     pub fn follows_old_copies(&self, ack: &MessageAck, last: usize, own: &Range<i64>) -> bool {
         let is_own = |id: &Option<MessageId>| {

@@ -179,6 +179,26 @@ fn both_copies_in_one_transaction_commit_if_a_reconnect_has_not_helped() {
 }
 
 #[test]
+fn old_copies_out_of_order_settle_only_their_two_ends_if_a_reconnect_has_not_helped() {
+    for (attempts, is_refused) in [(1, true), (2, false)] {
+        let mut client = Client::reconnected();
+        let consumer = client.consumes(10);
+        let [first, _, third] = [(); 3].map(|()| client.dispatched_again(consumer, attempts));
+        client.sends_all([
+            transaction(Begin, local(1)).into(),
+            ack_in(local(1), &old_copy(&third), &old_copy(&first), 2).into(),
+        ]);
+        let mut settled = client.steps();
+        settled.retain(|it| it.starts_with("Accepted"));
+        match is_refused {
+            true => assert_eq!(settled, [""; 0]),
+            false => assert_eq!(settled, ["Accepted ..1", "Accepted 3"]),
+        }
+        assert_eq!(client.is_open(), !is_refused);
+    }
+}
+
+#[test]
 fn an_acknowledgement_that_begins_with_an_old_copy_settles_all_dispatches_up_to_its_last() {
     let mut client = Client::reconnected();
     let consumer = client.consumes(10);
