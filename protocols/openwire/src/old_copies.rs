@@ -52,7 +52,8 @@ impl Dispatched {
 
     /// Whether a transaction may acknowledge old copies that are out of order, of which only the two ends are known.
     ///
-    /// An XA client keeps such copies and their order through each reconnect. So they are admitted once a reconnect has been tried.
+    /// An XA client keeps such copies and their order through each reconnect, so refusals would never end. They end when one of the
+    /// two messages [has outlasted a close](has_outlasted_close).
     pub fn admits_reordered(&self, named: &Named) -> bool {
         let ends = [named.range.start, named.range.end - 1];
         named.range.len() > 1 && ends.iter().any(|at| has_outlasted_close(&self.list[*at]))

@@ -14,7 +14,7 @@ import javax.jms.TextMessage;
 /** A connection that is cut again and again: its sessions go on over the next one. */
 final class Cuts {
     private static final long SECONDS = Long.getLong("hind.cuts.seconds", 60);
-    /** A busy machine goes on beyond `SECONDS`, so that the cuts meet enough messages. */
+    /** The scenario sends at least so many messages, even if that takes longer than `SECONDS`. */
     private static final int MESSAGES_MIN = 100;
     /** A client whose connection is cut while it asks for its session notices only by `callTimeout`, 30 s if not given. */
     private static final Map<String, Object> OPTIONS =
