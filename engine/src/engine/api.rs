@@ -253,6 +253,11 @@ impl Engine {
     #[doc(hidden)]
     pub fn finish_merging(&mut self, target: &MergeTarget, turn: &mut Turn<'_>) {
         target.finish(&mut self.store, turn);
+    }
+
+    /// Gives out the kept publications after a merge, because no other broker can bring further subscriptions.
+    #[doc(hidden)]
+    pub fn end_split(&mut self) {
         self.cluster.split.end_merge();
     }
 

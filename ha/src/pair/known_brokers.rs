@@ -17,7 +17,7 @@ use crate::peer::{LinkId, Message};
 /// The most addresses that are remembered, and the most that are sent.
 const ADDRESSES_MAX: usize = 8;
 
-/// Volatile, and used for clients' hints only.
+/// Volatile. It gives the hints for clients, and shows the brokers for which publications are kept (M11).
 #[derive(Debug, Default)]
 pub(super) struct KnownBrokers {
     /// Those that the last active broker has named, and the replicas of this one, the latest first.
@@ -83,6 +83,11 @@ impl KnownBrokers {
         }
     }
 
+    /// On the active broker: whether it knows more than two brokers.
+    pub fn has_spares(&self) -> bool {
+        self.sent.0.len() > 2
+    }
+
     /// On the active broker of a set with spares: whether a broker is absent, or has an epoch that is not merged.
     pub fn has_unaccounted(
         &self,
@@ -100,6 +105,6 @@ impl KnownBrokers {
                 it.address == *address && (in_sync.contains(&it.broker) || last.is_none_or(is_ours))
             })
         };
-        self.sent.0.len() > 2 && !self.sent.0[1..].iter().all(is_accounted)
+        self.has_spares() && !self.sent.0[1..].iter().all(is_accounted)
     }
 }

@@ -43,11 +43,20 @@ impl Pair {
             }
     }
 
-    /// Whether a broker of the set is absent or not merged. A restart forgets the addresses of absent ones, but each set has a primary.
+    /// On an active broker with a partner: whether the set has a further broker.
+    pub(crate) fn has_spares(&self) -> bool {
+        self.misses_primary() || self.known.has_spares()
+    }
+
+    /// Whether a broker of the set is absent or not merged.
     fn misses_broker(&self, state: &NodeState) -> bool {
+        self.misses_primary() || self.known.has_unaccounted(&self.links, &state.history)
+    }
+
+    /// A restart forgets the addresses of absent brokers, but each set has a primary.
+    fn misses_primary(&self) -> bool {
         let mut hellos = self.links.values().filter_map(|it| it.hello.as_ref());
         !self.settings.primary && !hellos.any(|it| it.primary)
-            || self.known.has_unaccounted(&self.links, &state.history)
     }
 
     /// Without an arbiter, nothing tells a restarted broker that another was forced meanwhile, until it has met them all.

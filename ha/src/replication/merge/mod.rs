@@ -201,7 +201,7 @@ impl Replication {
         effects: &mut Effects,
     ) {
         if let Some(merge) = &mut self.incoming_merge {
-            merge.apply(now, storage, engine, self.pair.partner(), effects);
+            merge.apply(now, storage, engine, &self.pair, effects);
         }
     }
 

@@ -13,6 +13,7 @@ use hind_model::time::Now;
 use super::large_body::{BodyTransfer, Stage};
 use crate::effect::Effects;
 use crate::event::HaEvent;
+use crate::pair::Pair;
 use crate::peer::{FileMessage, LinkId, Message};
 
 /// The peer's tail, while this broker receives it.
@@ -69,7 +70,7 @@ impl IncomingMerge {
         now: Now,
         storage: &mut Storage,
         engine: &mut Engine,
-        partner: Option<LinkId>,
+        pair: &Pair,
         effects: &mut Effects,
     ) {
         let before = self.taken;
@@ -92,7 +93,7 @@ impl IncomingMerge {
                     let copy = BodyTransfer::new(large, engine.body_to_merge(turn));
                     let want = copy.want();
                     self.body = Some(copy);
-                    return effects.send_to_peer(partner, want);
+                    return effects.send_to_peer(pair.partner(), want);
                 }
             };
             self.body = None;
@@ -103,6 +104,10 @@ impl IncomingMerge {
                 Some(_) => self.taking.skip_missing_body(),
                 None => {
                     engine.finish_merging(&self.taking, turn);
+                    // M11: a third broker may have a tail too.
+                    if !pair.has_spares() {
+                        engine.end_split();
+                    }
                     let taken = self.taking.counts();
                     effects.turnings.push(HaEvent::TookOver(taken));
                 }

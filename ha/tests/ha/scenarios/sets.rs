@@ -462,6 +462,35 @@ fn m11_a_restarted_broker_keeps_publications_until_it_has_met_every_broker_of_it
 }
 
 #[test]
+fn m11_a_merge_with_one_broker_leaves_the_publications_for_the_absent_third() {
+    let mut set = Set::start(Layout {
+        isolation: Available,
+        ..PLAIN
+    });
+    set.isolated = Some(A);
+    set.pass(3_000);
+    set.send(A);
+    set.kill(&[C]);
+    set.restart(C);
+    set.kill(&[C]);
+    set.pass(3_000);
+    set.brokers[B].connect(1, "a");
+    set.brokers[B].send(1, message("t", "x"), Some(Multicast));
+    set.brokers[B].lose(1);
+    set.isolated = None;
+    set.pass(7_000);
+    assert_eq!(set.roles(), ["replica", "active", "down"]);
+    let kept = |set: &Set| set.brokers[B].queue_len("$.artemis.internal.split-brain");
+    assert_eq!(
+        (set.brokers[B].queue_len("q"), kept(&set)),
+        (Some(1), Some(1))
+    );
+    set.restart(C);
+    set.pass(7_000);
+    assert_eq!(kept(&set), None);
+}
+
+#[test]
 fn a_spare_whose_consent_was_lost_does_not_win_a_later_election_with_its_old_data() {
     let mut set = Set::start(Layout {
         isolation: Available,
