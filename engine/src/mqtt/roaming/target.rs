@@ -2,6 +2,7 @@
 //! A move as its target runs it: creates the session, takes its messages, and puts the newer ones behind them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::id::{ClientSessionId, ConnectionId, QueueId};
@@ -25,6 +26,10 @@ use crate::routing::cluster::reroute::replacement;
 use crate::store::commit::Change;
 use crate::store::commit::placement::Placement;
 use crate::turn::Unit;
+
+/// How long a target that a restart has interrupted before its [`Control::Accept`] waits for the offer again. It cannot ask whether the
+/// source has given up. Twice the longest pause between offers, so that a CONNECT can still be admitted.
+const OFFER_WAIT: Duration = Duration::from_secs(20);
 
 /// How far the source has come. After a restart the target asks again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -253,7 +258,11 @@ impl Target {
 
     /// Takes the next step, and returns whether the move goes on.
     pub fn proceed(&mut self, exchange: &mut Exchange<'_, '_>) -> bool {
-        if exchange.is_lost(&self.stored.node) || exchange.now().since(self.heard) >= STALL {
+        let timeout = match self.stored.stage {
+            Stage::Creating => OFFER_WAIT,
+            _ => STALL,
+        };
+        if exchange.is_lost(&self.stored.node) || exchange.now().since(self.heard) >= timeout {
             self.handle(
                 &Control::End {
                     is_discarded: false,
