@@ -223,7 +223,8 @@ pub(crate) struct Source {
     pub has_lost_events: bool,
     /// The loss has been logged since the target last confirmed an event.
     pub is_loss_logged: bool,
-    /// The lost events may have included deletions, which a comparison does not repeat for a one-way target.
+    /// The lost events, or those that an earlier filter has left out, may have included deletions. A comparison does not repeat them
+    /// for a one-way target.
     pub owes_deletions: bool,
     /// When the target last confirmed an event or was attached.
     pub heard_at: Instant,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
-use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId};
@@ -18,7 +18,7 @@ use super::seen::repeat_deletion;
 use super::session::is_of_local_session;
 use crate::bindings::queue_configuration::QueueConfiguration;
 use crate::bindings::{NewQueue, check_new_binding, create_queue, delete_queue, ensure_address};
-use crate::journal::record::sites::Deleted;
+use crate::journal::record::sites::{Deleted, PeerSite};
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
 use crate::store::Store;
@@ -98,7 +98,7 @@ impl Applied<'_> {
     }
 
     /// Creates a queue, and its address whatever the settings say: the source has both. An existing queue is changed if the source
-    /// asks for that, unless this broker's configuration defines it.
+    /// asks for that or it [lacks a definition](lacks_definition), unless this broker's configuration defines it.
     pub(super) fn create_queue(
         &mut self,
         event: &MirrorEvent<'_>,
@@ -115,7 +115,7 @@ impl Applied<'_> {
         let is_trusted = self.router.store.trusts(event);
         let is_changed = |it: &Queue| {
             is_trusted
-                && event.has(Traits::CHANGED)
+                && (event.has(Traits::CHANGED) || lacks_definition(self.router.store, it, event))
                 && !it.is_configured()
                 && self.router.store.is_mirrored(it)
                 && *it.address_name() == name
@@ -240,7 +240,7 @@ impl Applied<'_> {
             };
             let new = NewQueue {
                 name: (*name).into(),
-                options: QueueOptionsOverrides::default().resolve(&store.settings_for(address)),
+                options: default_options(store, address),
                 address: ensure_address(store, self.cause, &address.into(), &[routing], true, turn),
                 routing,
                 filter: Arc::default(),
@@ -253,6 +253,20 @@ impl Applied<'_> {
         }
         Ok(has_created)
     }
+}
+
+/// Whether a site that has lost data has [provided](Applied::provide_queues) the queue for the events that had waited for that site.
+fn lacks_definition(store: &Store, queue: &Queue, event: &MirrorEvent<'_>) -> bool {
+    let record = queue.record();
+    store.peer_site(event.via).is_some_and(PeerSite::is_behind)
+        && record.filter.is_empty()
+        && record.user.is_empty()
+        && !record.auto_created
+        && *queue.options() == default_options(store, queue.address_name())
+}
+
+fn default_options(store: &Store, address: &str) -> QueueOptions {
+    QueueOptionsOverrides::default().resolve(&store.settings_for(address))
 }
 
 /// Whether the deletions of an address's queues, which come first, have spared one.

@@ -65,6 +65,7 @@ impl Jobs {
         let is_resumed = settings.durable
             && stored == Some(completion(settings))
             && entries.row(RowKey::MirrorTarget).is_some();
+        let has_other_filter = matches!(&stored, Some(MirrorProgress::WithQueues(it)) if !it.is_empty() && **it != *settings.address_filter);
         let backlog = match stored {
             None => Some(START),
             Some(MirrorProgress::Backlog(address, message)) => Some((address, message)),
@@ -117,7 +118,7 @@ impl Jobs {
             awaits_level: false,
             has_lost_events: false,
             is_loss_logged: false,
-            owes_deletions: false,
+            owes_deletions: has_other_filter,
             heard_at: turn.now.monotonic,
             comparisons: Comparisons::default(),
         });

@@ -143,4 +143,11 @@ impl super::State {
             .flat_map(|it| self.cluster_entries.rows(it));
         rows.map(|it| format!("{it:?}"))
     }
+
+    /// Whether this site has lost data, and has not caught up with this node of another site; for the simulator.
+    #[doc(hidden)]
+    pub fn is_behind(&self, node: &str) -> bool {
+        let peer = self.cluster_entries.row(RowKey::PeerSite(node));
+        matches!(peer, Some(Row::PeerSite(it)) if it.is_behind())
+    }
 }

@@ -274,9 +274,7 @@ impl Comparison {
                     Position::Session(Some(Arc::clone(&it.client_id)))
                 });
                 // A session that has moved on would come back to its old node. Only a site that has lost data may lack it.
-                let target = store.mirrors().sources[self.session.index].target.as_ref();
-                let peer = target.and_then(|it| store.peer_site(it));
-                let is_behind = peer.is_some_and(|it| it.their_trusted_from == BEHIND);
+                let is_behind = is_target_behind(store, self.session.index);
                 next.filter(|it| {
                     settings.queue_creation && (is_behind || !is_end_postponed(store, it))
                 })
@@ -402,14 +400,17 @@ impl Comparison {
                 let Some(id) = id.filter(|_| creates || !verdict.is_absent) else {
                     return;
                 };
-                if verdict.is_absent || verdict.is_outdated && defines(store, index, id) {
+                let is_change =
+                    verdict.is_absent || verdict.is_outdated && defines(store, index, id);
+                // A creation changes only a queue that has the defaults of its address.
+                if is_change || verdict.is_outdated && is_target_behind(store, index) {
                     announce_binding(
                         store,
                         index,
                         &Announcement {
                             subject: Subject::Queue(id),
                             via: None,
-                            is_change: true,
+                            is_change,
                         },
                         turn,
                     );
@@ -428,6 +429,12 @@ impl Comparison {
             ),
         }
     }
+}
+
+fn is_target_behind(store: &Store, index: usize) -> bool {
+    let target = store.mirrors().sources[index].target.as_ref();
+    let peer = target.and_then(|it| store.peer_site(it));
+    peer.is_some_and(|it| it.their_trusted_from == BEHIND)
 }
 
 /// Whether this broker's definition of a queue replaces the target's. In a dual mirror only that of the half whose clients use the

@@ -119,6 +119,31 @@ fn a_restored_site_neither_deletes_nor_revives_a_queue() {
 }
 
 #[test]
+fn a_site_that_has_lost_an_idle_queue_gets_its_filter_although_a_message_comes_first() {
+    for is_restored in [false, true] {
+        let mut sites = Dual::new();
+        let restore = sites.spare.back_up();
+        let queue = r#"["{\"name\":\"plain\",\"address\":\"news\",\"routing-type\":\"MULTICAST\",\"filter-string\":\"colour IS NULL\"}"]"#;
+        sites.main.result("broker", "createQueue", queue);
+        sites.run();
+        sites.main.restart();
+        publish(&mut sites.main, "m0");
+        assert_eq!(sites.main.consume_all("plain"), ["m0"]);
+        match is_restored {
+            true => restore(&mut sites.spare),
+            false => sites.spare = site(3, &Default::default(), Some(mirror())),
+        }
+        sites.connect();
+        let filters = [&mut sites.main, &mut sites.spare]
+            .map(|it| it.result("queue.plain", "getFilter", "[]"));
+        assert!(
+            filters.iter().all(|it| it.contains("colour")),
+            "{is_restored}: {filters:?}"
+        );
+    }
+}
+
+#[test]
 fn the_tombstone_in_a_restored_copy_does_not_delete_a_renewed_queue() {
     let mut sites = Dual::new();
     sites.main.create_queue_on("q", "news", "MULTICAST");
@@ -267,6 +292,27 @@ fn a_deletion_that_the_mirror_leaves_out_is_not_repeated_from_its_tombstone() {
     sites.spare.result("broker", "compareMirror", r#"["dr"]"#);
     sites.run();
     assert_eq!(sites.lengths("q"), [Some(2); 2]);
+}
+
+#[test]
+fn a_wider_filter_brings_the_deletions_that_the_narrow_one_has_left_out() {
+    let (mut source, mut target) = one_way(&Default::default());
+    source.create_queue_on("ended", "news", "MULTICAST");
+    source.meet(&mut target);
+    for (filter, length) in [("!replies,!news", Some(0)), ("!replies", None)] {
+        source.sites = sites(Mirror {
+            address_filter: filter.into(),
+            ..mirror()
+        });
+        source.restart();
+        if length.is_some() {
+            source.result("broker", "destroyQueue", r#"["ended"]"#);
+            // The target's last event is then newer than the deletion.
+            source.send_many(1, "orders", 0..1);
+        }
+        source.meet(&mut target);
+        assert_eq!(target.queue_len("ended"), length);
+    }
 }
 
 fn publish(site: &mut Broker, body: &str) {
