@@ -190,6 +190,16 @@ impl Content {
     }
 }
 
+/// A mirror's target that has lost data and has not caught up. Equal queues do not show that it has its histories again.
+pub fn unfilled_target(hosts: &Hosts) -> Option<Violation> {
+    let mut mirrors = hosts.layout.scenario.mirrors();
+    mirrors.find_map(|(source, target)| {
+        let node_id = hosts.node(source)?.identity()?.node_id.to_string();
+        let what = format!("node {target} has not caught up with node {source}");
+        (state(hosts, target)?.is_behind(&node_id)).then(|| Violation::new("mirror", what))
+    })
+}
+
 /// A queue that has other messages at a mirror's target than at its source.
 pub fn unequal_mirror(hosts: &Hosts) -> Option<Violation> {
     hosts

@@ -3,7 +3,7 @@
 
 use super::consumer::Duty;
 use super::faults::{self, FAULTS};
-use super::inspection::{self, unequal_mirror, unsettled};
+use super::inspection::{self, unequal_mirror, unfilled_target, unsettled};
 use super::operator::{OPERATIONS, Operator};
 use super::oracle::{self, Event, Failure, Kind, OPEN, Outcome, Place};
 use super::traffic::{QUOTA, busy_consumer, roaming, send_until};
@@ -272,7 +272,9 @@ fn settle(world: &mut World, operator: &mut Operator, quiet_ms: u64) -> Result<(
     operator.conclude(world)?;
     world.wait("the operations are undone", 200, |it| unsettled(&it.hosts))?;
     world.expect("the mirrors are equal", 10_000, |it| {
-        unsettled(&it.hosts).or_else(|| unequal_mirror(&it.hosts))
+        unsettled(&it.hosts)
+            .or_else(|| unequal_mirror(&it.hosts))
+            .or_else(|| unfilled_target(&it.hosts))
     })?;
     for check in [
         purposes::doubled_name,
